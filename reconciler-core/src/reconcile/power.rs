@@ -9,6 +9,7 @@ use super::{
     decision::{Decision, GroupContext, wait},
     hooks,
     reason::Rung,
+    room::occupied,
 };
 use crate::{
     desired::{GroupKind, HookPoint, RunNodeGroupSpec},
@@ -64,7 +65,9 @@ pub(super) fn runs_again(
         }
     };
     let go = Decision::Move(Transition::BeginDelete(DeleteReason::Rerun));
-    again.then(|| group.unfollowed().map_or(go, |rung| wait(rung, None)))
+    let stays =
+        |group: &mut GroupContext<'_>| occupied(record, group).or_else(|| group.unfollowed());
+    again.then(|| stays(group).map_or(go, |rung| wait(rung, None)))
 }
 
 /// The wait for the gates of a group, while they are closed.

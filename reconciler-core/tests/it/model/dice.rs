@@ -7,7 +7,7 @@ use reconciler_core::{
         ClusterShape, GateCondition, GroupKind, HookPoint, JoinMode, NodeSpec, Policy, Power,
         ProbeKind, RunNodeGroupSpec,
     },
-    effect::{ActionKind, CommandKind, FailureClass, Listing, OwnedLease, WorkloadState},
+    effect::{ActionKind, CommandKind, FailureClass, Listing, OwnedLease, Site, WorkloadState},
     fold::{Fact, Verdict},
     hold::{Hold, HoldCode},
     id::{

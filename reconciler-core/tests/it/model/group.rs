@@ -116,6 +116,16 @@ impl<'a> Sight<'a> {
         self.group().into_iter().flat_map(|group| group.orphans())
     }
 
+    /// Why nothing may be made under the name of a record.
+    pub(super) fn occupied(&self, record: &NodeRecord) -> Option<Rung> {
+        let here = |(name, owned): &(&ProviderName, &OwnedLease)| {
+            let own = owned.attempt == record.attempt.uuid;
+            **name == record.spec.provider && owned.slot == record.slot && !own
+        };
+        let (name, owned) = self.squatters().find(here)?;
+        Some(Rung::Occupied(name.clone(), owned.told()))
+    }
+
     fn orphans(&self) -> u32 {
         let taking = self.squatters().filter(|(_, owned)| !owned.site.spent);
         u32::try_from(taking.count()).expect("few")
@@ -268,13 +278,7 @@ impl<'a> Sight<'a> {
             return step;
         }
         let (owning, orphans) = (self.owning(), self.orphans());
-        let here = |(name, owned): &(&ProviderName, &OwnedLease)| {
-            let own = owned.attempt == record.attempt.uuid;
-            **name == record.spec.provider && owned.slot == record.slot && !own
-        };
-        let occupied = self.squatters().find(here);
-        let occupied = occupied.map(|(name, owned)| Rung::Occupied(name.clone(), owned.told()));
-        if let Some(rung) = occupied {
+        if let Some(rung) = self.occupied(record) {
             return wait(rung, None);
         }
         let surge = if beside { self.surge() } else { 0 };

@@ -103,7 +103,8 @@ impl Sight<'_> {
             GroupKind::Service => has_ended_well(record),
             GroupKind::Job => ran && record.round < round(wanted, record.slot.index),
         };
-        match self.unfollowed().filter(|_| again) {
+        let stays = self.occupied(record).or_else(|| self.unfollowed());
+        match stays.filter(|_| again) {
             Some(rung) => unless_open(wait(rung, None)),
             None if again => go(DeleteReason::Rerun),
             None => (record.policy != wanted.policy).then(|| act(Rung::Retune)),
@@ -167,8 +168,10 @@ impl Sight<'_> {
         let other = wanted.is_some_and(|wanted| wanted.revision != record.revision);
         let Some(update) = self.update.as_ref().filter(|_| idle && other) else { return answer };
         let candidate = second(record).filter(|other| is_live(other));
-        let rung = candidate
-            .map_or_else(|| update.waits(), |other| Rung::AwaitCandidate(other.attempt.ordinal));
+        let rung = candidate.map_or_else(
+            || update.waits(record.slot.index),
+            |other| Rung::AwaitCandidate(other.attempt.ordinal),
+        );
         wait(rung, answer.why.until)
     }
 }

@@ -1,5 +1,7 @@
 //! How the model moves an update on: who gives way, and what the attempt beside a node does (D10, C10).
 
+use std::collections::BTreeMap;
+
 use reconciler_core::{
     desired::{Amount, RunNodeGroupSpec, UpdateMode},
     limits,
@@ -26,6 +28,8 @@ pub(super) enum Turn {
 pub(super) struct Update {
     frozen: Option<Rung>,
     unfollowed: Option<Rung>,
+    /// Whose name is taken, by index.
+    occupied: BTreeMap<u32, Rung>,
     recreates: bool,
     /// How many nodes of another revision are not gone.
     left: u32,
@@ -82,7 +86,9 @@ impl Update {
         let may_take = free.saturating_sub(taken) as usize;
         let gives_way =
             |r: &&NodeRecord| serves(r) && other(r) && second(r).is_none() && !is_untouchable(r);
-        let mut next: Vec<u32> = within().filter(gives_way).map(|r| r.slot.index).collect();
+        let named = |r: &&NodeRecord| sight.occupied(r).is_none();
+        let mut next: Vec<u32> =
+            within().filter(gives_way).filter(named).map(|r| r.slot.index).collect();
         if sight.frozen().is_some() || sight.hold().is_some() {
             next.clear();
         }
@@ -90,6 +96,10 @@ impl Update {
         Some(Self {
             frozen: sight.frozen(),
             unfollowed: sight.unfollowed(),
+            occupied: sight
+                .records()
+                .filter_map(|r| Some((r.slot.index, sight.occupied(r)?)))
+                .collect(),
             recreates: spec.policy.update.mode == UpdateMode::Recreate,
             left: count(sight.records(), |r| other(r) && !is_destroyed(r)),
             replace: replace.into_iter().take(may_take).collect(),
@@ -107,7 +117,8 @@ impl Update {
         let index = record.slot.index;
         let missed = serves(record) || second(record).is_some();
         let beside = self.beside.contains(&index);
-        let stays = self.unfollowed.is_some() && may_own(record) && !beside;
+        let unfollowed = self.unfollowed.is_some() || self.occupied.contains_key(&index);
+        let stays = unfollowed && may_own(record) && !beside;
         if self.frozen.is_some() || stays {
             Turn::Waits
         } else if self.recreates {
@@ -121,8 +132,9 @@ impl Update {
         }
     }
 
-    pub(super) fn waits(&self) -> Rung {
-        let known = self.frozen.clone().or_else(|| self.unfollowed.clone());
+    pub(super) fn waits(&self, index: u32) -> Rung {
+        let occupied = || self.occupied.get(&index).cloned();
+        let known = self.frozen.clone().or_else(occupied).or_else(|| self.unfollowed.clone());
         known.unwrap_or_else(|| self.budget.clone())
     }
 
