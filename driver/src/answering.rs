@@ -1,16 +1,17 @@
 //! Answering the faces: plans at once, changes when they are durable, releases after a fresh look.
 
-use reconciler_core::id::{AttemptId, Generation, LogicalNodeId, PlanHash};
+use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash};
 
 use crate::{
     answers::{PendingRecovery, PendingRelease},
+    consent::Consent,
     inbox::{Answer, Ask, Checked, Then, Wake},
     looping::Loop,
-    planning::{Confirming, SecretsAre},
+    planning::{Confirmed, Confirming, SecretsAre},
     secrets::Needs,
     source::Source,
     state::Mode,
-    view::{Edit, PlanView, ReleaseView},
+    view::{AcceptedView, Edit, PlanView, ReleaseView},
 };
 
 impl Loop {
@@ -37,8 +38,8 @@ impl Loop {
             // A journal that hangs is a loop that does not turn; each turn asks again.
             Ask::Ping(answer) if self.barrier.is_some() => self.early.push(Ask::Ping(answer)),
             Ask::Ping(answer) => drop(answer.send(Ok(()))),
-            Ask::Apply { edit, hash, source, answer } => {
-                self.apply(edit, hash, source, answer, SecretsAre::Unknown);
+            Ask::Apply { edit, consent, source, answer } => {
+                self.apply(edit, consent, source, answer, SecretsAre::Unknown);
             }
             Ask::Release { subject, confirm, answer } => self.release(&subject, confirm, answer),
         }
@@ -66,22 +67,23 @@ impl Loop {
     fn apply(
         &mut self,
         edit: Edit,
-        hash: PlanHash,
+        consent: Consent,
         source: Source,
-        answer: Answer<Generation>,
+        answer: Answer<AcceptedView>,
         secrets: SecretsAre,
     ) {
         self.fold_waiting();
         let now = self.now();
-        let used = self.store.is_used(&hash);
-        match self.state.confirm(&edit, hash, &source, (used, secrets), now) {
+        let used = self.store.is_used(&consent.hash);
+        match self.state.confirm(&edit, consent, &source, (used, secrets), now) {
             Err(refusal) => drop(answer.send(Err(refusal))),
             Ok(Confirming::Needs(needs)) => {
-                self.ask_for(needs, Then::Apply { edit, hash, source, answer });
+                self.ask_for(needs, Then::Apply { edit, consent, source, answer });
             }
             Ok(Confirming::Done(confirmed)) => {
-                let ticket = self.submit(confirmed.commit);
-                self.answers.defer(ticket, confirmed.generation, answer);
+                let Confirmed { generation, commit, instead } = *confirmed;
+                let ticket = self.submit(commit);
+                self.answers.defer(ticket, AcceptedView { generation, plan: instead }, answer);
                 self.trigger = "shape";
                 self.publish();
             }
@@ -102,8 +104,8 @@ impl Loop {
     pub(crate) fn take_checked(&mut self, Checked { then, result }: Checked) {
         match (then, result) {
             (Then::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
-            (Then::Apply { edit, hash, source, answer }, Ok(())) => {
-                self.apply(edit, hash, source, answer, SecretsAre::AtHand);
+            (Then::Apply { edit, consent, source, answer }, Ok(())) => {
+                self.apply(edit, consent, source, answer, SecretsAre::AtHand);
             }
             (Then::File(edit), result) => self.take_file_checked(&edit, result),
         }

@@ -6,10 +6,13 @@ use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::{
+    consent::Consent,
     inbox::{Answer, Ask, StopReason, Wake},
     publish::Published,
     source::Source,
-    view::{Edit, ExplainView, OutputView, PlanView, Refusal, RefusalKind, ReleaseView},
+    view::{
+        AcceptedView, Edit, ExplainView, OutputView, PlanView, Refusal, RefusalKind, ReleaseView,
+    },
 };
 
 /// A driver that runs in this process. Cheap to clone; dropping it stops nothing.
@@ -59,7 +62,20 @@ impl Handle {
         hash: PlanHash,
         source: Source,
     ) -> Result<Generation, Refusal> {
-        self.ask(|answer| Ask::Apply { edit, hash, source, answer }).await
+        Ok(self.accept(edit, Consent::to(hash), source).await?.generation)
+    }
+
+    /// Does what was shown, or what it became, as far as it is consented to; plans and confirms between two passes.
+    ///
+    /// # Errors
+    /// Refuses what is not consented to, in which case nothing was changed.
+    pub async fn accept(
+        &self,
+        edit: Edit,
+        consent: Consent,
+        source: Source,
+    ) -> Result<AcceptedView, Refusal> {
+        self.ask(|answer| Ask::Apply { edit, consent, source, answer }).await
     }
 
     /// Looks anew at a held slot or group, and ends its holds if `confirm` is the hash that they print.

@@ -1,13 +1,14 @@
 //! Everything that can wake the driver, as one closed list.
 
 use executor::dispatch::Report;
-use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
+use reconciler_core::id::{LogicalNodeId, PlanHash};
 use tokio::sync::oneshot;
 
 use crate::{
     api::agents::Heard,
+    consent::Consent,
     source::Source,
-    view::{Edit, OutputView, PlanView, Refusal, ReleaseView},
+    view::{AcceptedView, Edit, OutputView, PlanView, Refusal, ReleaseView},
 };
 
 /// Why a driver is asked to stop.
@@ -56,12 +57,12 @@ pub(crate) enum Then {
     Apply {
         /// The edit.
         edit: Edit,
-        /// The hash of the plan that was shown.
-        hash: PlanHash,
+        /// What was consented to.
+        consent: Consent,
         /// Who asks.
         source: Source,
-        /// The generation that it leads to.
-        answer: Answer<Generation>,
+        /// What it leads to.
+        answer: Answer<AcceptedView>,
     },
     /// The content of the followed file.
     File(Edit),
@@ -79,12 +80,12 @@ pub(crate) enum Ask {
     Apply {
         /// The edit.
         edit: Edit,
-        /// The hash of the plan that was shown.
-        hash: PlanHash,
+        /// What was consented to.
+        consent: Consent,
         /// Who asks.
         source: Source,
-        /// The generation that it leads to.
-        answer: Answer<Generation>,
+        /// What it leads to.
+        answer: Answer<AcceptedView>,
     },
     /// What the agent of a slot told last of what its workload wrote.
     Output(LogicalNodeId, Answer<OutputView>),

@@ -14,6 +14,7 @@ pub mod api;
 mod capacity;
 mod clock;
 pub mod config;
+mod consent;
 mod covering;
 mod edits;
 mod explaining;
@@ -69,6 +70,7 @@ mod watch_file;
 
 pub use agents::AgentPlace;
 pub use clock::{Clock, system_clock};
+pub use consent::Consent;
 pub use follow::{Content, Load};
 pub use handle::Handle;
 pub use inbox::StopReason;

@@ -6,10 +6,11 @@ use reconciler_core::id::{Generation, LogicalNodeId, PassNumber, PlanHash};
 
 use crate::{
     api::{CallError, Client, Watch},
+    consent::Consent,
     handle::Handle,
     onlooker::Onlooker,
     source::Source,
-    view::{Edit, ExplainView, OutputView, PlanView, ReleaseView, RunView},
+    view::{AcceptedView, Edit, ExplainView, OutputView, PlanView, ReleaseView, RunView},
 };
 
 /// A way to a driver.
@@ -96,6 +97,22 @@ impl Link {
         match self {
             Self::Embedded(handle) => Ok(handle.apply(edit, hash, source).await?),
             Self::Attached(client) => client.apply(edit, hash, source).await,
+        }
+    }
+
+    /// Does what was shown, or what it became, as far as it is consented to; answers once the intent is durable.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not answer.
+    pub async fn accept(
+        &self,
+        edit: Edit,
+        consent: Consent,
+        source: Source,
+    ) -> Result<AcceptedView, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.accept(edit, consent, source).await?),
+            Self::Attached(client) => client.accept(edit, consent, source).await,
         }
     }
 

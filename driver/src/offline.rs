@@ -122,6 +122,7 @@ impl Offline {
             cluster: state.cluster.snapshot(),
             shape: Arc::clone(&state.shape),
             source: state.source,
+            who: state.who.clone(),
             history: state.history.history().clone(),
             driver: None,
             file: None,

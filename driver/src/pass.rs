@@ -58,8 +58,8 @@ pub(crate) struct PassOutput {
     pub(crate) looks: Vec<(LogicalNodeId, AttemptId)>,
     /// Slots whose record changed, or is there no more.
     pub(crate) changed: BTreeSet<LogicalNodeId>,
-    /// Groups whose update failed and is to be taken back.
-    pub(crate) reverts: Vec<GroupId>,
+    /// Groups whose update failed and is to be taken back, and why.
+    pub(crate) reverts: Vec<(GroupId, Redacted)>,
     /// True if the next pass has something to decide already.
     pub(crate) again: bool,
 }
@@ -68,7 +68,7 @@ pub(crate) struct PassOutput {
 #[derive(Default)]
 struct Decided {
     looks: Vec<(LogicalNodeId, AttemptId)>,
-    reverts: Vec<GroupId>,
+    reverts: Vec<(GroupId, Redacted)>,
 }
 
 impl State {
@@ -168,17 +168,17 @@ impl State {
         Decided { looks, reverts }
     }
 
-    /// Folds what becomes of updates; gives back the groups whose update is to be taken back.
+    /// Folds what becomes of updates; gives back the groups whose update is to be taken back, and why.
     fn fold_rollouts(
         &mut self,
         changes: Vec<(GroupId, RolloutChange)>,
         now: Timestamp,
-    ) -> Vec<GroupId> {
+    ) -> Vec<(GroupId, Redacted)> {
         let mut reverts = Vec::new();
         for (group, change) in changes {
             let change = change.under(self.operations.get(&group).is_some_and(Open::goes_back));
-            if matches!(change, RolloutChange::Revert { .. }) {
-                reverts.push(group.clone());
+            if let RolloutChange::Revert { text, .. } = &change {
+                reverts.push((group.clone(), text.clone()));
             }
             self.fold(Fact::Rollout { group, change }, now);
         }

@@ -20,6 +20,7 @@ use reconciler_core::{
 
 use crate::{
     capacity::{self, Declared},
+    consent::Consent,
     guarding,
     plan_view::plan_view,
     recovering::{Recovers, closes_only},
@@ -37,6 +38,8 @@ pub(crate) struct Confirmed {
     pub(crate) generation: Generation,
     /// What is to be journaled; the answer waits for it.
     pub(crate) commit: Commit,
+    /// What was planned, where it is another than what was shown.
+    pub(crate) instead: Option<Box<PlanView>>,
 }
 
 /// Whether the secrets of what is confirmed were asked for.
@@ -54,6 +57,16 @@ pub(crate) enum Confirming {
     Done(Box<Confirmed>),
     /// These secrets are to be asked for first, away from the loop; then it is confirmed again.
     Needs(Needs),
+}
+
+impl Confirming {
+    /// The same, which tells what was confirmed.
+    fn telling(self, instead: Option<Box<PlanView>>) -> Self {
+        match self {
+            Self::Done(done) => Self::Done(Box::new(Confirmed { instead, ..*done })),
+            Self::Needs(needs) => Self::Needs(needs),
+        }
+    }
 }
 
 /// Everything that one plan is made from, as of one moment. Shares the records with the driver.
@@ -165,11 +178,11 @@ impl State {
         self.planner(edit, now)?.plan()
     }
 
-    /// Confirms the plan of `edit` if its hash is the one that was shown (P3, R85).
+    /// Confirms the plan of `edit` if it is the one that was shown, or else is consented to as well (P3, R85).
     pub(crate) fn confirm(
         &mut self,
         edit: &Edit,
-        hash: PlanHash,
+        consent: Consent,
         source: &Source,
         (used, checked): (bool, SecretsAre),
         now: Timestamp,
@@ -183,13 +196,15 @@ impl State {
         }
         let planner = self.planner(edit, now)?;
         let plan = planner.plan()?;
-        if plan.hash != hash {
+        if !consent.covers(&plan) {
             let present = planner.view_of(&plan);
-            let moved = self.shown.moved(hash, &present, self.history.history().events());
+            let moved = self.shown.moved(consent.hash, &present, self.history.history().events());
             return Err(Refusal { moved, ..stale("what the plan was made from has changed") });
         }
         guarding::check(planner.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
-        self.take_checked(edit, &plan, source, (planner.needs(&plan), checked), now)
+        let instead = (!consent.is_to(&plan)).then(|| Box::new(planner.view_of(&plan)));
+        let taken = self.take_checked(edit, &plan, source, (planner.needs(&plan), checked), now)?;
+        Ok(taken.telling(instead))
     }
 
     /// Takes `plan` unless its secrets are to be asked for first.
@@ -257,11 +272,12 @@ impl State {
             self.file_digest = digest;
         }
         if reshaped || redigested {
-            self.source = Some(source.face.into());
+            let who = Redacted::new(&source.who);
+            (self.source, self.who) = (Some(source.face.into()), Some(who.as_str().into()));
             commit.shape = Some(ShapeRow {
                 shape: Arc::clone(&self.shape),
                 source: source.face.into(),
-                who: Redacted::new(&source.who),
+                who,
                 plan: Some(plan.hash),
                 file_digest: self.file_digest.clone(),
                 at: now,
@@ -283,7 +299,7 @@ impl State {
         } else {
             self.mark_changed(&old);
         }
-        Ok(Confirmed { generation: self.shape.generation, commit })
+        Ok(Confirmed { generation: self.shape.generation, commit, instead: None })
     }
 
     fn tell_shape(

@@ -25,6 +25,8 @@ pub struct Published {
     pub(crate) cluster: ClusterState,
     pub(crate) shape: Arc<ClusterShape>,
     pub(crate) source: Option<ShapeSource>,
+    /// Who that was.
+    pub(crate) who: Option<Arc<str>>,
     pub(crate) history: History,
     pub(crate) driver: Option<DriverView>,
     pub(crate) file: Option<Arc<FileView>>,
@@ -141,6 +143,7 @@ impl State {
             cluster: self.cluster.snapshot(),
             shape: Arc::clone(&self.shape),
             source: self.source,
+            who: self.who.clone(),
             history: self.history.history().clone(),
             driver: Some(driver.clone()),
             file: file.cloned(),

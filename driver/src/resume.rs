@@ -54,6 +54,7 @@ impl State {
     /// Takes back what the journal holds; with `doubt`, whatever was on its way has an unknown outcome now.
     pub(crate) fn resume(given: Given, recovered: Recovered, doubt: bool, now: Timestamp) -> Self {
         let source = recovered.shape.as_ref().map(|row| row.source);
+        let who = recovered.shape.as_ref().map(|row| row.who.as_str().into());
         let shape = recovered.shape.as_ref().map(|row| Arc::new(row.shape.redigested()));
         let shape = shape.unwrap_or_else(|| Arc::new(ClusterShape::empty(given.run, given.uuid)));
         let handed = handed_over(&recovered);
@@ -73,6 +74,7 @@ impl State {
             cluster,
             shape,
             source,
+            who,
             file_digest: recovered.file_digest,
             fence: recovered.fence,
             plan_fence: given.plan_fence,

@@ -5,7 +5,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use checkpoint::store::Commit;
 use reconciler_core::{
-    desired::ClusterShape, fold::Fact, id::GroupId, observed::Rollout, time::Timestamp,
+    desired::ClusterShape, fold::Fact, id::GroupId, observed::Rollout, redact::Redacted,
+    time::Timestamp,
 };
 
 use crate::{
@@ -105,16 +106,17 @@ impl State {
         Ok(self.shape.with_specs(specs))
     }
 
-    /// Takes back the updates of `groups` under a plan of its own; the answer is to be journaled.
+    /// Takes back updates that failed, each for its reason, under a plan of its own; the answer is to be journaled.
     ///
     /// Until that is durable the update is as failed as before, so a driver that dies in between does it again.
     pub(crate) fn revert(
         &mut self,
-        groups: Vec<GroupId>,
+        failed: &[(GroupId, Redacted)],
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
-        let names: Vec<&str> = groups.iter().map(GroupId::as_str).collect();
-        let who = format!("the driver, since the update of {} failed", names.join(", "));
+        let told = failed.iter().map(|(group, text)| format!("of {group} {text}"));
+        let who = format!("the driver: {}", told.collect::<Vec<_>>().join("; "));
+        let groups = failed.iter().map(|(group, _)| group.clone()).collect();
         let source = Source { face: Face::Driver, who, typed: None };
         Ok(self.confirm_own(&Edit::Rollback { groups }, &source, now)?.commit)
     }

@@ -271,18 +271,18 @@ impl Loop {
     }
 
     /// Takes back updates that failed; one that cannot be taken back is held as it stands.
-    fn take_back(&mut self, groups: Vec<GroupId>) {
-        if groups.is_empty() {
+    fn take_back(&mut self, failed: Vec<(GroupId, Redacted)>) {
+        if failed.is_empty() {
             return;
         }
         let now = self.now();
-        match self.state.revert(groups.clone(), now) {
+        match self.state.revert(&failed, now) {
             Ok(commit) => drop(self.submit(commit)),
             Err(refusal) => {
                 let text =
                     format!("the update failed, and cannot be taken back: {}", refusal.message);
                 let text = Redacted::new(&text);
-                for group in groups {
+                for (group, _) in failed {
                     let change =
                         RolloutChange::Fail { code: HoldCode::UpdateStalled, text: text.clone() };
                     self.facts.push(Fact::Rollout { group, change });

@@ -55,6 +55,8 @@ pub(crate) struct State {
     pub(crate) shape: Arc<ClusterShape>,
     /// Where the live shape came from.
     pub(crate) source: Option<ShapeSource>,
+    /// Who that was, cleaned.
+    pub(crate) who: Option<Arc<str>>,
     /// The digest of the file as it was last applied.
     pub(crate) file_digest: Option<String>,
     /// This driver's epoch.

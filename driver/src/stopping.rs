@@ -46,8 +46,8 @@ impl Loop {
             Wake::Ask(ask) => self.early.push(ask),
             // Whoever waits for an answer is told with the others.
             Wake::Checked(checked) => {
-                if let Then::Apply { edit, hash, source, answer } = checked.then {
-                    self.early.push(Ask::Apply { edit, hash, source, answer });
+                if let Then::Apply { edit, consent, source, answer } = checked.then {
+                    self.early.push(Ask::Apply { edit, consent, source, answer });
                 }
             }
             // An agent says anew to the next driver what this one has no time to write down.

@@ -53,6 +53,7 @@ fn run_view(published: &Published) -> RunView {
         driver: published.driver.clone(),
         generation: shape.generation,
         changed_by: published.source.map(|source| source.as_str().to_owned()),
+        changed_who: published.who.as_deref().map(str::to_owned),
         pass: published.pass,
         at: published.at,
         state: published.state_by(&outlook),

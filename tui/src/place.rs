@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use driver::view::{DriftView, ExplainView, FactValue, PlanView, RunView};
+use reconciler_core::redact::shows;
 
 /// The program's name, with which every command begins.
 const PROGRAM: &str = "levelhead ";
@@ -134,7 +135,24 @@ pub(crate) fn quoted(path: &Path) -> String {
     if !text.is_empty() && text.chars().all(plain) {
         return text;
     }
-    format!("'{}'", text.replace('\'', "'\\''"))
+    if text.chars().all(|c| c == ' ' || shows(c)) {
+        return format!("'{}'", text.replace('\'', "'\\''"));
+    }
+    // What a terminal must not be given as it is has a quotation of its own.
+    let mut quoted = String::from("$'");
+    for c in text.chars() {
+        match c {
+            '\\' | '\'' => quoted.extend(['\\', c]),
+            c if c == ' ' || shows(c) => quoted.push(c),
+            c => {
+                let mut bytes = [0; 4];
+                let bytes = c.encode_utf8(&mut bytes).bytes();
+                quoted.extend(bytes.map(|byte| format!("\\{byte:03o}")));
+            }
+        }
+    }
+    quoted.push('\'');
+    quoted
 }
 
 #[cfg(test)]
@@ -153,6 +171,9 @@ mod tests {
         let far = Place::new(Path::new("my run.toml"), Some(Path::new("/var/it's")));
         assert_eq!(far.command("up"), "levelhead up 'my run.toml' --state-dir '/var/it'\\''s'");
         assert_eq!(far.command("levelhead init --uuid"), "levelhead init --uuid");
+        let odd = Place::new(Path::new("a\u{1b}[2J'\u{202e}.toml"), None);
+        let shown = "levelhead up $'a\\033[2J\\'\\342\\200\\256.toml'";
+        assert_eq!(odd.command("up"), shown);
     }
 
     /// A command that is printed to someone who named a driver finds it again, with all that it takes to be let in; one

@@ -19,6 +19,14 @@ pub enum CallError {
         #[source]
         source: io::Error,
     },
+    /// Who answers is not to be trusted, or trusts nobody here.
+    #[error("who answers at {place} is not to be trusted: {why}")]
+    Untrusted {
+        /// Where it was called.
+        place: String,
+        /// What is wrong with what it showed.
+        why: String,
+    },
     /// The connection broke; whether a change was made is not known.
     #[error("the driver broke off the call; what became of it is not known")]
     Broken(#[source] hyper::Error),

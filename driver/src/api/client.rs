@@ -13,14 +13,15 @@ use super::{
     call_error::CallError,
     reach::{Target, silent},
     remote::{Credentials, Remote, RemoteError},
-    wire::{Applied, ApplyCall, PlanCall, ReleaseCall},
+    wire::{ApplyCall, PlanCall, ReleaseCall},
 };
 use crate::{
+    consent::Consent,
     refusing::refuse,
     source::Source,
     view::{
-        Edit, EventsView, ExplainView, OutputView, PlanView, Refusal, RefusalKind, ReleaseView,
-        RunView,
+        AcceptedView, Edit, EventsView, ExplainView, OutputView, PlanView, Refusal, RefusalKind,
+        ReleaseView, RunView,
     },
 };
 
@@ -140,8 +141,21 @@ impl Client {
         hash: PlanHash,
         source: Source,
     ) -> Result<Generation, CallError> {
-        let applied: Applied = self.post("/v1/apply", &ApplyCall { edit, hash, source }).await?;
-        Ok(applied.generation)
+        Ok(self.accept(edit, Consent::to(hash), source).await?.generation)
+    }
+
+    /// Does what was shown, or what it became, as far as it is consented to.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not answer.
+    pub async fn accept(
+        &self,
+        edit: Edit,
+        consent: Consent,
+        source: Source,
+    ) -> Result<AcceptedView, CallError> {
+        let Consent { hash, since } = consent;
+        self.post("/v1/apply", &ApplyCall { edit, hash, since, source }).await
     }
 
     /// Shows what a release would end, and ends it if `confirm` is right.

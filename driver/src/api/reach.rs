@@ -6,8 +6,13 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     time::Instant,
 };
+use tokio_rustls::rustls;
 
-use super::{call_error::CallError, remote::Remote, socket};
+use super::{
+    call_error::CallError,
+    remote::{Remote, distrust},
+    socket,
+};
 
 /// How long a driver may take from its lock to its socket.
 const CONNECT_BOUND: Duration = Duration::from_secs(3);
@@ -55,8 +60,18 @@ impl Target {
                 Err(error) if self.is_starting(&error) && Instant::now() < patience => {
                     tokio::time::sleep(CONNECT_PERIOD).await;
                 }
-                Err(source) => return Err(CallError::Socket { place: self.to_string(), source }),
+                Err(source) => return Err(self.failed(source)),
             }
+        }
+    }
+
+    /// Why no call can be made: of somebody who is there, but not whom to trust, that is another thing.
+    fn failed(&self, source: io::Error) -> CallError {
+        let place = self.to_string();
+        let tls = source.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
+        match tls.map(distrust) {
+            Some(why) => CallError::Untrusted { place, why },
+            None => CallError::Socket { place, source },
         }
     }
 

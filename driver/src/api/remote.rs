@@ -117,6 +117,22 @@ impl Remote {
     }
 }
 
+/// What is wrong with who answers, in words that say what to do.
+pub(super) fn distrust(error: &rustls::Error) -> String {
+    use rustls::CertificateError as Bad;
+    let rustls::Error::InvalidCertificate(bad) = error else { return error.to_string() };
+    if bad.to_string().contains("CaUsedAsEndEntity") {
+        return "its certificate is that of an authority; a server needs one of its own, which an \
+                authority signed and which is none (CA:FALSE)"
+            .to_owned();
+    }
+    // Authorities of one name are told apart by their signature alone.
+    if matches!(bad, Bad::UnknownIssuer | Bad::BadSignature) {
+        return "its certificate is signed by none of the authorities that --ca names".to_owned();
+    }
+    format!("its certificate: {bad}")
+}
+
 fn config(credentials: &Credentials) -> Result<ClientConfig, RemoteError> {
     let mut roots = RootCertStore::empty();
     for cert in certificates(&credentials.ca)? {

@@ -20,9 +20,10 @@ use super::{
     shared::Api,
     tally::Tally,
     watching,
-    wire::{Applied, ApplyCall, ExplainQuery, OutputQuery, PlanCall, ReleaseCall, SnapshotQuery},
+    wire::{ApplyCall, ExplainQuery, OutputQuery, PlanCall, ReleaseCall, SnapshotQuery},
 };
 use crate::{
+    consent::Consent,
     refusing::refuse,
     view::{HealthView, ReadyView, RefusalKind},
 };
@@ -179,13 +180,12 @@ async fn apply(
     caller: Option<Extension<Caller>>,
     call: Body<ApplyCall>,
 ) -> Result<Response, Refused> {
-    let ApplyCall { edit, hash, mut source } = body(call)?;
+    let ApplyCall { edit, hash, since, mut source } = body(call)?;
     if let Some(Extension(Caller(caller))) = caller {
         // What a caller says of itself is worth less than what it showed.
         source.who = format!("{caller}: {}", source.who);
     }
-    let generation = api.handle.apply(edit, hash, source).await?;
-    Ok(Json(Applied { generation }).into_response())
+    Ok(Json(api.handle.accept(edit, Consent { hash, since }, source).await?).into_response())
 }
 
 async fn release(State(api): State<Api>, call: Body<ReleaseCall>) -> Result<Response, Refused> {

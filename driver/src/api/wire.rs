@@ -18,13 +18,9 @@ pub(super) struct PlanCall {
 pub(super) struct ApplyCall {
     pub(super) edit: Edit,
     pub(super) hash: PlanHash,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) since: Option<Generation>,
     pub(super) source: Source,
-}
-
-/// The answer to `POST /v1/apply`.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Applied {
-    pub(super) generation: Generation,
 }
 
 /// `POST /v1/release`.

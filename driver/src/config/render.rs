@@ -7,7 +7,7 @@ use std::{fmt, ops::Range, path::PathBuf};
 use annotate_snippets::{
     Annotation, AnnotationKind, Group, Level, Renderer, Snippet, normalize_untrusted_str,
 };
-use reconciler_core::redact::Redacted;
+use reconciler_core::redact::{Redacted, shows};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -74,7 +74,7 @@ impl ConfigError {
         let renderer = if styled { Renderer::styled() } else { Renderer::plain() };
         match self {
             Self::Read(error) => {
-                let message = normalize_untrusted_str(&chain(error));
+                let message = one_line(&chain(error));
                 let group = Group::with_title(Level::ERROR.primary_title(message))
                     .element(Level::HELP.message(error.hint()));
                 renderer.render(&[group])
@@ -136,7 +136,7 @@ impl Problems {
     }
 
     fn name(&self) -> String {
-        normalize_untrusted_str(&self.path.to_string_lossy())
+        one_line(&self.path.to_string_lossy())
     }
 
     fn render(&self, renderer: &Renderer) -> String {
@@ -232,13 +232,19 @@ fn read_view(error: &ReadError) -> ProblemView {
         | ReadError::Changed { path } => (path, 0, 0),
     };
     ProblemView {
-        file: normalize_untrusted_str(&path.to_string_lossy()),
+        file: one_line(&path.to_string_lossy()),
         line,
         column,
         end: PlaceView { line, column },
-        message: normalize_untrusted_str(&chain(error)),
+        message: one_line(&chain(error)),
         hint: Some(error.hint().to_owned()),
     }
+}
+
+/// Text from elsewhere, such as a path, on one line.
+fn one_line(text: &str) -> String {
+    let shown = |c| if c == ' ' || shows(c) { c } else { char::REPLACEMENT_CHARACTER };
+    normalize_untrusted_str(text).chars().map(shown).collect()
 }
 
 /// An error with its causes on one line.

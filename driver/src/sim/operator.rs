@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::id::{Generation, PlanHash};
+use reconciler_core::id::PlanHash;
 use tokio::sync::{mpsc::UnboundedSender, oneshot};
 
 use super::{
@@ -11,11 +11,11 @@ use super::{
     story::{Group, Input},
 };
 use crate::{
-    Face, Source,
+    Consent, Face, Source,
     inbox::{Ask, Wake},
     looping::Loop,
     state::State,
-    view::{Edit, Refusal, RefusalKind, ReleaseView},
+    view::{AcceptedView, Edit, Refusal, RefusalKind, ReleaseView},
 };
 
 /// How often somebody asks again when what they saw was stale.
@@ -25,7 +25,7 @@ type Reply<T> = oneshot::Receiver<Result<T, Refusal>>;
 
 /// What was asked and is not answered.
 enum Open {
-    Change(Reply<Generation>),
+    Change(Reply<AcceptedView>),
     Look(Reply<ReleaseView>),
     Release(Reply<ReleaseView>),
 }
@@ -68,9 +68,9 @@ impl Operator {
             Open::Change(mut reply) => match reply.try_recv() {
                 Err(oneshot::error::TryRecvError::Empty) => return Some(Open::Change(reply)),
                 Err(oneshot::error::TryRecvError::Closed) => {}
-                Ok(Ok(generation)) => {
+                Ok(Ok(accepted)) => {
                     self.stage.with(|scene| {
-                        scene.book.promised = scene.book.promised.max(generation);
+                        scene.book.promised = scene.book.promised.max(accepted.generation);
                     });
                     self.done("confirmed");
                 }
@@ -132,7 +132,7 @@ impl Operator {
             Ok(plan) => {
                 let (answer, reply) = oneshot::channel();
                 let source = Source { face: Face::Cli, who: "somebody".to_owned(), typed: None };
-                let ask = Ask::Apply { edit, hash: plan.hash, source, answer };
+                let ask = Ask::Apply { edit, consent: Consent::to(plan.hash), source, answer };
                 drop(self.inbox.send(Wake::Ask(ask)));
                 Some(Open::Change(reply))
             }

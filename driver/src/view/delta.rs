@@ -30,6 +30,9 @@ pub struct RunDelta {
     /// Where that came from.
     #[serde(default)]
     pub changed_by: Option<String>,
+    /// Who that was; of the driver, and why.
+    #[serde(default)]
+    pub changed_who: Option<String>,
     /// How the run stands.
     pub state: RunState,
     /// How many nodes are wanted, without those that are switched off.
@@ -92,6 +95,7 @@ impl RunDelta {
         view.pass = self.pass;
         view.generation = self.generation;
         view.changed_by = self.changed_by;
+        view.changed_who = self.changed_who;
         view.state = self.state;
         view.want = self.want;
         view.ready = self.ready;

@@ -29,7 +29,8 @@ pub fn diff(old: RunView, new: &RunView) -> Difference {
     }
     let same_scalars = (old.pass, old.generation, &old.changed_by, old.state, old.due)
         == (new.pass, new.generation, &new.changed_by, new.state, new.due)
-        && (old.want, old.ready, &old.file) == (new.want, new.ready, &new.file);
+        && (&old.changed_who, old.want, old.ready, &old.file)
+            == (&new.changed_who, new.want, new.ready, &new.file);
     let delta = delta(old, new);
     if same_scalars && is_empty(&delta) {
         return Difference::Still;
@@ -48,6 +49,7 @@ fn delta(old: RunView, new: &RunView) -> RunDelta {
         pass: new.pass,
         generation: new.generation,
         changed_by: new.changed_by.clone(),
+        changed_who: new.changed_who.clone(),
         state: new.state,
         want: new.want,
         ready: new.ready,

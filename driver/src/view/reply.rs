@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use reconciler_core::{
     desired::ClusterShape,
-    id::{AttemptOrdinal, GroupId, LogicalNodeId, OperationId, PlanHash},
+    id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, OperationId, PlanHash},
 };
 use serde::{Deserialize, Serialize};
+
+use super::plan::PlanView;
 
 /// An edit of the desired shape.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,6 +135,16 @@ pub struct Refusal {
     pub moved: Vec<String>,
     /// What to do.
     pub hint: Option<String>,
+}
+
+/// What became of a confirmation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AcceptedView {
+    /// The generation that is live now.
+    pub generation: Generation,
+    /// The plan that was confirmed, where it is another than the one that was shown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<Box<PlanView>>,
 }
 
 /// What an agent told last of what its workload wrote.

@@ -325,6 +325,9 @@ pub struct RunView {
     /// Where that came from: `file`, `console`, `cli`, or the `driver` itself, as when an update failed.
     #[serde(default)]
     pub changed_by: Option<String>,
+    /// Who that was; of the driver, and why.
+    #[serde(default)]
+    pub changed_who: Option<String>,
     /// The last pass that did something.
     pub pass: PassNumber,
     /// When this snapshot was made.

@@ -73,6 +73,7 @@ fn refused<T: std::fmt::Debug>(result: Result<T, CallError>) -> Refusal {
     match result.unwrap_err() {
         CallError::Refused(refusal) => refusal,
         other @ (CallError::Socket { .. }
+        | CallError::Untrusted { .. }
         | CallError::Broken(_)
         | CallError::Answer(_)
         | CallError::Call(_)) => panic!("{other:?}"),
@@ -150,10 +151,36 @@ fn certificates_are_checked_on_both_sides() {
     assert!(!matches!(run.block(stranger.snapshot(None)), Ok(_) | Err(CallError::Refused(_))));
     let wary = shown(&stand.beside("others.pem"), None);
     let unchecked = run.block(wary.snapshot(None)).unwrap_err();
-    let CallError::Socket { source, .. } = &unchecked else { panic!("{unchecked:?}") };
-    assert!(source.to_string().contains("certificate"), "{source}");
+    let CallError::Untrusted { why, .. } = &unchecked else { panic!("{unchecked:?}") };
+    assert!(why.contains("none of the authorities"), "{why}");
     run.stop();
     stand.world.lawful();
+}
+
+/// Who is there and shows the wrong certificate is told apart from who is not there, by what is wrong with it.
+#[test]
+fn a_certificate_that_does_not_fit_is_told() {
+    for (name, cert_of, why) in [
+        ("authority", "ca", "that of an authority"),
+        ("elsewhere", "other.example", "not valid for name"),
+    ] {
+        let stand = Stand::new(2);
+        let papers = Papers::new(&stand, "ca.pem");
+        let (cert, key) = if cert_of == "ca" {
+            let key = papers.write("ca.key", &papers.authority.key().serialize_pem());
+            (stand.beside("ca.pem"), key)
+        } else {
+            papers.issue("server", cert_of)
+        };
+        Tokens::of(&stand.paths()).add("ada", "s", false, Timestamp::from_millis(1)).unwrap();
+        let (run, address) = listening(&stand, &ListenFiles { cert, key, client_ca: None });
+        let credentials = Credentials { ca: stand.beside("ca.pem"), token: None, cert: None };
+        let error = run.block(client(address, &credentials).snapshot(None)).unwrap_err();
+        assert!(matches!(error, CallError::Untrusted { .. }), "{name}: {error:?}");
+        assert!(error.to_string().contains(why), "{name}: {error}");
+        run.stop();
+        stand.world.lawful();
+    }
 }
 
 /// Who does not speak TLS is told nothing, and delays nothing.

@@ -10,11 +10,11 @@ use std::{
 };
 
 use driver::{
-    Begin, Offline,
+    Begin, Consent, Offline,
     view::{Edit, PlanView, RefusalKind, RunState},
 };
 
-use crate::stand::{Stand, counts, eventually};
+use crate::stand::{Stand, counts, eventually, source};
 
 /// A dry run: no driver, no lock.
 fn dry(stand: &Stand, edit: &Edit) -> PlanView {
@@ -136,6 +136,37 @@ fn a_plan_is_stale_once_the_world_moved() {
 
     let plan = run.plan(&edit).unwrap();
     run.apply(&edit, plan.hash).unwrap();
+    run.converged();
+    run.stop();
+    stand.world.lawful();
+}
+
+/// P3: who consented beforehand to whatever an edit takes has it planned and confirmed between two passes, and is told
+/// what that was; another wish is not covered by it.
+#[test]
+fn a_consent_covers_what_moves_and_no_other_wish() {
+    let stand = Stand::new(3);
+    let run = stand.up(&[("web", 2)]);
+    let edit = counts(&[("web", 3)]);
+    let plan = run.plan(&edit).unwrap();
+    stand.world.exit("web-0", 1);
+    run.until("the nodes moved", |view| view.nodes.iter().any(|node| node.attempt == 2));
+    assert_eq!(run.apply(&edit, plan.hash).unwrap_err().kind, RefusalKind::Stale);
+    let accept =
+        |edit: &Edit, consent| run.block(run.handle.accept(edit.clone(), consent, source()));
+    let consent = Consent::since(plan.hash, plan.base);
+    let accepted = accept(&edit, consent).unwrap();
+    let instead = accepted.plan.expect("another plan than the one that was shown");
+    assert_ne!(instead.hash, plan.hash);
+    assert_eq!((accepted.generation, instead.target), (plan.target, plan.target));
+    run.converged();
+    assert_eq!(run.view().ready, 3);
+
+    let refused = accept(&counts(&[("web", 1)]), consent).unwrap_err();
+    assert_eq!(refused.kind, RefusalKind::Stale);
+    let plan = run.plan(&Edit::Down).unwrap();
+    let exact = accept(&Edit::Down, Consent::since(plan.hash, plan.base)).unwrap();
+    assert_eq!(exact.plan, None, "what was shown is not told again");
     run.converged();
     run.stop();
     stand.world.lawful();

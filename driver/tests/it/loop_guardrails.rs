@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver::{
-    Begin, Source,
+    Begin, Consent, Source,
     view::{Edit, RefusalKind},
 };
 use reconciler_core::desired::{Deed, Demand, Guardrail};
@@ -79,6 +79,8 @@ fn a_name_that_is_wanted_must_be_typed_whoever_applies() {
         assert_eq!(refusal.kind, RefusalKind::Forbidden, "{typed:?}");
         assert!(refusal.message.contains("it holds the accounts"), "{refusal:?}");
         assert!(refusal.hint.unwrap().contains("--typed db"));
+        let consent = Consent::since(plan.hash, plan.base);
+        assert!(run.block(client.accept(edit.clone(), consent, source.clone())).is_err());
         assert!(run.block(client.apply(edit.clone(), plan.hash, source)).is_err());
     }
     let typed = Source { typed: Some("db".to_owned()), ..source() };

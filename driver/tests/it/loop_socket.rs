@@ -25,6 +25,7 @@ fn refused<T: std::fmt::Debug>(result: Result<T, CallError>) -> Refusal {
     match result.unwrap_err() {
         CallError::Refused(refusal) => refusal,
         other @ (CallError::Socket { .. }
+        | CallError::Untrusted { .. }
         | CallError::Broken(_)
         | CallError::Answer(_)
         | CallError::Call(_)) => panic!("{other:?}"),

@@ -37,6 +37,7 @@ pub(crate) fn steady(n: usize) -> io::Result<RunView> {
         }),
         generation: Generation::new(1),
         changed_by: None,
+        changed_who: None,
         pass: PassNumber::new(1_000),
         at: Timestamp::from_millis(AT),
         state: RunState::Converged,

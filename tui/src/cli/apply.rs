@@ -11,10 +11,9 @@ use reconciler_core::id::PlanHash;
 
 use super::{
     context::Context,
-    converge,
+    converge::{self, Way},
     exit::{Exit, Failure, Outcome, chain},
     flags::Going,
-    plan,
 };
 
 /// Largest kept plan that is read: that of some hundred thousand steps.
@@ -36,18 +35,19 @@ pub(crate) async fn run(context: &Context, confirm: Confirm, going: &Going) -> O
         }
         (None, None) => return Err(Failure::new(Exit::Usage, "no plan is confirmed")),
     };
+    let way = Way::new(context, going);
     let edit = context.file_edit()?;
     let Some((path, kept)) = kept else {
-        return converge::confirmed(context, edit, hash, going).await;
+        return converge::confirmed(&way, edit, hash).await;
     };
-    let present = plan::dry_run(context, &edit).await?;
+    let present = way.planned(&edit).await?;
     if present.hash == hash && !kept.is_shown_as(&present) {
         return Err(edited(format!(
             "{}: it does not show what its hash stands for",
             path.display()
         )));
     }
-    let outcome = converge::confirmed(context, edit, hash, going).await;
+    let outcome = converge::confirmed(&way, edit, hash).await;
     outcome.map_err(|failure| {
         if failure.exit != Exit::Stale || present.hash == hash {
             return failure;

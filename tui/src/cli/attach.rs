@@ -20,7 +20,7 @@ pub(crate) fn is_gone(error: &CallError) -> bool {
     match error {
         CallError::Broken(_) | CallError::Socket { .. } => true,
         CallError::Refused(refusal) => refusal.kind == RefusalKind::Unavailable,
-        CallError::Answer(_) | CallError::Call(_) => false,
+        CallError::Untrusted { .. } | CallError::Answer(_) | CallError::Call(_) => false,
     }
 }
 

@@ -4,7 +4,7 @@ use driver::view::Edit;
 
 use super::{
     context::Context,
-    converge,
+    converge::{self, Way},
     exit::{Exit, Outcome},
     flags::{Confirming, Going},
     plan, plan_text,
@@ -18,14 +18,15 @@ pub(crate) async fn run(
     how: &Confirming,
     going: &Going,
 ) -> Outcome {
+    let way = Way::new(context, going);
     if how.dry_run {
-        let found = plan::dry_run(context, &edit).await?;
+        let found = way.planned(&edit).await?;
         let next = context.command(&format!("{words} {}", plan_text::confirmation(&found)));
         plan::show(context, &found, &next)?;
         return Ok(Exit::Done);
     }
     match how.confirm {
-        Some(hash) => converge::confirmed(context, edit, hash, going).await,
-        None => converge::change(context, edit, words, going).await,
+        Some(hash) => converge::confirmed(&way, edit, hash).await,
+        None => converge::change(way, edit, words).await,
     }
 }

@@ -1,26 +1,16 @@
 //! `levelhead completions`: a completion script for a shell, which asks for live names.
 
-use std::io::{self, Write as _};
-
 use clap::{Command, CommandFactory as _};
 use clap_complete::Shell;
 
-use super::{
-    args::Cli,
-    exit::{Exit, Failure, Outcome},
-};
+use super::{args::Cli, out};
 
 /// Prints the script.
-pub(crate) fn run(shell: Shell) -> Outcome {
+pub(crate) fn run(shell: Shell) {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut shown(&Cli::command()), "levelhead", &mut script);
     script.extend_from_slice(live(shell).as_bytes());
-    match io::stdout().lock().write_all(&script) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Failure::internal("the script cannot be written", &error))
-        }
-        Ok(()) | Err(_) => Ok(Exit::Done),
-    }
+    out::raw(&script);
 }
 
 /// The command without what its help hides: a shell offers what a person is told of.

@@ -268,6 +268,7 @@ fn refusal(error: CallError) -> Refusal {
     match error {
         CallError::Refused(refusal) => refusal,
         error @ (CallError::Socket { .. }
+        | CallError::Untrusted { .. }
         | CallError::Broken(_)
         | CallError::Answer(_)
         | CallError::Call(_)) => Refusal {

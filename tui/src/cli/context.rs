@@ -11,7 +11,7 @@ use checkpoint::paths::StatePaths;
 use driver::{
     AgentPlace, Begin, Content, Driver, Followed, Link, Offline, Options,
     api::{CallError, Client},
-    config::{self, Catalogue, Confirm, Loaded},
+    config::{self, Catalogue, Confirm, Loaded, ProblemView},
     start, system_clock,
     view::Edit,
 };
@@ -19,12 +19,15 @@ use driver::{
 use executor::secret::Secrets;
 use reconciler_core::{
     desired::ClusterShape,
-    id::{RunName, Uuid},
+    id::{ProviderName, RunName, Uuid},
     limits,
 };
 
+use tokio::time::Instant;
+
 use super::{
     absolute::absolute,
+    attach::{DRIVERS_TRIED, is_gone},
     exit::{Exit, Failure, chain},
     global::Global,
     greet, logging, out,
@@ -32,9 +35,10 @@ use super::{
 };
 use crate::place::Place;
 
-/// How often a driver that breaks a call off is asked again.
-const ATTACH_TRIES: u32 = 40;
-/// Time between two of these.
+/// How long a driver may have its lock without answering: as long as one that stops waits for what is under way and for
+/// who reads its last answer, and a good while more.
+const ENDING_BOUND: Duration = Duration::from_secs(15);
+/// Time between two tries to reach it.
 const ATTACH_PERIOD: Duration = Duration::from_millis(25);
 
 /// A verb's surroundings.
@@ -125,6 +129,12 @@ impl Context {
         })
     }
 
+    /// What a driver, or a plan without one, waits for before `thing`: the first look at every provider.
+    pub(crate) fn first_look(&self, thing: &str) -> String {
+        let names: Vec<&str> = self.loaded.providers.keys().map(ProviderName::as_str).collect();
+        format!("{thing} (each provider is looked at before: {})", names.join(", "))
+    }
+
     /// Where relative paths of the file start.
     pub(crate) fn base_dir(&self) -> PathBuf {
         let dir = self.file.parent().filter(|dir| !dir.as_os_str().is_empty());
@@ -159,10 +169,12 @@ impl Context {
             }
             Err(error) => {
                 let first = error.to_views().into_iter().next();
-                Err(first.map_or_else(
-                    || error.to_string(),
-                    |view| format!("line {}: {}", view.line, view.message),
-                ))
+                // A file that could not be read has no place.
+                let told = |view: ProblemView| match view.line {
+                    0 => view.message,
+                    line => format!("line {line}: {}", view.message),
+                };
+                Err(first.map_or_else(|| error.to_string(), told))
             }
         };
         Followed { path: self.file.clone(), load: Arc::new(load) }
@@ -183,27 +195,42 @@ impl Context {
 
     /// The driver that has the run, if one has; it has answered once.
     ///
-    /// A driver that is killed may hold its lock and its socket a moment longer, in a process that it was just
-    /// starting. What breaks off there was never taken up, so the lock is asked again.
+    /// A driver that ends holds its lock longer than its socket, and one that is killed may hold both a moment longer,
+    /// in a process that it was just starting. Nothing is taken up there any more, so the lock is asked again.
     pub(crate) async fn attached(&self) -> Result<Option<Link>, Failure> {
         if let Some(Named { client, .. }) = &self.named {
             client.answers().await?;
             return Ok(Some(Link::Attached(client.clone())));
         }
         let client = Client::new(self.paths.socket());
-        for _ in 1..ATTACH_TRIES {
-            if !self.is_driven()? {
-                return Ok(None);
-            }
+        let patience = Instant::now() + ENDING_BOUND;
+        while self.is_driven()? {
             match greet::answer(&self.paths, &client).await? {
                 Ok(()) => return Ok(Some(Link::Attached(client))),
-                Err(CallError::Broken(_)) => tokio::time::sleep(ATTACH_PERIOD).await,
-                Err(_) if !self.is_driven()? => return Ok(None),
-                Err(error) => return Err(error.into()),
+                Err(error) if !is_gone(&error) || Instant::now() >= patience => {
+                    return Err(error.into());
+                }
+                Err(_gone) => tokio::time::sleep(ATTACH_PERIOD).await,
             }
         }
-        // It breaks every call off: the next one tells.
-        Ok(Some(Link::Attached(client)))
+        Ok(None)
+    }
+
+    /// What the driver that has the run answers; nothing where none has it. Where one ends before it answers, whoever
+    /// has the run then is asked the same, so that only what changes nothing is asked for like this.
+    pub(crate) async fn asked<T>(
+        &self,
+        ask: impl AsyncFn(&Link) -> Result<T, CallError>,
+    ) -> Result<Option<Result<T, CallError>>, Failure> {
+        for _ in 1..DRIVERS_TRIED {
+            let Some(link) = self.attached().await? else { return Ok(None) };
+            match ask(&link).await {
+                Err(error) if self.named.is_none() && is_gone(&error) => {}
+                answer => return Ok(Some(answer)),
+            }
+        }
+        let Some(link) = self.attached().await? else { return Ok(None) };
+        Ok(Some(ask(&link).await))
     }
 
     /// Takes the run with a driver of this process.

@@ -72,12 +72,14 @@ pub(crate) struct Failure {
     pub(crate) exit: Exit,
     /// A lower-case fragment with its causes.
     pub(crate) message: String,
-    /// More lines, such as what moved; printed as they are.
+    /// What was quoted to show where it is wrong, ready for the terminal.
+    pub(crate) excerpt: Option<String>,
+    /// More lines, such as what moved.
     pub(crate) details: Vec<String>,
     /// The command or deed that helps.
     pub(crate) hint: Option<String>,
     /// The same for programs, where there is more to say.
-    pub(crate) json: Option<serde_json::Value>,
+    pub(crate) json: Option<Box<serde_json::Value>>,
 }
 
 /// What a verb comes to.
@@ -86,7 +88,14 @@ pub(crate) type Outcome = Result<Exit, Failure>;
 impl Failure {
     /// A failure without more to say.
     pub(crate) fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self { exit, message: message.into(), details: Vec::new(), hint: None, json: None }
+        Self {
+            exit,
+            message: message.into(),
+            excerpt: None,
+            details: Vec::new(),
+            hint: None,
+            json: None,
+        }
     }
 
     /// Adds what helps.
@@ -109,7 +118,8 @@ impl Failure {
         let this = self.helped();
         let hint = this.hint.map(|hint| place.text(&hint));
         let details = this.details.iter().map(|detail| place.text(detail)).collect();
-        Self { details, hint, ..this }
+        let excerpt = this.excerpt.map(|excerpt| place.text(&excerpt));
+        Self { excerpt, details, hint, ..this }
     }
 
     /// A failure of the program's own doing or of its surroundings.
@@ -162,6 +172,8 @@ impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Refused(refusal) => refusal.into(),
+            CallError::Untrusted { .. } => Self::new(Exit::Unavailable, chain(&error))
+                .hint("see that its --tls-cert is for this host and signed by what --ca names"),
             CallError::Socket { .. }
             | CallError::Broken(_)
             | CallError::Answer(_)
@@ -266,8 +278,8 @@ impl From<ConfigError> for Failure {
                 "mend the places above, then `levelhead validate`",
             ),
         };
-        let details = vec![error.render(styled).trim_end().to_owned()];
-        let json = Some(error.to_json());
-        Self { details, json, ..Self::new(Exit::Invalid, message) }.hint(hint)
+        let excerpt = Some(error.render(styled).trim_end().to_owned());
+        let json = Some(Box::new(error.to_json()));
+        Self { excerpt, json, ..Self::new(Exit::Invalid, message) }.hint(hint)
     }
 }

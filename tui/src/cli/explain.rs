@@ -40,10 +40,11 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
 async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>, Failure> {
     let unknown =
         |refusal: Refusal| Failure::new(Exit::Invalid, refusal.message).hint("levelhead status");
-    if let Some(link) = context.attached().await? {
-        return link.explain(subject).await.map_err(|error| match error {
+    if let Some(answer) = context.asked(async |link| link.explain(subject).await).await? {
+        return answer.map_err(|error| match error {
             CallError::Refused(refusal) => unknown(refusal),
             CallError::Socket { .. }
+            | CallError::Untrusted { .. }
             | CallError::Broken(_)
             | CallError::Answer(_)
             | CallError::Call(_) => error.into(),

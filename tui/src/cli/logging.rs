@@ -21,6 +21,7 @@ use tracing_subscriber::{
 use super::{
     exit::{Exit, Failure},
     values::LogFormat,
+    visible,
 };
 
 /// Log files that are kept, one a day.
@@ -60,16 +61,29 @@ pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Gua
     let to_stderr = stderr.map(|format| match format {
         LogFormat::Text => {
             let styled = super::style::stderr_is_styled();
-            tracing_subscriber::fmt::layer().with_ansi(styled).with_writer(std::io::stderr).boxed()
+            tracing_subscriber::fmt::layer().with_ansi(styled).with_writer(|| Visible).boxed()
         }
-        LogFormat::Json => {
-            tracing_subscriber::fmt::layer().json().with_writer(std::io::stderr).boxed()
-        }
+        LogFormat::Json => tracing_subscriber::fmt::layer().json().with_writer(|| Visible).boxed(),
     });
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_unset| EnvFilter::new("info"));
     let subscriber = tracing_subscriber::registry().with(filter).with(to_files).with(to_stderr);
     subscriber.try_init().map_err(|error| fail(&error))?;
     Ok(Guard { _files: guard })
+}
+
+/// Stderr, as a terminal may be given what paths and names hold; each line comes whole.
+struct Visible;
+
+impl Write for Visible {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let text = visible::styled(&String::from_utf8_lossy(bytes));
+        io::stderr().lock().write_all(text.as_bytes())?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().lock().flush()
+    }
 }
 
 /// Log files that only their user may read: the appender makes one a day, with the mode of the umask.

@@ -20,7 +20,7 @@ use super::{
     exit::{Exit, Failure, Outcome},
     logs_agent,
     logs_elsewhere::{self, Wish},
-    logs_shown::show,
+    logs_shown::{nothing_written, show},
     out,
     signals::{Stops, exit_of},
 };
@@ -60,6 +60,7 @@ pub(crate) async fn run(context: &Context, slot: &str, follow: bool, lines: usiz
             return if printed { Ok(Exit::Done) } else { Err(nothing().hint("levelhead status")) };
         }
     }
+    let mut wrote = false;
     loop {
         let paths = paths(context, &slot);
         for path in paths {
@@ -72,8 +73,13 @@ pub(crate) async fn run(context: &Context, slot: &str, follow: bool, lines: usiz
             };
             let (mut file, text) = more(&path, known, lines, &secrets).map_err(cannot)?;
             let last = if follow { String::new() } else { file.cleaner.finish() };
-            show(context, &path, &(text + &last), first);
+            let text = text + &last;
+            wrote |= !text.is_empty();
+            show(context, &path, &text, first);
             read.push(file);
+        }
+        if !follow && !wrote {
+            nothing_written(&slot);
         }
         if !follow || out::nobody_reads() {
             return Ok(Exit::Done);

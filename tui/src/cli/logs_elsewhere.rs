@@ -12,7 +12,7 @@ use reconciler_core::id::{LogicalNodeId, ProviderName};
 use super::{
     context::Context,
     exit::{Exit, Failure},
-    logs_shown::show,
+    logs_shown::{nothing_written, show},
 };
 
 /// How much is asked for.
@@ -82,6 +82,9 @@ impl Source<'_> {
         for (source, one) in &mut sources {
             let text = one.cleaner.finish();
             one.show(context, source, &text);
+        }
+        if !sources.is_empty() && sources.values().all(|one| !one.is_named) {
+            nothing_written(slot);
         }
         read.map(|()| !sources.is_empty()).map_err(|why| {
             Failure::new(Exit::Unavailable, format!("the output of {slot} cannot be read: {why}"))

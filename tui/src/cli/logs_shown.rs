@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use reconciler_core::id::LogicalNodeId;
+
 use super::{context::Context, out};
 
 /// Prints text of a file or another source; its name comes before the first of it.
@@ -16,6 +18,11 @@ pub(super) fn show(context: &Context, path: &Path, text: &str, first: bool) {
         out::note(format!("== {}", path.display()));
     }
     out::raw(plain(text).as_bytes());
+}
+
+/// Says that a node is there and wrote nothing, so that silence is not taken for a fault.
+pub(super) fn nothing_written(slot: &LogicalNodeId) {
+    out::note(format!("{slot} has written nothing"));
 }
 
 /// Text that cannot move a cursor or colour a terminal; line ends and tabs stay.

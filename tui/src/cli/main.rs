@@ -1,6 +1,10 @@
 //! From the words on the command line to an exit code.
 
-use std::{io::IsTerminal as _, path::Path, process::ExitCode};
+use std::{
+    io::{IsTerminal as _, Write as _},
+    path::Path,
+    process::ExitCode,
+};
 
 use clap::{Parser as _, error::ErrorKind};
 use driver::config::Catalogue;
@@ -21,7 +25,7 @@ use super::{
     recovery_args::RecoveryCommand,
     release, runs, scale, status, style, token, up, update, validate,
     values::{LogFormat, Screen},
-    wait, watch,
+    visible, wait, watch,
 };
 use crate::place::Place;
 
@@ -67,10 +71,23 @@ const fn logs_json(verb: &Verb) -> bool {
 }
 
 fn usage(error: &clap::Error) -> ExitCode {
-    // Where stderr is gone there is nobody to tell.
-    drop(error.print());
-    let asked_for = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
-    out::code(if asked_for { Exit::Done } else { Exit::Usage })
+    if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
+        out::wrote(error.print().and_then(|()| std::io::stdout().flush()));
+        return ended(Ok(out::code(Exit::Done)), false);
+    }
+    // It quotes what was typed, which may be anything: it is made anew of words that can be told.
+    let words = std::env::args_os().map(|word| visible::line(&word.to_string_lossy()).into_owned());
+    let again = Cli::try_parse_from(words).err();
+    let error = again.as_ref().unwrap_or(error);
+    // What comes from the environment stands in it as it is.
+    let plain = error.render().to_string();
+    if plain.lines().all(|line| visible::line(line) == line) {
+        // Where stderr is gone there is nobody to tell.
+        drop(error.print());
+    } else {
+        out::told(plain.trim_end());
+    }
+    out::code(Exit::Usage)
 }
 
 fn run(verb: Verb, global: &Global, catalogue: &Catalogue) -> Result<ExitCode, Failure> {
@@ -95,7 +112,10 @@ fn alone(verb: AloneVerb, global: &Global, catalogue: &Catalogue) -> Outcome {
             journal::run(verb, global)
         }
         AloneVerb::Config(verb) => config::run(&verb, global.json),
-        AloneVerb::Completions { shell } => completions::run(shell),
+        AloneVerb::Completions { shell } => {
+            completions::run(shell);
+            Ok(Exit::Done)
+        }
         AloneVerb::Man { dir } => man::run(dir.as_deref()),
         AloneVerb::Node { port } => node::run(port),
     }

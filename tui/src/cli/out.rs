@@ -1,4 +1,5 @@
-//! Printing: what goes to stdout and stderr. How times and styles look stands in `style`.
+//! Printing: what goes to stdout and stderr, and nothing of it steers a terminal. How times and styles look stands in
+//! `style`, how text is made harmless in `visible`.
 
 use std::{
     io::{self, Write as _},
@@ -7,7 +8,10 @@ use std::{
 
 use serde::Serialize;
 
-use super::exit::{Exit, Failure};
+use super::{
+    exit::{Exit, Failure},
+    visible,
+};
 
 /// What became of stdout: it works, its reader went away, or it takes nothing more.
 static STDOUT: AtomicU8 = AtomicU8::new(WORKS);
@@ -19,7 +23,7 @@ const LOST: u8 = 2;
 
 /// Prints one line of data. A reader that went away ends the printing, not the program.
 pub(crate) fn line(text: impl AsRef<str>) {
-    wrote(writeln!(io::stdout().lock(), "{}", text.as_ref()));
+    wrote(writeln!(io::stdout().lock(), "{}", visible::lines(text.as_ref())));
 }
 
 /// Prints data as it is.
@@ -28,7 +32,8 @@ pub(crate) fn raw(bytes: &[u8]) {
     wrote(stdout.write_all(bytes).and_then(|()| stdout.flush()));
 }
 
-fn wrote(result: io::Result<()>) {
+/// Notes what became of something that was printed.
+pub(crate) fn wrote(result: io::Result<()>) {
     if let Err(error) = result {
         let gone = error.kind() == io::ErrorKind::BrokenPipe;
         STDOUT.fetch_max(if gone { READER_GONE } else { LOST }, Ordering::Relaxed);
@@ -48,7 +53,7 @@ pub(crate) fn was_lost() -> bool {
 /// Prints one line for the person at the terminal; nothing once stderr is a program's.
 pub(crate) fn note(text: impl AsRef<str>) {
     if !QUIET.load(Ordering::Relaxed) {
-        said(text);
+        said(&visible::line(text.as_ref()));
     }
 }
 
@@ -57,8 +62,15 @@ pub(crate) fn be_quiet() {
     QUIET.store(true, Ordering::Relaxed);
 }
 
-fn said(text: impl AsRef<str>) {
-    drop(writeln!(io::stderr().lock(), "{}", text.as_ref()));
+/// Tells the person at the terminal a text of several lines that somebody else made, such as an excerpt.
+pub(crate) fn told(text: &str) {
+    for line in text.lines() {
+        note(line);
+    }
+}
+
+fn said(text: &str) {
+    drop(writeln!(io::stderr().lock(), "{text}"));
 }
 
 /// Prints one JSON document on one line.
@@ -72,16 +84,23 @@ pub(crate) fn json(value: &impl Serialize) -> Result<(), Failure> {
 /// Prints why a verb failed.
 pub(crate) fn failure(failure: &Failure, as_json: bool) {
     if as_json {
+        let short = |text: &String| visible::short(text).into_owned();
+        let details = || failure.details.iter().map(short).collect();
+        let json = failure.json.clone().map(|json| visible::shortened(*json));
         let value = serde_json::json!({
             "error": {
                 "code": failure.exit as u8,
-                "message": failure.message,
-                "details": failure.json.clone().unwrap_or_else(|| failure.details.clone().into()),
-                "hint": failure.hint,
+                "message": short(&failure.message),
+                "details": json.unwrap_or_else(details),
+                "hint": failure.hint.as_ref().map(short),
             }
         });
-        said(value.to_string());
+        said(&visible::lines(&value.to_string()));
         return;
+    }
+    // It was made for a terminal, styles included.
+    for line in failure.excerpt.iter().flat_map(|excerpt| excerpt.lines()) {
+        said(&visible::styled(&visible::short(line)));
     }
     for detail in &failure.details {
         note(detail);

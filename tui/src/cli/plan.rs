@@ -8,7 +8,6 @@ use driver::{
 use reconciler_core::id::PlanHash;
 
 use super::{
-    attach,
     context::Context,
     exit::{Exit, Failure, Outcome},
     out, plan_text,
@@ -37,13 +36,8 @@ fn unseen(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
 
 /// Plans `edit` without changing anything: by the driver that runs, or on a look of our own.
 pub(crate) async fn dry_run(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
-    for tried in 1.. {
-        let Some(link) = context.attached().await? else { break };
-        match link.plan(edit.clone()).await {
-            // It ended before it answered: whoever has the run then is asked.
-            Err(error) if attach::is_gone(&error) && tried < attach::DRIVERS_TRIED => {}
-            answer => return Ok(context.place.plan(answer?)),
-        }
+    if let Some(answer) = context.asked(async |link| link.plan(edit.clone()).await).await? {
+        return Ok(context.place.plan(answer?));
     }
     let options = context.options(Begin::Waiting, std::time::Duration::ZERO);
     Ok(context.place.plan(Offline::open(&context.paths)?.plan(&options, edit).await?))

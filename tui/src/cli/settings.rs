@@ -120,8 +120,11 @@ fn place_of(text: &str, at: usize) -> (usize, usize) {
 type Problem = (Range<usize>, String);
 
 fn parse(text: &str) -> Result<Settings, Vec<Problem>> {
-    let root = DeTable::parse(text)
-        .map_err(|error| vec![(error.span().unwrap_or_default(), error.message().to_owned())])?;
+    let (root, errors) = DeTable::parse_recoverable(text);
+    let broken = errors
+        .into_iter()
+        .map(|error| (error.span().unwrap_or(text.len()..text.len()), error.message().to_owned()));
+    let broken: Vec<Problem> = broken.collect();
     let (mut bound, mut problems) = (Vec::new(), Vec::new());
     for (name, value) in root.get_ref() {
         match (name.get_ref().as_ref(), value.get_ref().as_table()) {
@@ -134,18 +137,25 @@ fn parse(text: &str) -> Result<Settings, Vec<Problem>> {
             }
         }
     }
-    if !problems.is_empty() {
-        return Err(problems);
-    }
     // In the order of the file, so that the later of two that clash is the one that is told.
     bound.sort_by_key(|(span, _): &(Range<usize>, Remap)| span.start);
-    let lines = bound.iter().map(|(span, _)| place_of(text, span.start).0).collect();
     let (spans, remaps): (Vec<_>, Vec<_>) = bound.into_iter().unzip();
-    let made = Keymap::with(&remaps).map_err(|errors| {
-        let place = |at: usize| spans.get(at).cloned().unwrap_or_default();
-        errors.into_iter().map(|(at, error)| (place(at), error.to_string())).collect::<Vec<_>>()
-    })?;
-    Ok(Settings { keys: made, lines })
+    let line = |span: &Range<usize>| place_of(text, span.start).0;
+    match Keymap::with(&remaps) {
+        Ok(keys) if problems.is_empty() && broken.is_empty() => {
+            return Ok(Settings { keys, lines: spans.iter().map(line).collect() });
+        }
+        Ok(_) => {}
+        Err(errors) => problems.extend(errors.into_iter().map(|(at, error)| {
+            let span = spans.get(at).cloned().unwrap_or_default();
+            (span, error.to_string())
+        })),
+    }
+    // What else seems wrong in a line that is no TOML only follows from that.
+    problems.retain(|(span, _)| broken.iter().all(|(at, _)| line(at) != line(span)));
+    problems.extend(broken);
+    problems.sort_by_key(|(span, _)| span.start);
+    Err(problems)
 }
 
 fn keys(scopes: &DeTable<'_>, bound: &mut Vec<(Range<usize>, Remap)>, problems: &mut Vec<Problem>) {
@@ -156,6 +166,7 @@ fn keys(scopes: &DeTable<'_>, bound: &mut Vec<(Range<usize>, Remap)>, problems: 
             continue;
         };
         for (action, value) in actions {
+            let known = problems.len();
             let mut keys: Vec<Key> = Vec::new();
             for (span, word) in words(value, problems) {
                 match word.parse() {
@@ -167,7 +178,12 @@ fn keys(scopes: &DeTable<'_>, bound: &mut Vec<(Range<usize>, Remap)>, problems: 
                 }
             }
             let (scope, name) = (scope.get_ref().to_string(), action.get_ref().to_string());
-            bound.push((action.span(), Remap { scope, action: name, keys }));
+            if problems.len() == known {
+                bound.push((action.span(), Remap { scope, action: name, keys }));
+            } else if let Err(error) = Keymap::knows(&scope, &name) {
+                // Keys that could not be read say nothing of the rest.
+                problems.push((action.span(), error.to_string()));
+            }
         }
     }
 }
@@ -232,6 +248,7 @@ mod tests {
             ("[keys.panes]\nplan = \"Ctrl-B\"\n", 2, 1, "belongs to the terminal"),
             ("colour = true\n", 1, 1, "unknown setting"),
             ("[keys.panes\n", 1, 12, ""),
+            ("[keys.panes]\nplam = \"alt-p\"\n", 2, 1, "`plam` is no action"),
         ] {
             let problems = refused(text);
             let found = problems
@@ -239,5 +256,15 @@ mod tests {
                 .any(|(l, c, what)| (*l, *c) == (line, column) && what.contains(word));
             assert!(found, "{text:?}: {problems:?}");
         }
+    }
+
+    /// Mistakes of every kind are told at once, in the order of the file; none of them hides another.
+    #[test]
+    fn all_that_is_wrong_is_told_at_once() {
+        let text = "colour = true\n[keys.panes]\nproblems = \"p\"\nplam = \"z\"\nzone = \"alt-p\"\n\
+                    help = \"Ctrl-B\"\n\
+                    open = nonsense\n[keys.pains]\nx = \"z\"\n[keys.panes]\n";
+        let lines: Vec<usize> = refused(text).into_iter().map(|(line, ..)| line).collect();
+        assert_eq!(lines, [1, 3, 4, 5, 6, 7, 9, 10], "{:?}", refused(text));
     }
 }

@@ -95,8 +95,10 @@ fn fixture(context: &Context) -> Outcome {
 
 /// The run as it is seen now.
 pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
-    let Some(link) = context.attached().await? else { return journaled(context) };
-    let view = link.view(None).await?;
+    let Some(view) = context.asked(async |link| link.view(None).await).await? else {
+        return journaled(context);
+    };
+    let view = view?;
     Ok(Arc::new(completed(context, Arc::unwrap_or_clone(view))))
 }
 

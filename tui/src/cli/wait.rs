@@ -7,13 +7,14 @@ use driver::{
     api::Seen,
     view::{OutstandingView, RunState, RunView, WaitsForView},
 };
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{sleep, sleep_until, timeout_at};
 
 use super::{
     attach::is_gone,
     context::Context,
     exit::{Exit, Failure, Outcome},
     out,
+    patience::Patience,
     signals::{Stops, exit_of},
     values::Awaited,
 };
@@ -23,16 +24,17 @@ const RETRY_PERIOD: Duration = Duration::from_millis(100);
 
 /// Waits for `what`, at most as long as `patience`.
 pub(crate) async fn run(context: &Context, what: &Awaited, patience: Duration) -> Outcome {
-    let deadline = Instant::now() + patience;
+    let patience = Patience::of(patience);
     let mut stops = Stops::listen()?;
     tokio::select! {
-        outcome = awaited(context, what, deadline) => outcome,
+        outcome = awaited(context, what, patience) => outcome,
         reason = stops.requested() => Ok(exit_of(reason)),
     }
 }
 
-async fn awaited(context: &Context, what: &Awaited, deadline: Instant) -> Outcome {
-    let link = match context.attached().await {
+async fn awaited(context: &Context, what: &Awaited, patience: Patience) -> Outcome {
+    let deadline = patience.until();
+    let link = match patience.wait("the driver's answer", context.attached()).await? {
         Ok(Some(link)) => link,
         _ if *what == Awaited::Driver => {
             let found = timeout_at(deadline, driver(context)).await;

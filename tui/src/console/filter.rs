@@ -197,6 +197,7 @@ fn age(rest: &str) -> Result<Option<Test>, String> {
 fn texts(node: &NodeView, asked: impl Fn(&str) -> bool) -> bool {
     asked(&node.slot.to_string())
         || asked(stage::word_of(node))
+        || asked(node.stage.as_str())
         || node.hold.is_some_and(|code| asked(code.as_str()))
         || asked(&node.reason)
         || node.last_error.as_ref().is_some_and(|error| asked(error))

@@ -17,19 +17,19 @@ pub const fn letter(stage: StageName) -> char {
     }
 }
 
-/// The word of a stage, at most nine columns wide.
+/// The word of a stage where there are nine columns: that part of its name which says most.
 pub const fn word(stage: StageName) -> &'static str {
     match stage {
         StageName::New => "new",
-        StageName::LeaseRequested => "leasing",
-        StageName::LeaseCreated => "leased",
+        StageName::LeaseRequested => "requested",
+        StageName::LeaseCreated => "created",
         StageName::EndpointKnown => "endpoint",
-        StageName::BootstrapRunning => "boot",
+        StageName::BootstrapRunning => "bootstrap",
         StageName::SwactorJoined => "joined",
-        StageName::HandedOff => "handedoff",
+        StageName::HandedOff => "handed",
         StageName::Dormant => "dormant",
         StageName::Failed => "FAILED",
-        StageName::Destroyed => "gone",
+        StageName::Destroyed => "destroyed",
     }
 }
 
@@ -38,10 +38,10 @@ pub const fn told(letter: char) -> &'static str {
     match letter {
         '.' => "not there",
         'N' => "new",
-        'L' => "leased",
-        'E' => "endpoint",
-        'B' => "boot",
-        'H' => "handed off",
+        'L' => "lease-created",
+        'E' => "endpoint-known",
+        'B' => "bootstrap-running",
+        'H' => "handed-off",
         'd' => "dormant",
         'F' => "failed",
         '?' => "held",
@@ -59,6 +59,11 @@ pub const fn word_of(node: &NodeView) -> &'static str {
     } else {
         word(node.stage)
     }
+}
+
+/// The same where there is room: a stage by its whole name.
+pub const fn name_of(node: &NodeView) -> &'static str {
+    if node.hold.is_some() || node.deleting { word_of(node) } else { node.stage.as_str() }
 }
 
 /// The letter for a node as a whole.

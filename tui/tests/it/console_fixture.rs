@@ -212,6 +212,7 @@ pub(crate) fn run_view() -> RunView {
         }),
         generation: Generation::new(42),
         changed_by: Some("cli".to_owned()),
+        changed_who: Some("op:ada".to_owned()),
         pass: PassNumber::new(418),
         at: ago(0),
         state: RunState::Converging,

@@ -43,6 +43,27 @@ fn another_key_does_it_and_the_old_one_does_nothing() {
     assert!(matches!(console.key(Key::Ctrl('p')).as_slice(), [Cmd::Plan { .. }]));
 }
 
+/// A count that no group may have is refused with the bound, however it is asked for, and never made another one.
+#[test]
+fn a_count_beyond_the_bound_is_refused_and_told() {
+    for digits in ["100001", "99999999", "999999999999999"] {
+        let mut console = Console::with(options(), 120, 36, run_view());
+        console.key(Key::Char('='));
+        digits.chars().for_each(|digit| drop(console.key(Key::Char(digit))));
+        console.key(Key::Enter);
+        let told = shown(&console);
+        assert!(told.contains("a group has at most 100000 nodes"), "{told}");
+        console.key(Key::Esc);
+        assert!(shown(&console).contains("no draft"), "{}", shown(&console));
+
+        console.key(Key::Char(':'));
+        format!("scale cpu-batch {digits}").chars().for_each(|c| drop(console.key(Key::Char(c))));
+        console.key(Key::Enter);
+        assert!(shown(&console).contains("a group has at most 100000 nodes"), "{digits}");
+        assert!(shown(&console).contains("no draft"), "{}", shown(&console));
+    }
+}
+
 #[test]
 fn footer_help_and_boxes_tell_the_keys_as_they_are_bound() {
     let mut console = remapped();

@@ -11,6 +11,16 @@ use crate::console_fixture::{ago, node, run_view};
 
 const LETTERS: [char; 10] = ['.', 'N', 'L', 'E', 'B', 'H', 'd', 'F', '?', 'X'];
 
+/// One set of words: what the console has room for is a part of the name that every other output has.
+#[test]
+fn the_word_of_a_stage_is_a_part_of_its_name() {
+    for stage in StageName::ALL {
+        let word = word(stage);
+        assert!(stage.as_str().contains(&word.to_lowercase()), "{word} for {}", stage.as_str());
+        assert!(word.len() <= 9, "{word} has its column");
+    }
+}
+
 /// D1: a pass takes a node one step or none.
 #[test]
 fn no_step_forward_may_be_left_out() {

@@ -28,7 +28,7 @@ fn a_step_back_shows_where_every_node_stood_then() {
     assert!(shown.contains("HISTORY pass 417, 1 back"), "{shown}");
     assert!(!shown.contains("LIVE") && !shown.contains("CONVERGING"), "{shown}");
     let row = row(&console, "gpu-workers-10").unwrap();
-    assert!(row.contains("leased") && row.contains("#-@-.-.-."), "{row}");
+    assert!(row.contains("created") && row.contains("#-@-.-.-."), "{row}");
     console.key(Key::Char('['));
     assert!(text(&console).contains("HISTORY pass 416"));
     console.key(Key::Char('['));
@@ -94,7 +94,9 @@ fn a_pass_tells_what_it_moved() {
     console.type_in("3");
     console.key(Key::Enter);
     let shown = text(&console);
-    for told in ["Pass 418", "woken by observation", "gpu-workers-10  leased -> endpoint"] {
+    for told in
+        ["Pass 418", "woken by observation", "gpu-workers-10  lease-created -> endpoint-known"]
+    {
         assert!(shown.contains(told), "{told} in {shown}");
     }
     assert!(shown.contains("StartBootstrap sent"), "{shown}");

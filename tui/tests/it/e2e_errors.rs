@@ -1,8 +1,13 @@
 //! Every error is one clear line, and ends with what helps.
 
-use std::fs;
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
-use crate::world::{Done, World, group, servers};
+use rustix::fs::{FlockOperation, flock};
+
+use crate::world::{Done, World, code, ended, group, servers, until, until_true};
 
 /// What a person reads last.
 fn last(done: &Done) -> &str {
@@ -15,6 +20,65 @@ fn helps(done: &Done, words: &[&str]) {
     let told = done.err.lines().filter(|line| line.starts_with("error: ")).count();
     assert_eq!(told, 1, "{words:?}: {done:?}");
     assert!(last(done).starts_with("next: "), "{words:?} ends without what helps: {done:?}");
+}
+
+/// What is not there is told as that, with the code of a journal and with no talk of room (66).
+#[test]
+fn a_journal_that_does_not_exist_is_told_so() {
+    let world = World::new(&servers("web", 1));
+    for words in [&["journal", "verify", "/no/such.db"][..], &["journal", "restore", "/no/such.db"]]
+    {
+        let done = world.expect(66, words);
+        assert!(done.err.contains("/no/such.db does not exist"), "{done:?}");
+        assert!(!done.err.contains("free space"), "{done:?}");
+        helps(&done, words);
+    }
+    let none = world.expect(66, &["journal", "verify"]);
+    assert!(none.err.contains("there is no journal in"), "{none:?}");
+    assert!(!last(&none).contains("journal verify"), "{none:?}");
+}
+
+/// A file that went away while a driver follows it has no line that is wrong.
+#[test]
+fn a_file_that_is_gone_has_no_place() {
+    let mut world = World::new(&servers("web", 1));
+    world.drive();
+    world.look_through_a_copy();
+    fs::remove_file(world.file()).unwrap();
+    let problem =
+        until("it is noticed", || world.status()["file"]["problem"].as_str().map(str::to_owned));
+    assert!(problem.contains("cannot read") && !problem.contains("line 0"), "{problem}");
+}
+
+/// R189: a driver that ends holds its lock longer than its socket; who looks meanwhile waits for that, and reads what
+/// it wrote.
+#[test]
+fn a_driver_that_ends_keeps_nobody_from_looking() {
+    let mut world = World::new(&servers("web", 1));
+    world.drive();
+    world.until_state("converged");
+    world.stop_drivers();
+    let lock = fs::File::open(world.state().join("lock")).unwrap();
+    flock(&lock, FlockOperation::LockExclusive).unwrap();
+    let late = world.expect(75, &["wait", "FILE", "--timeout", "1s"]);
+    assert!(late.err.contains("answer did not come within --timeout 1s"), "{late:?}");
+    let mut looks: Vec<_> =
+        [&["status", "FILE"][..], &["explain", "web-0", "--file", "FILE"], &["plan", "FILE"]]
+            .into_iter()
+            .map(|words| world.spawn(words[0], words))
+            .collect();
+    // Longer than a socket that is to be opened is waited for.
+    let begun = Instant::now();
+    until_true("all of them wait", || begun.elapsed() > Duration::from_secs(4));
+    for look in &mut looks {
+        assert!(look.try_wait().unwrap().is_none(), "it did not wait");
+    }
+    drop(lock);
+    for mut look in looks {
+        assert_eq!(code(ended(&mut look)), 0);
+    }
+    let told = fs::read_to_string(world.dir().join("status.out")).unwrap();
+    assert!(told.contains("unattended"), "{told}");
 }
 
 /// Without a driver, on a run that is not there, with wrong names, wrong hashes and wrong files.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rustix::process::Signal;
+use serde_json::{Value, json};
 
 use crate::world::{World, group, node, until, until_true};
 
@@ -88,9 +89,17 @@ fn an_update_that_fails_is_taken_back() {
     world.write(&web(r#"["false"]"#, BESIDE));
     let plan = world.expect(0, &["plan", "FILE"]);
     assert!(plan.out.contains("at least 3 of 3 serve, at most 4 exist at once"), "{plan:?}");
-    let done = world.expect(72, &["up", "--yes", "FILE"]);
-    assert!(done.err.contains("goes back to what served before"), "{done:?}");
+    let done = world.expect(72, &["up", "--yes", "--json", "FILE"]);
+    let failed = "has failed: web-0: the workload exited with status 1";
+    let told: Value = serde_json::from_str(&done.out).unwrap();
+    assert_eq!((&told["state"], &told["changed_by"]), (&json!("held"), &json!("driver")));
+    let lacks = told["outstanding"][0]["why"].as_str().unwrap();
+    assert!(lacks.contains("and not") && lacks.contains(failed), "{lacks}");
     assert_eq!(world.pids(), before);
+    let again = world.expect(72, &["up", "--yes", "FILE"]);
+    let line = again.err.lines().find(|line| line.starts_with("not there: web: runs "));
+    assert!(line.is_some_and(|line| line.contains(failed)), "{again:?}");
+    assert!(again.err.contains("held: 3 of 3 nodes ready"), "{again:?}");
     let told = until("the update is told of", || {
         let told = world.events_of("update", "group/web");
         (told.len() >= 3).then_some(told)

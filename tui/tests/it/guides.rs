@@ -8,10 +8,11 @@ use std::{
 
 use rustix::process::Signal;
 
-use crate::world::{World, code, ended, kill, send, until_true};
+use crate::world::{World, code, ended, kill, send, servers, until, until_true};
 
 const PROCESS: &str = include_str!("../../../docs/guides/process.md");
 const EXEC: &str = include_str!("../../../docs/guides/exec.md");
+const API: &str = include_str!("../../../docs/api.md");
 const PROVIDER: &str = include_str!("../../../examples/exec-provider.py");
 
 /// A shell in the directory of a run, where the program is called by its name.
@@ -112,4 +113,36 @@ fn the_guide_for_exec_does_what_it_says() {
         "levelhead down --yes" => assert_eq!(nodes(), 0, "{text}"),
         _ => {}
     });
+}
+
+/// The certificates are made as the page of the API says, and with them a driver is called over the network.
+#[test]
+fn the_certificates_of_the_page_let_in() {
+    let world = World::new(&servers("web", 1));
+    if !Command::new("openssl").arg("version").output().is_ok_and(|out| out.status.success()) {
+        eprintln!("skipped: the_certificates_of_the_page_let_in, `openssl` is not here");
+        return;
+    }
+    let (_, page) = API.split_once("be an authority yourself").unwrap();
+    let (_, page) = page.split_once("```console\n").unwrap();
+    let (page, _) = page.split_once("```").unwrap();
+    follow(&world, &page.replace("fleet.example", "localhost"), |_line, _text| {});
+
+    let token = world.expect(0, &["token", "add", "ada", "--file", "FILE"]).out;
+    fs::write(world.dir().join("token"), token).unwrap();
+    let (listen, paths) = ("127.0.0.1:0", ["chain.pem", "key.pem"]);
+    let words =
+        ["driver", "FILE", "--listen", listen, "--tls-cert", paths[0], "--tls-key", paths[1]];
+    let mut driver = world.spawn("network", &words);
+    let port = until("it says where it listens", || {
+        let said = fs::read_to_string(world.dir().join("network.err")).ok()?;
+        let at = said.split("address=127.0.0.1:").nth(1)?;
+        let port = at.split(|c: char| !c.is_ascii_digit()).next()?.to_owned();
+        (!port.is_empty()).then_some(port)
+    });
+    let url = format!("https://localhost:{port}");
+    let far = ["--attach", &url, "--ca", "ca.pem", "--token-file", "token"];
+    world.expect(0, &[&["wait", "FILE"][..], &far].concat());
+    send(&driver, Signal::TERM);
+    assert_eq!(code(ended(&mut driver)), 143);
 }

@@ -1,6 +1,10 @@
 //! Where the journal is, and how the verbs name each other.
 
-use std::path::{Path, PathBuf};
+use std::{
+    error::Error,
+    io,
+    path::{Path, PathBuf},
+};
 
 use checkpoint::{
     care::{PartError, backup::BackupError, finding::Integrity, verify::Report},
@@ -116,10 +120,30 @@ pub(super) fn unsound(report: &Report) -> Failure {
 
 /// The failure of a file that cannot be read; damage of a backup leads on to another one.
 pub(super) fn of_file(error: OpenError) -> Failure {
-    if matches!(error, OpenError::Damaged { .. }) {
-        return Failure::new(Exit::Journal, format!("{error}; nothing was changed"));
+    let failed = |text: String| Failure::new(Exit::Journal, format!("{text}; nothing was changed"));
+    match &error {
+        OpenError::Damaged { .. } => failed(error.to_string()),
+        OpenError::Missing { .. } => failed(error.to_string())
+            .hint("name the run's file with --file FILE, or its state with --state-dir DIR"),
+        OpenError::Io { path, source } if is_absent(source.as_ref()) => {
+            failed(format!("{} does not exist", path.display()))
+                .hint("name a file that `levelhead journal backup` wrote")
+        }
+        // Nothing is written here, so there is no want of room.
+        OpenError::Io { path, .. } => failed(chain(&error))
+            .hint(format!("see that {} can be read, and is a file", path.display())),
+        OpenError::Held { .. }
+        | OpenError::Leased { .. }
+        | OpenError::OtherRun { .. }
+        | OpenError::NewerSchema { .. }
+        | OpenError::OlderSchema { .. }
+        | OpenError::Narrow { .. }
+        | OpenError::Unsafe { .. } => driver::StartError::Journal(error).into(),
     }
-    driver::StartError::Journal(error).into()
+}
+
+fn is_absent(error: &(dyn Error + 'static)) -> bool {
+    error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
 impl From<BackupError> for Failure {

@@ -114,16 +114,21 @@ impl Keymap {
     /// # Errors
     /// Every change that cannot be, with its place in `remaps`.
     pub fn with(remaps: &[Remap]) -> Result<Self, Vec<(usize, RemapError)>> {
-        let mut errors = Vec::new();
+        let (mut errors, mut sound) = (Vec::new(), Vec::new());
         for (at, remap) in remaps.iter().enumerate() {
-            errors.extend(check(remap).err().map(|error| (at, error)));
-        }
-        if errors.is_empty() {
-            let made = Self::made(remaps);
-            errors = made.conflicts();
-            if errors.is_empty() {
-                return Ok(made);
+            let wrong = check(remap);
+            if wrong.is_empty() {
+                sound.push((at, remap.clone()));
             }
+            errors.extend(wrong.into_iter().map(|error| (at, error)));
+        }
+        // What is wrong by itself hides no conflict of the others.
+        let (places, sound): (Vec<usize>, Vec<Remap>) = sound.into_iter().unzip();
+        let made = Self::made(&sound);
+        let conflicts = made.conflicts().into_iter();
+        errors.extend(conflicts.filter_map(|(at, error)| Some((*places.get(at)?, error))));
+        if errors.is_empty() {
+            return Ok(made);
         }
         errors.sort_by_key(|(at, _)| *at);
         errors.dedup();
@@ -160,6 +165,14 @@ impl Keymap {
             rest = next;
         }
         Self { bound: bound.into(), remaps: remaps.into() }
+    }
+
+    /// Checks that there is such an action.
+    ///
+    /// # Errors
+    /// Names the actions or the scopes that there are.
+    pub fn knows(scope: &str, action: &str) -> Result<(), RemapError> {
+        named(scope, action).map(drop)
     }
 
     /// What an operator changed.
@@ -251,40 +264,48 @@ impl Keymap {
     }
 }
 
-/// Checks a change by itself.
-fn check(remap: &Remap) -> Result<(), RemapError> {
-    let Remap { scope, action, keys } = remap;
+/// The scope and the binding that a change is of.
+fn named(scope: &str, action: &str) -> Result<(Scope, &'static Binding), RemapError> {
     let listed = |names: Vec<&str>| names.join(", ");
     let Some(of) = Scope::ALL.into_iter().find(|it| it.name() == scope) else {
         let known = listed(Scope::ALL.map(Scope::name).to_vec());
-        return Err(RemapError::Scope { scope: scope.clone(), known });
+        return Err(RemapError::Scope { scope: scope.to_owned(), known });
     };
     let own = || TABLE.iter().filter(|binding| binding.scope == of);
     let Some(binding) = own().find(|binding| names::of(binding.intent) == action) else {
         let known = listed(own().map(|binding| names::of(binding.intent)).collect());
-        return Err(RemapError::Action { scope: scope.clone(), action: action.clone(), known });
+        let (scope, action) = (scope.to_owned(), action.to_owned());
+        return Err(RemapError::Action { scope, action, known });
+    };
+    Ok((of, binding))
+}
+
+/// What is wrong with a change by itself.
+fn check(remap: &Remap) -> Vec<RemapError> {
+    let Remap { scope, action, keys } = remap;
+    let (of, binding) = match named(scope, action) {
+        Ok(found) => found,
+        Err(error) => return vec![error],
     };
     if names::is_fixed(binding.intent) && keys != binding.keys {
-        return Err(RemapError::Fixed { action: action.clone() });
+        return vec![RemapError::Fixed { action: action.clone() }];
     }
     if keys.is_empty() {
-        return Err(RemapError::Keyless { action: action.clone() });
+        return vec![RemapError::Keyless { action: action.clone() }];
     }
+    let in_text = Context::ALL.into_iter().any(|it| it.takes_text() && it.scopes().contains(&of));
     let erases = binding.intent == Intent::Text(Typing::Erase);
-    for key in keys {
+    let wrong = |key: &Key| {
         if key.is_reserved() {
-            return Err(RemapError::Reserved { key: key.to_string() });
+            return Some(RemapError::Reserved { key: key.to_string() });
         }
         if *key == Key::Backspace && !erases {
-            return Err(RemapError::Erases);
+            return Some(RemapError::Erases);
         }
-        let in_text =
-            Context::ALL.into_iter().any(|it| it.takes_text() && it.scopes().contains(&of));
-        if in_text && matches!(key, Key::Char(_)) {
-            return Err(RemapError::Text { key: key.to_string(), action: action.clone() });
-        }
-    }
-    Ok(())
+        (in_text && matches!(key, Key::Char(_)))
+            .then(|| RemapError::Text { key: key.to_string(), action: action.clone() })
+    };
+    keys.iter().filter_map(wrong).collect()
 }
 
 #[cfg(test)]

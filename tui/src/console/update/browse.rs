@@ -1,6 +1,9 @@
 //! Keys over the panes: moving, filtering, drafting.
 
-use reconciler_core::id::{GroupId, LogicalNodeId};
+use reconciler_core::{
+    id::{GroupId, LogicalNodeId},
+    limits::GROUP_COUNT_MAX,
+};
 
 use super::{
     copy,
@@ -225,6 +228,9 @@ fn edit(model: &mut Model, verb: Verb) {
         Verb::Nudge(by) => {
             if let Some((group, live)) = chosen(model) {
                 model.draft.nudge(&group, live, by);
+                if by > 0 && model.draft.get(&group).is_some_and(|it| it.want == GROUP_COUNT_MAX) {
+                    model.flash(format!("a group has at most {GROUP_COUNT_MAX} nodes"));
+                }
             }
         }
         Verb::Count => {

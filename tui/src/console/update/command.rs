@@ -4,6 +4,7 @@ use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
 
 use super::{
     browse, copy,
+    entry::bounded,
     gate::may_edit,
     plan, release,
     sight::{detail, filter_by, focus, resort},
@@ -102,12 +103,16 @@ fn in_shell(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
 fn scale(model: &mut Model, rest: &str) {
     let words = rest.split([' ', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>();
     let parsed = match words.as_slice() {
-        [group, count] => group.parse::<GroupId>().ok().zip(count.parse::<u32>().ok()),
+        [group, count] => group.parse::<GroupId>().ok().zip(count.parse::<u64>().ok()),
         _ => None,
     };
     let Some((group, want)) = parsed else { return model.flash("scale GROUP N") };
     let Some(live) = model.live_group(&group).map(|view| view.want) else {
         return model.flash(format!("there is no group {group}"));
+    };
+    let want = match bounded(want) {
+        Ok(want) => want,
+        Err(beyond) => return model.flash(beyond),
     };
     if may_edit(model) {
         model.draft.set(&group, live, want);

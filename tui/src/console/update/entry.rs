@@ -1,5 +1,7 @@
 //! Keys while a text is typed in the footer.
 
+use reconciler_core::limits::GROUP_COUNT_MAX;
+
 use super::{command, gate::may_edit, sight::filter_by};
 use crate::console::{
     filter::Filter,
@@ -10,7 +12,8 @@ use crate::console::{
 };
 
 const FILTER_LEN_MAX: usize = 120;
-const COUNT_LEN_MAX: usize = 6;
+/// Digits of a count that are taken; more than any group may have, so that a larger one is refused and not cut.
+const COUNT_LEN_MAX: usize = 10;
 
 /// Acts on what a key means.
 pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
@@ -38,10 +41,14 @@ pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         }
         (Entry::Count { group, text }, Intent::Say(Say::Accept)) => {
             let live = model.live_group(&group).map(|view| view.want);
-            match (text.parse(), live) {
-                (Ok(want), Some(live)) if may_edit(model) => model.draft.set(&group, live, want),
+            match (text.parse::<u64>().map(bounded), live) {
                 (Ok(_), None) => model.flash(format!("{group} is gone")),
-                (Ok(_), Some(_)) | (Err(_), _) => {}
+                // The footer says why it is not taken.
+                (Ok(Err(_beyond)), Some(_)) => model.entry = Some(Entry::Count { group, text }),
+                (Ok(Ok(want)), Some(live)) if may_edit(model) => {
+                    model.draft.set(&group, live, want);
+                }
+                (Ok(Ok(_)), Some(_)) | (Err(_), _) => {}
             }
         }
         (Entry::Count { .. } | Entry::Command { .. }, Intent::Say(Say::Back)) => {}
@@ -52,6 +59,12 @@ pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         filter_by(model, filter);
     }
     Vec::new()
+}
+
+/// The count, if a group may have so many; else the bound in words.
+pub(crate) fn bounded(count: u64) -> Result<u32, String> {
+    let fits = u32::try_from(count).ok().filter(|count| *count <= GROUP_COUNT_MAX);
+    fits.ok_or_else(|| format!("a group has at most {GROUP_COUNT_MAX} nodes, not {count}"))
 }
 
 fn typed(mut entry: Entry, c: char) -> Entry {

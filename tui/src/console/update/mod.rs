@@ -21,4 +21,5 @@ mod travel;
 mod write_back;
 
 pub(crate) use command::candidates;
+pub(crate) use entry::bounded;
 pub use fold::update;

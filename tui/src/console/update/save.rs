@@ -39,7 +39,7 @@ fn lines(model: &Model, view: &RunView) -> String {
         Pane::Fleet => {
             let now = model.told_at();
             let row = |node: &NodeView| {
-                let word = stage::word_of(node);
+                let word = stage::name_of(node);
                 format!("{}  {word}  {}  {}", node.slot, node.ribbon, node.reason)
             };
             view.nodes.iter().filter(|node| model.filter.lets(node, now)).map(row).collect()

@@ -9,7 +9,7 @@ use crate::console::{
     model::Model,
     palette::Role,
     popup::Entry,
-    update::candidates,
+    update::{bounded, candidates},
 };
 
 /// Draws the footer; where there is one line only, a message outweighs the keys.
@@ -36,7 +36,10 @@ fn message(model: &Model) -> Option<Line> {
         }
         Some(Entry::Command { text }) => return Some(command(model, text)),
         Some(Entry::Count { group, text }) => {
-            return Some(Line::of(Role::Strong, format!(" want of {group}: {text}_")));
+            let line = Line::of(Role::Strong, format!(" want of {group}: {text}_"));
+            let beyond = text.parse().ok().and_then(|count| bounded(count).err());
+            let problem = beyond.map(|it| format!("  {it}")).unwrap_or_default();
+            return Some(line.and(Role::Bad, problem));
         }
         None => {}
     }

@@ -24,6 +24,9 @@ fn the_guide_does_what_it_says() {
             assert!(text.contains("converged: 5 of 5"), "{text}");
             assert_eq!(fleet.nodes().len(), 5);
         }
+        "levelhead logs web-0 --file web-stack.toml" => {
+            assert!(text.contains("response:200"), "{text}");
+        }
         "levelhead scale web=5 --file web-stack.toml --yes" => assert_eq!(fleet.nodes().len(), 7),
         "levelhead scale web=2 --file web-stack.toml --yes" => assert_eq!(fleet.nodes().len(), 4),
         _ => {}

@@ -1,0 +1,187 @@
+//! Follows a run until a change is done, and says how it came out.
+
+use std::{sync::Arc, time::Duration};
+
+use driver::{
+    Begin,
+    api::CallError,
+    view::{Edit, GroupView, OutstandingView, RunState, RunView, WaitsForView},
+};
+use reconciler_core::id::Generation;
+
+use super::{
+    attach::{self, Session},
+    context::Context,
+    converge::Way,
+    exit::{Exit, Failure, Outcome},
+    flags::Going,
+    out,
+    progress::Progress,
+    signals::{Stops, exit_of},
+};
+
+/// Between two looks at a run that is followed lies ten times what a view of each node costs its driver, within these
+/// bounds: the end of a small change is told at once, and a large fleet is not looked at all the time.
+const LOOK_PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(100));
+const LOOK_PAUSE_PER_NODE: Duration = Duration::from_micros(10);
+
+/// Follows the run until it converged, cannot go on, or time is up.
+pub(crate) async fn run(
+    way: &Way<'_>,
+    session: &mut Session,
+    edit: &Edit,
+    mut generation: Generation,
+    stops: &mut Stops,
+) -> Outcome {
+    let Way { context, going, patience } = way;
+    let mut taken_back = false;
+    let mut progress = Progress::new();
+    let mut seen = None;
+    let mut lacks: Vec<String> = Vec::new();
+    loop {
+        let view = tokio::select! {
+            view = session.link.view(seen) => view,
+            failure = session.own.failed() => return Err(failure),
+            reason = stops.requested() => {
+                out::note("stopping at a safe point; the next start goes on from here");
+                return Ok(exit_of(reason));
+            }
+            () = tokio::time::sleep_until(patience.until()) => {
+                return Err(Failure { details: lacks, ..patience.over("not converged") });
+            }
+        };
+        let view = match view {
+            Ok(view) => view,
+            Err(error) => {
+                go_on_without(context, session, going, error).await?;
+                continue;
+            }
+        };
+        progress.show(&view);
+        let doubted = view.drift.iter().filter(|drift| drift.needs_a_person());
+        let doubts = doubted.map(|drift| format!("drift: {}", drift.line()));
+        lacks = not_there(context, &view).into_iter().chain(doubts).collect();
+        if view.generation > generation && is_taken_back(&view) {
+            let why = view.changed_who.as_deref().unwrap_or("the driver");
+            out::note(format!("what served before comes back, by {why}"));
+            (generation, taken_back) = (view.generation, true);
+        }
+        if view.generation > generation {
+            let text = format!("generation {generation} was superseded by {}", view.generation);
+            return Err(Failure::new(Exit::NotConverged, text).hint("levelhead status"));
+        }
+        match view.state {
+            RunState::Converged | RunState::Held => {
+                let view = if taken_back { short_of(edit, &view) } else { view };
+                return summary(context, session, &view);
+            }
+            // What only a look under way keeps from being held may be so without another pass.
+            RunState::Converging if nobody_moves(&view) => seen = None,
+            RunState::Converging | RunState::Unattended => seen = Some(view.pass),
+        }
+        tokio::time::sleep(look_pause(view.nodes.len())).await;
+    }
+}
+
+fn look_pause(nodes: usize) -> Duration {
+    let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
+    LOOK_PAUSE_PER_NODE.saturating_mul(nodes).clamp(LOOK_PAUSES.0, LOOK_PAUSES.1)
+}
+
+/// Goes on with another driver where the one that was used has ended: what was confirmed stands in the journal.
+///
+/// Who drives is not decided here: the lock of the run does, which is asked again. This verb drives only because it
+/// is to wait, nobody else has the lock, and without a driver nothing that it waits for would come.
+async fn go_on_without(
+    context: &Context,
+    session: &mut Session,
+    going: &Going,
+    error: CallError,
+) -> Result<(), Failure> {
+    if session.is_own() || !attach::is_gone(&error) {
+        return Err(error.into());
+    }
+    *session = Session::open(context, Begin::Driving, going.pace).await?;
+    if session.is_own() {
+        out::note("the driver has ended; going on with one of our own");
+    }
+    Ok(())
+}
+
+/// True if everything that is not as it should be waits for others or for a person.
+fn nobody_moves(view: &RunView) -> bool {
+    view.outstanding.iter().all(|one| one.waits_for != WaitsForView::Itself)
+}
+
+/// True if the driver itself made the live shape: an update failed, and what served before comes back.
+fn is_taken_back(view: &RunView) -> bool {
+    view.changed_by.as_deref() == Some("driver")
+}
+
+/// The same run as who declared `edit` has to see it: what was taken back is not what was declared, and stays so until
+/// a person declares something else.
+fn short_of(edit: &Edit, view: &RunView) -> Arc<RunView> {
+    let why = view.changed_who.as_deref().unwrap_or("the driver");
+    let lacks = |subject: String, why: String| OutstandingView {
+        subject,
+        count: 1,
+        why,
+        waits_for: WaitsForView::Person,
+        way_out: None,
+    };
+    let shape = if let Edit::File { shape, .. } = edit { Some(shape) } else { None };
+    let of_group = |group: &GroupView| {
+        let declared = shape?.group(&group.group)?.revision.short();
+        let text = format!("runs {} and not {declared}, which was declared: {why}", group.revision);
+        (declared != group.revision).then(|| lacks(group.group.to_string(), text))
+    };
+    let mut outstanding = view.outstanding.clone();
+    let known = outstanding.len();
+    outstanding.extend(view.groups.iter().filter_map(of_group));
+    if outstanding.len() == known {
+        outstanding.push(lacks(view.run.to_string(), format!("changed by {why}")));
+    }
+    Arc::new(RunView { state: RunState::Held, outstanding, ..view.clone() })
+}
+
+fn summary(context: &Context, session: &Session, view: &RunView) -> Outcome {
+    if context.global.json {
+        out::json(&context.place.run(view.clone()))?;
+    }
+    let held = view.state == RunState::Held;
+    let word = if held { "held" } else { "converged" };
+    out::note(format!(
+        "{word}: {} of {} nodes ready, generation {}, pass {}",
+        view.ready, view.want, view.generation, view.pass
+    ));
+    not_there(context, view).iter().for_each(out::note);
+    if held {
+        return Ok(Exit::Partial);
+    }
+    if session.is_own() && view.want > 0 {
+        out::note("the nodes keep running, and nobody keeps them until a driver runs");
+        let drive = context.command("driver");
+        out::note(format!("next: {drive}   (or the same with `console`)"));
+    }
+    Ok(Exit::Done)
+}
+
+/// What is not as it should be, with its reason and the command that leads on.
+fn not_there(context: &Context, view: &RunView) -> Vec<String> {
+    let mut lines = Vec::new();
+    for hold in &view.holds {
+        lines.push(format!(
+            "hold {}: {}: {}",
+            hold.subject,
+            hold.code.as_str(),
+            context.place.text(&hold.text)
+        ));
+        lines.push(format!("next: {}", context.command(&hold.way_out)));
+    }
+    let held = |one: &&OutstandingView| view.holds.iter().any(|hold| hold.subject == one.subject);
+    for one in view.outstanding.iter().filter(|one| !held(one)) {
+        lines.push(format!("not there: {}", context.place.text(&one.line())));
+        lines.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));
+    }
+    lines
+}
