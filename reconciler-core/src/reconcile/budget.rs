@@ -118,11 +118,9 @@ impl Budget {
         self.replace = outdated.map(|record| record.slot.index).collect();
     }
 
-    /// The indices that have a turn now, sorted.
-    pub(super) fn turns(&self) -> Vec<u32> {
-        let mut turns: Vec<u32> = self.replace.iter().chain(&self.beside).copied().collect();
-        turns.sort_unstable();
-        turns
+    /// The indices that have a turn now.
+    pub(super) fn turns(&self) -> impl Iterator<Item = u32> {
+        self.replace.iter().chain(&self.beside).copied()
     }
 
     /// How a node of another revision gives way.

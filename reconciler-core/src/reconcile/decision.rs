@@ -135,7 +135,8 @@ impl<'a> GroupContext<'a> {
 
     /// Why who goes now would not be followed: its gates are closed, or it would be one too many.
     pub(super) fn unfollowed(&mut self) -> Option<Rung> {
-        if !self.lacks().is_empty() {
+        let is_gated = self.desired.is_some_and(|spec| !spec.policy.after.is_empty());
+        if is_gated && !self.lacks().is_empty() {
             return Some(Rung::Gate(Arc::clone(self.lacks())));
         }
         self.crowded.then(|| self.one_too_many(0))

@@ -315,9 +315,12 @@ pub fn reconcile_some(
 }
 
 /// Who is asked whenever its group is: whom the update's budget lets go next, and where something came back.
-fn called(group: &GroupContext<'_>) -> BTreeSet<u32> {
-    let turns = group.budget.as_ref().map_or_else(Vec::new, Budget::turns);
-    turns.into_iter().chain(group.returned.keys().copied()).collect()
+fn called(group: &GroupContext<'_>) -> Vec<u32> {
+    let turns = group.budget.iter().flat_map(Budget::turns);
+    let mut called: Vec<u32> = turns.chain(group.returned.keys().copied()).collect();
+    called.sort_unstable();
+    called.dedup();
+    called
 }
 
 fn wait_for_place(reasons: &mut [(LogicalNodeId, Reason)], late: &[(LogicalNodeId, Action)]) {
