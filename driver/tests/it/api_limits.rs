@@ -93,14 +93,17 @@ fn connections_beyond_the_bound_are_turned_away() {
     run.converged();
     let pass = get(&socket, "/v1/snapshot").json()["pass"].clone();
     let asks = format!("GET /v1/snapshot?after={pass} HTTP/1.1\r\nhost: x\r\n\r\n");
-    let at_work = |_| {
+    let at_work = || {
         let mut stream = connect(&socket);
-        stream.write_all(asks.as_bytes()).unwrap();
-        stream
+        stream.write_all(asks.as_bytes()).map(|()| stream)
     };
-    let waiting: Vec<_> = (0..512).map(at_work).collect();
-    eventually("there is no place left", || get(&socket, "/v1/health").status == 503);
-    let full = get(&socket, "/v1/health");
+    let mut waiting: Vec<_> = (0..512).map(|_| at_work()).collect();
+    // One whose question was not read yet rests, and gives way: another one takes its place.
+    let mut answers = (0..512).map(|_| {
+        waiting.push(at_work());
+        get(&socket, "/v1/health")
+    });
+    let full = answers.find(|answer| answer.status != 200).expect("no place is left");
     assert_eq!((full.status, full.json()["kind"].clone()), (503, "busy".into()));
     let length = format!("content-length: {}\r\n", full.body.len());
     assert!(full.head.contains(&length), "{full:?}");

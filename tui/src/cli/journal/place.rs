@@ -129,9 +129,11 @@ pub(super) fn of_file(error: OpenError) -> Failure {
             failed(format!("{} does not exist", path.display()))
                 .hint("name a file that `levelhead journal backup` wrote")
         }
-        // Nothing is written here, so there is no want of room.
-        OpenError::Io { path, .. } => failed(chain(&error))
-            .hint(format!("see that {} can be read, and is a file", path.display())),
+        // A log that a killed driver left is read through an index, which is a file beside it.
+        OpenError::Io { path, .. } => failed(chain(&error)).hint(format!(
+            "see that {} is a file that can be read, and that its directory is writable",
+            path.display()
+        )),
         OpenError::Held { .. }
         | OpenError::Leased { .. }
         | OpenError::OtherRun { .. }
