@@ -242,11 +242,8 @@ impl NoteKind {
     /// A stable word for the kind.
     pub const fn word(&self) -> &'static str {
         match self {
-            Self::Stage { .. }
-            | Self::Completed
-            | Self::Reaped
-            | Self::CameBack(_)
-            | Self::Promoted { .. } => "stage",
+            Self::Stage { .. } | Self::Completed | Self::Reaped | Self::Promoted { .. } => "stage",
+            Self::CameBack(_) => "came-back",
             Self::Beside(_, what) => what.word(),
             Self::Update(_) => "update",
             Self::Failure { .. } => "failure",

@@ -1,5 +1,5 @@
 //! Containers that come back after another one serves in their place (C9): ended before that where the engine can end
-//! them, and otherwise told, counted, turned away and left to a person; never a second live attempt of a slot.
+//! them, and otherwise as soon as they are seen; who serves goes on.
 
 use bollard::{
     models::{ContainerCreateBody, ContainerInspectResponse, NetworkConnectRequest},
@@ -13,7 +13,7 @@ use super::{
     engine::remove,
     fleet::{Fleet, group, provider, sleepers},
 };
-use crate::world::{node, until, until_true};
+use crate::world::{node, until_true};
 
 fn inspected(fleet: &Fleet, id: &str) -> ContainerInspectResponse {
     fleet.ask(fleet.docker.inspect_container(id, None)).unwrap()
@@ -31,13 +31,18 @@ fn restored(fleet: &Fleet, old: &ContainerInspectResponse) -> String {
     id
 }
 
-/// Waits until `lease` is told of as one that no record accounts for; gives how the run stands.
-fn until_told(fleet: &Fleet, lease: &str) -> Value {
-    until("it is told of", || {
-        let view = fleet.world.status();
-        let orphans = view["orphans"].as_array().unwrap();
-        orphans.iter().any(|one| one["lease"] == lease).then(|| view.clone())
-    })
+/// Waits until the container `serves` is the only one of `web-0` again, as its second attempt, and sees that the one that
+/// came `back` was told of once.
+fn until_ended(fleet: &Fleet, back: &str, serves: &str) {
+    until_true("it is ended", || fleet.nodes()["web-0"].iter().map(|one| &one.id).eq([serves]));
+    let view = fleet.world.until_state("converged");
+    let one = node(&view, "web-0");
+    assert_eq!((&one["attempt"], &one["ready"]), (&2.into(), &true.into()), "{view}");
+    assert_eq!((&one["lease"], &view["orphans"]), (&json!(serves), &json!([])));
+    let events = view["events"].as_array().unwrap().iter();
+    let told: Vec<&Value> = events.filter(|event| event["kind"] == "came-back").collect();
+    let [told] = told[..] else { panic!("not told once: {view}") };
+    assert!(told["text"].as_str().unwrap().contains(back) && told["count"] == 1, "{told}");
 }
 
 /// Has another driver begin, which looks at all there is.
@@ -90,11 +95,11 @@ fn who_is_paused_or_cut_off_is_gone_when_another_one_serves() {
     fleet.is_bare();
 }
 
-/// C9, C4: a container that was proven gone and runs again is none of the slot's, also to another driver: who serves goes on
-/// serving, it takes a place so that none is made beyond the count, and nobody ends it but a person.
+/// C9: a container that was proven gone and runs again is not the node any more, also to another driver: who serves goes on
+/// serving, and the other is ended once.
 #[test]
-fn a_container_that_comes_back_is_told_of_and_not_adopted() {
-    let test = "a_container_that_comes_back_is_told_of_and_not_adopted";
+fn a_container_that_comes_back_is_ended_and_not_adopted() {
+    let test = "a_container_that_comes_back_is_ended_and_not_adopted";
     let Some(mut fleet) = Fleet::new(test, &sleepers(2)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
@@ -105,32 +110,14 @@ fn a_container_that_comes_back_is_told_of_and_not_adopted() {
     fleet.world.until_state("converged");
     let back = restored(&fleet, &old);
     drive_anew(&mut fleet);
-    let view = until_told(&fleet, &back);
-    let one = node(&view, "web-0");
-    assert_eq!((&one["attempt"], &one["ready"]), (&2.into(), &true.into()), "{view}");
-    assert_eq!(one["lease"], new.id, "who served serves");
-    // One that is lost meanwhile waits: with the one that came back there are as many as wanted.
-    fleet.ask(remove(&fleet.docker, &before["web-1"]));
-    until_true("web-1 waits for room", || {
-        let view = fleet.world.status();
-        node(&view, "web-1")["reason"]
-            .as_str()
-            .is_some_and(|why| why.contains("would be one too many"))
-    });
-    let slots: Vec<_> = fleet.nodes().into_keys().collect();
-    assert_eq!(slots, ["web-0"], "nothing is made beyond the count");
-    assert!(inspected(&fleet, &back).state.unwrap().running.unwrap(), "and nobody is ended");
-    fleet.ask(remove(&fleet.docker, &back));
-    drive_anew(&mut fleet);
-    fleet.until_replaced("web-1", &before["web-1"]);
-    let view = fleet.world.until_state("converged");
-    assert_eq!((&view["orphans"], fleet.node("web-0").id), (&json!([]), new.id));
+    until_ended(&fleet, &back, &new.id);
+    assert_eq!(fleet.node("web-1").id, before["web-1"]);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
 }
 
 /// C9: an agent that was cut off, was lost with its container and comes back after that was replaced shows the token of an
-/// attempt that is over: it is turned away, starts nothing, and ends with 71.
+/// attempt that is over: it never joins, and its container is ended.
 #[test]
 fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
     let test = "an_agent_that_comes_back_after_its_replacement_is_turned_away";
@@ -151,21 +138,7 @@ fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
     let new = fleet.until_replaced("web-0", &first);
     fleet.world.until_state("converged");
     let back = restored(&fleet, &old);
-    let code = until("its agent has ended", || {
-        let state = inspected(&fleet, &back).state.unwrap();
-        state.exit_code.filter(|_| state.running == Some(false))
-    });
-    assert_eq!(code, 71);
-    let view = until_told(&fleet, &back);
-    let one = node(&view, "web-0");
-    assert_eq!((&one["attempt"], &one["ready"]), (&2.into(), &true.into()), "{view}");
-    let running: Vec<_> = fleet.nodes().remove("web-0").unwrap();
-    let running: Vec<_> = running.iter().filter(|one| one.runs).map(|one| &one.id).collect();
-    assert_eq!(running, [&new.id], "one runs for the slot");
-    fleet.ask(remove(&fleet.docker, &back));
-    drive_anew(&mut fleet);
-    until_true("nothing is told of it any more", || fleet.world.status()["orphans"] == json!([]));
-    fleet.world.until_state("converged");
+    until_ended(&fleet, &back, &new.id);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
 }
