@@ -1,7 +1,7 @@
 //! What durability costs: syncs and time per step beside the raw floor of this disk, and the time to recover.
 //!
 //! Nothing here is judged by an absolute time alone: the floor (append and `fdatasync`) is measured in the same
-//! process right before and after. Run with `cargo bench -p checkpoint --bench journal`.
+//! process right before and after. Run with `cargo bench -p checkpoint --bench journal`; `TMPDIR` names the disk.
 #![expect(clippy::print_stdout, reason = "a bench reports on standard output")]
 #![expect(clippy::unwrap_used, reason = "a bench that cannot run has nothing to report")]
 
@@ -38,7 +38,7 @@ use world::{asked, event, first_commit, home, intent, keep, open, opened, pass, 
 
 const STEPS: u64 = 10;
 const ABREAST: u64 = 64;
-const ROUNDS: u64 = 20;
+const ROUNDS: u64 = 100;
 const RECORDS: u32 = 10_000;
 
 fn main() {
@@ -50,7 +50,7 @@ fn main() {
     let after = floor(home.path());
     let floor = before.midpoint_with(after);
     let empty = chain.time / u32::try_from(chain.steps).unwrap();
-    println!("floor: append 1 KiB + fdatasync   {before:>9.1?} before, {after:>9.1?} after");
+    println!("floor: append 256 B + fdatasync   {before:>9.1?} before, {after:>9.1?} after");
     println!();
     println!(
         "{:<42}{:>10}{:>12}{:>14}{:>10}",
@@ -70,14 +70,10 @@ fn main() {
     println!();
     bars(&chain, &wave, floor);
     println!();
-    let engine = scale::engine(&home.path().join("engine"));
-    println!(
-        "SD6 a step's commit, made and not kept        {engine:>9.1?}; bar 5.7 us (steno in memory 17 us)"
-    );
     scale::after_many(&home.path().join("many"), floor, empty);
     scale::bytes_a_step(&home.path().join("bytes"));
     recovery(&home.path().join("large"));
-    println!("floor: append 1 KiB + fdatasync   {:>9.1?} at the end", self::floor(home.path()));
+    println!("floor: append 256 B + fdatasync   {:>9.1?} at the end", self::floor(home.path()));
 }
 
 /// The bars beside what was measured, and the peer's figures, which were taken in floors of their own medium.
@@ -89,7 +85,7 @@ fn bars(chain: &Measured, wave: &Measured, floor: Duration) {
     println!("SD3 {:.1} x the steps of steno and its log; bar 2", 4.3 / floors);
     println!("SD4 {:.3} syncs a step; bar 0.05, steno 0.09", ratio(wave.syncs, wave.steps));
     let rate = 1.0 / each(wave).as_secs_f64();
-    println!("SD5 {rate:.0} steps a second 64 abreast; bar 60000, steno 40000 where it was taken");
+    println!("SD5 {rate:.0} steps a second 64 abreast; bar 1.5 x steno and its log on this disk");
 }
 
 trait Midpoint {
@@ -120,7 +116,7 @@ fn median(mut all: Vec<Duration>) -> Duration {
 /// The median time of one append with its sync.
 fn floor(dir: &Path) -> Duration {
     let mut file = File::create(dir.join("floor")).unwrap();
-    let block = [0x5a; 1_024];
+    let block = [0x5a; 256];
     let mut once = || {
         let start = Instant::now();
         file.write_all(&block).unwrap();

@@ -26,6 +26,16 @@ pub enum RecordWrite {
     Remove(LogicalNodeId),
 }
 
+impl RecordWrite {
+    /// Whose record it is.
+    pub(crate) fn slot(&self) -> &LogicalNodeId {
+        match self {
+            Self::Put(record) => &record.slot,
+            Self::Remove(slot) => slot,
+        }
+    }
+}
+
 /// What happens to the hold of a whole group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupWrite {

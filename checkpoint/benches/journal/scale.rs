@@ -29,18 +29,6 @@ fn steps() -> u64 {
     asked.and_then(|text| text.parse().ok()).unwrap_or(STEPS_DEFAULT)
 }
 
-/// SD6: a step's commit, made and handed to nobody.
-pub(crate) fn engine(dir: &Path) -> Duration {
-    const ROUNDS: u64 = 2_000;
-    let (journal, _) = open(dir);
-    let start = Instant::now();
-    for round in 0..ROUNDS {
-        let commit = wave_commit(&journal, 1, 1 + round % 8, 1, round * 16);
-        drop(std::hint::black_box(commit));
-    }
-    start.elapsed() / u32::try_from(ROUNDS).unwrap()
-}
-
 /// Fills a journal with finished operations of as many steps as are asked for.
 fn fill(journal: &mut Journal) -> u64 {
     let (mut done, mut operation) = (0, 0);
@@ -160,7 +148,7 @@ fn stalls(dir: &Path, first: u64) -> (Vec<Duration>, Vec<Duration>) {
         }
         for _ in 0..=super::STEPS {
             let start = Instant::now();
-            file.write_all(&[0x5a; 1_024]).unwrap();
+            file.write_all(&[0x5a; 256]).unwrap();
             file.sync_data().unwrap();
             syncs.push(start.elapsed());
         }

@@ -1,8 +1,9 @@
 //! One commit as SQL, inside a transaction that the writer holds.
 //!
-//! A refusal undoes this commit alone; a failure of the database ends the store.
+//! A refusal leaves it half applied, for the writer to undo; a failure of the database ends the store.
 
 use reconciler_core::{
+    checkpoint::Direction,
     id::{LogicalNodeId, OperationId, ProviderName},
     ownership::{Demand, Identity, Ownership},
     time::Timestamp,
@@ -12,6 +13,7 @@ use serde::Serialize;
 
 use super::{
     current::Current,
+    repeats::{Gist, Repeats},
     seam::{Commit, StoreError},
 };
 use crate::{
@@ -23,6 +25,9 @@ use crate::{
     scan,
     sum::sum,
 };
+
+/// Room for most records, so that their text is not moved while it is written.
+const JSON_LEN: usize = 2_048;
 
 /// Why a commit was not applied.
 pub(super) enum Fault {
@@ -51,11 +56,14 @@ pub(super) struct Apply<'a> {
     pub(super) conn: &'a Connection,
     pub(super) holder: &'a Holder,
     pub(super) current: &'a mut Current,
+    repeats: &'a mut Repeats,
     pub(super) rows: u64,
+    /// Which way the operation goes that got an intent last.
+    pub(super) way: Option<(OperationId, Direction)>,
     /// What is taken of the provider that was asked about last.
     pub(super) taken: Option<(ProviderName, Demand)>,
-    /// The operations that it broke off.
-    pub(super) broken: Vec<OperationId>,
+    /// The operations that it closed or broke off.
+    pub(super) ended: Vec<OperationId>,
 }
 
 impl<'a> Apply<'a> {
@@ -64,11 +72,12 @@ impl<'a> Apply<'a> {
         conn: &'a Connection,
         holder: &'a Holder,
         current: &'a mut Current,
+        repeats: &'a mut Repeats,
     ) -> Self {
-        Self { conn, holder, current, rows: 0, taken: None, broken: Vec::new() }
+        Self { conn, holder, current, repeats, rows: 0, way: None, taken: None, ended: Vec::new() }
     }
 
-    /// Applies one commit.
+    /// Applies one commit, but for the rows of its records: see [`record`](Self::record).
     pub(super) fn commit(&mut self, commit: &Commit) -> Applied {
         let at = commit.at;
         commit.pass.iter().try_for_each(|pass| self.pass(pass))?;
@@ -90,12 +99,24 @@ impl<'a> Apply<'a> {
         touched.dedup();
         touched.iter().try_for_each(|operation| self.derive(*operation, at))?;
         commit.operations.iter().try_for_each(|write| self.close(write, at))?;
-        commit.records.iter().try_for_each(|record| self.record(record))?;
+        commit.records.iter().try_for_each(|write| ownership::record(self, write))?;
         // After the records: they say what is gone, and so free, and whether a lease may be given back.
         commit.intents.iter().try_for_each(|intent| self.own(intent, at))?;
         commit.groups.iter().try_for_each(|group| self.group(group))?;
         commit.rollouts.iter().try_for_each(|write| self.rollout(write))?;
         commit.events.iter().try_for_each(|event| self.event(event))
+    }
+
+    /// Writes the row of a record.
+    pub(super) fn record(&mut self, write: &RecordWrite) -> Applied {
+        let slot = write.slot().to_string();
+        let RecordWrite::Put(record) = write else {
+            return self.run("DELETE FROM record WHERE slot = ?1", [slot]).map(drop);
+        };
+        let sql = "INSERT INTO record VALUES (?1, ?2, ?3) ON CONFLICT (slot) \
+                   DO UPDATE SET record = excluded.record, sum = excluded.sum";
+        let json = encode("a record", record)?;
+        self.run(sql, params![slot, json, sum(&[slot.as_bytes(), &json])]).map(drop)
     }
 
     pub(super) fn prepare(&self, sql: &str) -> Result<CachedStatement<'_>, Fault> {
@@ -157,22 +178,6 @@ impl<'a> Apply<'a> {
         }
     }
 
-    fn record(&mut self, write: &RecordWrite) -> Applied {
-        match write {
-            RecordWrite::Put(record) => {
-                let sql = "INSERT INTO record VALUES (?1, ?2, ?3) ON CONFLICT (slot) \
-                           DO UPDATE SET record = excluded.record, sum = excluded.sum";
-                let (slot, json) = (record.slot.to_string(), encode("a record", record)?);
-                let sum = sum(&[slot.as_bytes(), &json]);
-                self.run(sql, params![slot, json, sum])
-            }
-            RecordWrite::Remove(slot) => {
-                self.run("DELETE FROM record WHERE slot = ?1", [slot.to_string()])
-            }
-        }?;
-        ownership::record(self, write)
-    }
-
     fn group(&mut self, write: &GroupWrite) -> Applied {
         let group = write.group.as_str();
         match &write.hold {
@@ -203,14 +208,20 @@ impl<'a> Apply<'a> {
         let subject = event.subject.to_string();
         let (kind, text) = (event.kind.as_ref(), event.text.as_str());
         let (at, pass) = (time(event.at), num(event.pass.get()));
-        let repeats = "UPDATE event SET count = count + 1, at = ?4, pass = ?5 WHERE seq = \
-                       (SELECT max(seq) FROM event WHERE subject = ?1) AND kind = ?2 AND text = ?3";
-        if self.run(repeats, params![subject, kind, text, at, pass])? > 0 {
+        let values = params![subject, kind, text, at, pass];
+        let gist = Gist::of([&subject, kind, text].map(str::as_bytes));
+        let again = "UPDATE event SET count = count + 1, at = ?4, pass = ?5 \
+                     WHERE seq = ?6 AND subject = ?1 AND kind = ?2 AND text = ?3";
+        if let Some(seq) = self.repeats.of(gist)
+            && self.run(again, params![subject, kind, text, at, pass, seq])? > 0
+        {
             return Ok(());
         }
         let sql = "INSERT INTO event (first_at, at, pass, subject, kind, text, count) \
                    VALUES (?4, ?4, ?5, ?1, ?2, ?3, 1)";
-        self.run(sql, params![subject, kind, text, at, pass]).map(drop)
+        self.run(sql, values)?;
+        self.repeats.note(gist, self.conn.last_insert_rowid());
+        Ok(())
     }
 }
 
@@ -250,7 +261,9 @@ impl Property for Apply<'_> {
 }
 
 pub(super) fn encode(what: &str, value: &impl Serialize) -> Result<Vec<u8>, Fault> {
-    serde_json::to_vec(value).map_err(|source| {
+    let mut json = Vec::with_capacity(JSON_LEN);
+    serde_json::to_writer(&mut json, value).map_err(|source| {
         Fault::Refused(StoreError::Encode { what: what.to_owned(), source: source.into() })
-    })
+    })?;
+    Ok(json)
 }

@@ -1,7 +1,9 @@
 //! The rows of operations: opened, closed, turned back, their steps, and what they come to together.
 
 use reconciler_core::{
-    checkpoint::{Direction, OperationCheckpoint, OperationMarks, StepCheckpoint},
+    checkpoint::{
+        Direction, OperationCheckpoint, OperationMarks, StepCheckpoint, derive_operation,
+    },
     effect::{CommandKind, Intent},
     id::OperationId,
     ownership::{LeaseLength, OperationLease},
@@ -12,14 +14,15 @@ use rusqlite::{OptionalExtension, params};
 
 use super::{
     apply::{Applied, Apply, Fault, encode},
+    current::Speaker,
     seam::StoreError,
 };
 use crate::{
-    codec::{direction, num, parsed, time},
+    codec::{direction, num, number, parsed, time},
     lease::{self, Holder},
     operation::{OperationStatus, OperationWrite},
     ownership,
-    step::{StepWrite, kind},
+    step::StepWrite,
     sum::sum,
 };
 
@@ -82,10 +85,14 @@ impl Apply<'_> {
         ];
         match self.run(sql, values)? {
             0 => Err(Fault::Refused(StoreError::OperationNotOpen(*id))),
-            _closed => self
-                .run("DELETE FROM operation_lease WHERE operation = ?1", [num(id.get())])
-                .map(drop),
+            _closed => self.end(*id),
         }
+    }
+
+    /// Nobody answers for an operation that is closed.
+    pub(super) fn end(&mut self, id: OperationId) -> Applied {
+        self.ended.push(id);
+        self.run("DELETE FROM operation_lease WHERE operation = ?1", [num(id.get())]).map(drop)
     }
 
     /// Notes which way an open operation goes, and how what served before fares; gives it back to be derived.
@@ -128,37 +135,52 @@ impl Apply<'_> {
 
     /// Notes what became of a step. A late result of a closed operation is kept as well: it happened.
     pub(super) fn step(&mut self, write: &StepWrite) -> Result<OperationId, Fault> {
-        let unknown = || Fault::Refused(StoreError::StepUnknown(write.step));
-        let (operation, slot, before, direction, kind) = self
-            .prepare("SELECT operation, slot, checkpoint, direction, kind FROM step WHERE id = ?1")?
-            .query_row([num(write.step.get())], |row| {
-                // What nobody can read is no reason to refuse what came after it.
-                let before = row.get_ref("checkpoint")?.as_str()?.parse().ok();
-                let operation: i64 = row.get("operation")?;
-                Ok((operation, parsed(row, "slot")?, before, direction(row)?, kind(row).ok()))
-            })
-            .optional()?
-            .ok_or_else(unknown)?;
-        let before = before.map(|before: StepCheckpoint| before.mark);
-        let checkpoint = StepCheckpoint::new(slot, write.mark.settled(before, direction));
-        let class = kind.map(|kind| checkpoint.clone().of_operation(kind).precedence());
-        let rank = class.unwrap_or(checkpoint.class()).rank();
+        let (operation, checkpoint) = match self.current.settle(write.step, write.mark) {
+            Some(speaker) => (speaker.operation, speaker.checkpoint.to_string()),
+            None => self.settled_late(write)?,
+        };
         // What was sent in full is for those who look into a doubt; once it ended, its kind is enough.
-        let sql = "UPDATE step SET checkpoint = ?2, rank = CASE WHEN rank IS NULL THEN NULL \
-                   ELSE ?3 END, result = ?4, finished_at = ?5, \
-                   command = CASE WHEN ?5 IS NULL THEN command ELSE x'' END, \
-                   failure = CASE WHEN ?6 THEN NULL ELSE coalesce(?7, failure) END WHERE id = ?1";
+        let sql = "UPDATE step SET checkpoint = ?2, result = ?3, finished_at = ?4, \
+                   command = CASE WHEN ?4 IS NULL THEN command ELSE x'' END, \
+                   failure = CASE WHEN ?5 THEN NULL ELSE coalesce(?6, failure) END WHERE id = ?1";
         let values = params![
             num(write.step.get()),
-            checkpoint.to_string(),
-            rank,
+            checkpoint,
             write.result.as_str(),
             write.finished_at.map(time),
             write.succeeded(),
             write.failure.map(|failure| failure.to_string())
         ];
         self.run(sql, values)?;
-        Ok(OperationId::new(operation.cast_unsigned()))
+        Ok(operation)
+    }
+
+    /// The operation and the new checkpoint of a step that speaks for its slot no more.
+    fn settled_late(&self, write: &StepWrite) -> Result<(OperationId, String), Fault> {
+        self.prepare("SELECT operation, slot, checkpoint, direction FROM step WHERE id = ?1")?
+            .query_row([num(write.step.get())], |row| {
+                // What nobody can read is no reason to refuse what came after it.
+                let before = row.get_ref("checkpoint")?.as_str()?.parse::<StepCheckpoint>().ok();
+                let mark = write.mark.settled(before.map(|before| before.mark), direction(row)?);
+                let checkpoint = StepCheckpoint::new(parsed(row, "slot")?, mark);
+                Ok((OperationId::new(number(row, "operation")?), checkpoint.to_string()))
+            })
+            .optional()?
+            .ok_or(Fault::Refused(StoreError::StepUnknown(write.step)))
+    }
+
+    /// Which way an open operation goes; none is turned or closed between the intents of one commit.
+    fn way(&mut self, operation: OperationId) -> Result<Direction, Fault> {
+        if let Some((_, way)) = self.way.filter(|(of, _)| *of == operation) {
+            return Ok(way);
+        }
+        let way = self
+            .prepare("SELECT direction FROM operation WHERE id = ?1 AND status = 'active'")?
+            .query_row([num(operation.get())], direction)
+            .optional()?
+            .ok_or(Fault::Refused(StoreError::OperationNotOpen(operation)))?;
+        self.way = Some((operation, way));
+        Ok(way)
     }
 
     pub(super) fn intent(&mut self, intent: &Intent, at: Timestamp) -> Applied {
@@ -167,87 +189,46 @@ impl Apply<'_> {
             let (found, mine) = (intent.fence, self.holder.fence);
             return Err(Fault::Refused(StoreError::IntentFence { step, found, mine }));
         }
-        let direction = self
-            .prepare("SELECT direction FROM operation WHERE id = ?1 AND status = 'active'")?
-            .query_row([num(operation.get())], direction)
-            .optional()?
-            .ok_or(Fault::Refused(StoreError::OperationNotOpen(operation)))?;
-        let slot = intent.slot.to_string();
-        self.supersede(intent, &slot)?;
+        let (direction, kind) = (self.way(operation)?, intent.action.kind());
         let checkpoint = StepCheckpoint::new(intent.slot.clone(), direction.pending());
-        let rank = checkpoint.clone().of_operation(intent.action.kind()).precedence().rank();
         let sql = "INSERT INTO step VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, \
-                   ?13, '', ?14, NULL, ?15, ?16, NULL) ON CONFLICT DO NOTHING";
+                   '', ?13, NULL, ?14, ?15, NULL) ON CONFLICT DO NOTHING";
         let values = params![
             num(step.get()),
             num(operation.get()),
-            slot,
+            intent.slot.to_string(),
             num(intent.attempt.ordinal.get()),
             intent.attempt.uuid.as_bytes(),
             intent.provider.as_str(),
-            intent.action.kind().as_str(),
+            kind.as_str(),
             intent.key.to_string(),
             num(intent.fence.get()),
             num(intent.timeout.get()),
             encode("an intent", &intent.action)?,
             checkpoint.to_string(),
-            rank,
             time(at),
             direction.as_str(),
-            inverse(intent.action.kind()).map(CommandKind::as_str)
+            inverse(kind).map(CommandKind::as_str)
         ];
         match self.run(sql, values)? {
             0 => Err(Fault::Refused(StoreError::StepUsed(step))),
             _inserted => {
-                self.current.note(operation, &intent.slot, step);
+                self.current.begin(step, Speaker { operation, kind, direction, checkpoint });
                 Ok(())
             }
         }
     }
 
-    /// From here on the step before speaks for its slot no more.
-    fn supersede(&mut self, intent: &Intent, slot: &str) -> Applied {
-        if let Some(before) = self.current.of(intent.operation, &intent.slot) {
-            let sql = "UPDATE step SET rank = NULL WHERE id = ?1";
-            return self.run(sql, [num(before.get())]).map(drop);
-        }
-        // The planner has no statistics here and would walk all current steps of the operation.
-        let sql = "UPDATE step INDEXED BY step_of_operation SET rank = NULL \
-                   WHERE operation = ?1 AND slot = ?2 AND rank IS NOT NULL";
-        self.run(sql, params![num(intent.operation.get()), slot]).map(drop)
-    }
-
     /// Brings an open operation's checkpoint to what its steps say.
     pub(super) fn derive(&mut self, operation: OperationId, at: Timestamp) -> Applied {
-        let top = self
-            .prepare(
-                "SELECT rank, checkpoint, kind FROM step INDEXED BY step_by_rank \
-                 WHERE operation = ?1 AND rank IS NOT NULL ORDER BY rank DESC, id DESC LIMIT 1",
-            )?
-            .query_row([num(operation.get())], |row| {
-                let text: String = row.get("checkpoint")?;
-                // What nobody can read stands as it is.
-                let stands = match (text.parse::<StepCheckpoint>(), kind(row)) {
-                    (Ok(step), Ok(kind)) => step.of_operation(kind).to_string(),
-                    (Err(_), _) | (_, Err(_)) => text,
-                };
-                Ok((row.get::<_, u8>("rank")?, stands))
-            })
-            .optional()?;
         let restored: Option<Option<bool>> = self
             .prepare("SELECT restored FROM operation WHERE id = ?1 AND status = 'active'")?
             .query_row([num(operation.get())], |row| row.get("restored"))
             .optional()?;
         let Some(restored) = restored else { return Ok(()) };
-        let own = OperationMarks { restored }.checkpoint();
-        // What the operation says itself stands over a step of the same class.
-        let own =
-            own.filter(|own| top.as_ref().is_none_or(|(rank, _)| *rank <= own.precedence().rank()));
-        let stands = match (own, top) {
-            (Some(own), _) => own.to_string(),
-            (None, Some((_, step))) => step,
-            (None, None) => OperationCheckpoint::IntentPersisted.to_string(),
-        };
+        let foremost = self.current.foremost(operation).into_iter();
+        let foremost = foremost.map(|step| (step.kind, step.checkpoint.clone()));
+        let stands = derive_operation(foremost, OperationMarks { restored }).to_string();
         let sql = "UPDATE operation SET updated_at = ?2, checkpoint = ?3 WHERE id = ?1";
         self.run(sql, params![num(operation.get()), time(at), stands])?;
         // Each write to an operation renews the lease on it, in the same transaction (R143).

@@ -5,17 +5,20 @@
 //! cannot be read, the row stays as it is until compaction drops it.
 
 use reconciler_core::{
-    checkpoint::{Direction, OperationCheckpoint, StepCheckpoint, StepMark},
+    checkpoint::{
+        Direction, OperationCheckpoint, OperationMarks, StepCheckpoint, StepMark, derive_operation,
+    },
     effect::CommandKind,
     id::{GroupId, LogicalNodeId, OperationId},
     time::Timestamp,
 };
-use rusqlite::{OptionalExtension, Row, params};
+use rusqlite::{Row, params};
 
 use super::apply::{Applied, Apply, Fault};
 use crate::{
     codec::{direction, num, number, parsed_if_any, time},
     operation::{OperationRow, OperationStatus, Outcome, compensation},
+    operation_scan::steps_of,
     step::StepRow,
 };
 
@@ -39,8 +42,7 @@ impl Apply<'_> {
         if self.run(sql, params![num(id.get()), status, time(at)])? == 0 {
             return Ok(());
         }
-        self.broken.push(id);
-        self.run("DELETE FROM operation_lease WHERE operation = ?1", [num(id.get())])?;
+        self.end(id)?;
         self.mend_steps(id)?;
         self.mend_operation(id)
     }
@@ -56,13 +58,11 @@ impl Apply<'_> {
             self.prepare(&sql)?.query_map([num(id.get())], mended)?.collect::<Result<_, _>>()?;
         for step in found.into_iter().flatten() {
             let sql = "UPDATE step SET checkpoint = coalesce(?2, checkpoint), direction = ?3, \
-                       inverse = ?4, result = coalesce(?5, result), \
-                       rank = CASE WHEN rank IS NULL THEN NULL ELSE ?6 END WHERE id = ?1";
+                       inverse = ?4, result = coalesce(?5, result) WHERE id = ?1";
             let MendedStep { id, checkpoint, direction, inverse, result } = step;
-            let rank = checkpoint.as_ref().map(|stands| stands.class().rank());
             let checkpoint = checkpoint.map(|stands| stands.to_string());
             let inverse = inverse.map(CommandKind::as_str);
-            self.run(sql, params![id, checkpoint, direction.as_str(), inverse, result, rank])?;
+            self.run(sql, params![id, checkpoint, direction.as_str(), inverse, result])?;
         }
         Ok(())
     }
@@ -83,9 +83,7 @@ impl Apply<'_> {
         if whole {
             return Ok(());
         }
-        let top = self.derived(id)?.filter(|_| !stands);
-        let stands = (!stands)
-            .then(|| top.unwrap_or_else(|| OperationCheckpoint::IntentPersisted.to_string()));
+        let stands = (!stands).then(|| self.derived(id)).transpose()?;
         let sql = "UPDATE operation SET direction = ?2, checkpoint = coalesce(?3, checkpoint), \
                    compensation = CASE WHEN ?4 THEN compensation END, \
                    sum = CASE WHEN ?4 THEN sum END, \
@@ -95,12 +93,10 @@ impl Apply<'_> {
     }
 
     /// What the steps of an operation come to, of those that can be read.
-    fn derived(&self, id: OperationId) -> Result<Option<String>, Fault> {
-        let sql = "SELECT checkpoint FROM step WHERE operation = ?1 AND rank IS NOT NULL \
-                   ORDER BY rank DESC, id DESC LIMIT 1";
-        let text: Option<String> =
-            self.prepare(sql)?.query_row([num(id.get())], |row| row.get(0)).optional()?;
-        Ok(text.filter(|text| text.parse::<StepCheckpoint>().is_ok()))
+    fn derived(&self, id: OperationId) -> Result<String, Fault> {
+        let steps = steps_of(self.conn, id, &mut Vec::new())?.into_iter();
+        let steps = steps.filter_map(|step| Some((step.command, step.checkpoint.ok()?)));
+        Ok(derive_operation(steps, OperationMarks::default()).to_string())
     }
 }
 

@@ -1,28 +1,90 @@
-//! Which step of each slot of an open operation is the current one, as its writer last wrote it.
+//! The step that speaks for each slot of each open operation, and which of those speaks for the operation.
 //!
-//! An operation may have had many steps of a slot; looked for among them, each new one would cost what all of them do.
+//! It follows from the rows and is kept nowhere: a writer begins with what the recovery scan found, and does so again
+//! after a commit was refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use reconciler_core::id::{LogicalNodeId, OperationId, StepId};
+use reconciler_core::{
+    checkpoint::{CheckpointClass, Direction, StepCheckpoint, StepMark},
+    effect::ActionKind,
+    id::{LogicalNodeId, OperationId, StepId},
+};
 
-/// The current steps that this writer wrote; of others the journal is asked.
+use crate::operation::OpenOperation;
+
+/// The newest step of a slot.
+#[derive(Debug)]
+pub(super) struct Speaker {
+    pub(super) operation: OperationId,
+    pub(super) kind: ActionKind,
+    pub(super) direction: Direction,
+    pub(super) checkpoint: StepCheckpoint,
+}
+
+impl Speaker {
+    fn class(&self) -> CheckpointClass {
+        self.checkpoint.clone().of_operation(self.kind).precedence()
+    }
+}
+
+/// The speakers of one operation.
 #[derive(Debug, Default)]
-pub(super) struct Current(BTreeMap<OperationId, BTreeMap<LogicalNodeId, StepId>>);
+struct Speakers {
+    of: BTreeMap<LogicalNodeId, StepId>,
+    by_precedence: BTreeSet<(CheckpointClass, StepId)>,
+}
+
+/// The speakers of all open operations.
+#[derive(Debug, Default)]
+pub(super) struct Current {
+    operations: BTreeMap<OperationId, Speakers>,
+    steps: BTreeMap<StepId, Speaker>,
+}
 
 impl Current {
-    /// The current step of `slot`, where it is known.
-    pub(super) fn of(&self, operation: OperationId, slot: &LogicalNodeId) -> Option<StepId> {
-        self.0.get(&operation)?.get(slot).copied()
+    /// Those of `open`. A step that nobody can read speaks for nobody: recovery holds its operation (R120).
+    pub(super) fn of(open: &[OpenOperation]) -> Self {
+        let mut current = Self::default();
+        for row in open.iter().flat_map(|operation| &operation.steps) {
+            let Ok(checkpoint) = row.checkpoint.clone() else { continue };
+            let (operation, kind, direction) = (row.operation, row.command, row.direction);
+            current.begin(row.step, Speaker { operation, kind, direction, checkpoint });
+        }
+        current
     }
 
-    /// Notes that `step` is the current one from now on.
-    pub(super) fn note(&mut self, operation: OperationId, slot: &LogicalNodeId, step: StepId) {
-        self.0.entry(operation).or_default().insert(slot.clone(), step);
+    /// Notes that `step` speaks for its slot from now on.
+    pub(super) fn begin(&mut self, step: StepId, speaker: Speaker) {
+        let speakers = self.operations.entry(speaker.operation).or_default();
+        let before = speakers.of.insert(speaker.checkpoint.slot.clone(), step);
+        if let Some((id, before)) = before.and_then(|id| self.steps.remove_entry(&id)) {
+            speakers.by_precedence.remove(&(before.class(), id));
+        }
+        speakers.by_precedence.insert((speaker.class(), step));
+        self.steps.insert(step, speaker);
     }
 
-    /// Forgets an operation that takes no more steps, or of which it is not certain what was kept.
+    /// Notes what became of `step`, and gives it as it stands then; nothing if it speaks for nobody.
+    pub(super) fn settle(&mut self, step: StepId, mark: StepMark) -> Option<&Speaker> {
+        let speaker = self.steps.get_mut(&step)?;
+        let order = &mut self.operations.get_mut(&speaker.operation)?.by_precedence;
+        order.remove(&(speaker.class(), step));
+        speaker.checkpoint.mark = mark.settled(Some(speaker.checkpoint.mark), speaker.direction);
+        order.insert((speaker.class(), step));
+        Some(speaker)
+    }
+
+    /// The newest speaker of the class of highest precedence.
+    pub(super) fn foremost(&self, operation: OperationId) -> Option<&Speaker> {
+        let (_, step) = self.operations.get(&operation)?.by_precedence.last()?;
+        self.steps.get(step)
+    }
+
+    /// Forgets an operation that is closed.
     pub(super) fn forget(&mut self, operation: OperationId) {
-        self.0.remove(&operation);
+        for step in self.operations.remove(&operation).unwrap_or_default().of.values() {
+            self.steps.remove(step);
+        }
     }
 }

@@ -12,10 +12,12 @@ mod names;
 mod open;
 mod prune;
 mod reading;
+mod repeats;
 mod rights;
 mod seal;
 mod seam;
 mod sqlite;
+mod tables;
 mod void;
 mod writer;
 

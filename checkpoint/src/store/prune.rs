@@ -3,6 +3,8 @@
 //! Rows of open operations and steps whose outcome is not known are never touched, and the newest row of each table
 //! stays, so that no number is ever given twice.
 
+use std::{array, iter::Cycle};
+
 use reconciler_core::time::Timestamp;
 use rusqlite::{Connection, OptionalExtension, params};
 
@@ -11,13 +13,43 @@ use crate::{
     retention::{Bound, History},
 };
 
-/// Rows written between two prunings, or one for each record if that is more: often enough to keep the file small,
-/// too rare to be felt.
-const PRUNE_ROWS: u64 = 128;
+/// Rows written between two turns, or one for every two records if that is more: often enough to keep the file
+/// small, too rare to be felt.
+const PRUNE_ROWS: u64 = 48;
 
-/// How many rows may be written before the next pruning, with `nodes` records.
-pub(super) fn due(nodes: u64) -> u64 {
-    nodes.max(PRUNE_ROWS)
+/// Prunes beside the commits, one kind of history at a time, so that no commit waits for all of them.
+#[derive(Debug)]
+pub(super) struct Pruner {
+    /// Rows that may still be written before the next kind has its turn.
+    left: u64,
+    kinds: Cycle<array::IntoIter<History, 6>>,
+}
+
+impl Pruner {
+    /// Nothing was written yet.
+    pub(super) fn new() -> Self {
+        Self { left: PRUNE_ROWS, kinds: History::ALL.into_iter().cycle() }
+    }
+
+    /// Notes that `rows` were written, and prunes the kinds whose turn that brings; true if there was one.
+    pub(super) fn after(
+        &mut self,
+        conn: &Connection,
+        rows: u64,
+        now: Timestamp,
+    ) -> rusqlite::Result<bool> {
+        let Some(over) = rows.checked_sub(self.left) else {
+            self.left = self.left.saturating_sub(rows);
+            return Ok(false);
+        };
+        let nodes = nodes(conn)?;
+        self.left = (nodes / 2).max(PRUNE_ROWS);
+        let turns = (0..=over.checked_div(self.left).unwrap_or(0)).take(History::ALL.len());
+        for (_, kind) in turns.zip(&mut self.kinds) {
+            prune_kind(conn, kind, kind.bound(), nodes, now)?;
+        }
+        Ok(true)
+    }
 }
 
 /// How many records there are.
@@ -36,16 +68,22 @@ pub(crate) fn prune(
     let nodes = nodes(conn)?;
     let mut gone = [0; 6];
     for (kind, gone) in History::ALL.into_iter().zip(&mut gone) {
-        let bound = bound(kind);
-        let too_many = cut(conn, kind, bound.most(nodes))?;
-        let too_old = cut(conn, kind, bound.always())?;
-        let Some(too_old) = too_old else { continue };
-        let before = bound.age.map_or(0, |age| now.as_millis().saturating_sub(age.get()));
-        let too_many = too_many.unwrap_or(i64::MIN);
-        let before = time(Timestamp::from_millis(before));
-        *gone = delete(conn, kind, (too_many, too_old, before))?;
+        *gone = prune_kind(conn, kind, bound(kind), nodes, now)?;
     }
     Ok(gone)
+}
+
+fn prune_kind(
+    conn: &Connection,
+    kind: History,
+    bound: Bound,
+    nodes: u64,
+    now: Timestamp,
+) -> rusqlite::Result<u64> {
+    let Some(too_old) = cut(conn, kind, bound.always())? else { return Ok(0) };
+    let too_many = cut(conn, kind, bound.most(nodes))?.unwrap_or(i64::MIN);
+    let before = bound.age.map_or(0, |age| now.as_millis().saturating_sub(age.get()));
+    delete(conn, kind, (too_many, too_old, time(Timestamp::from_millis(before))))
 }
 
 /// The number of the newest row that is not among the `kept` newest of its kind.
@@ -99,5 +137,4 @@ fn delete(conn: &Connection, kind: History, cuts: (i64, i64, i64)) -> rusqlite::
 const CLOSED: &str = "status <> 'active' AND (id <= ?1 OR (id <= ?2 AND closed_at < ?3)) \
     AND id < (SELECT max(id) FROM operation) \
     AND id <> coalesce((SELECT operation FROM step ORDER BY id DESC LIMIT 1), 0) \
-    AND NOT EXISTS (SELECT 1 FROM step INDEXED BY step_of_operation \
-        WHERE step.operation = operation.id AND finished_at IS NULL)";
+    AND id NOT IN (SELECT operation FROM step WHERE finished_at IS NULL)";

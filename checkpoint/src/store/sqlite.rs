@@ -17,11 +17,13 @@ use reconciler_core::id::{Fence, PlanHash};
 use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
 
 use super::{
-    current::Current,
     error::OpenError,
     open::{self, Beside},
-    prune, reading, rights,
+    reading,
+    repeats::Repeats,
+    rights,
     seam::{Commit, Committed, Store, StoreError, StoreStats, Ticket},
+    tables::Tables,
     void::Void,
     writer::{Order, Shared, Wake, Writer},
 };
@@ -113,21 +115,14 @@ impl Journal {
         let (jobs, queue) = sync_channel(QUEUE_MAX);
         let (answer, answers) = channel();
         let locks = OperationLocks::new(paths.clone());
+        let found = (recovered.open_operations.as_slice(), taken.repeats);
         let writer = Writer {
-            conn,
-            holder: Holder {
-                controller: claim.controller(),
-                machine: claim.machine.clone(),
-                fence: recovered.fence,
-            },
+            tables: Tables::new(conn, taken.holder, found, claim.started),
             locks: locks.map_err(|error| OpenError::io(&paths.operation_locks(), error))?,
-            current: Current::default(),
-            at: claim.started,
             jobs: queue,
             answers: answer,
             shared: Arc::clone(&shared),
             failed: None,
-            until_prune: prune::due(0),
             wake: Wake(wake),
         };
         let thread = thread::Builder::new().name("journal".to_owned());
@@ -248,6 +243,8 @@ struct Taken {
     recovered: Recovered,
     /// The plans that were confirmed.
     used: Vec<PlanHash>,
+    repeats: Repeats,
+    holder: Holder,
 }
 
 /// Reads everything, brings the schema up and writes the new owner, in one transaction: a file that is another run's,
@@ -270,7 +267,7 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
     schema::bring_up(&tx).map_err(|error| OpenError::schema(&path, error))?;
     let claim_it = || {
         let mut recovered = scan::scan(&tx)?;
-        let used = scan::used_plans(&tx)?;
+        let (used, repeats) = (scan::used_plans(&tx)?, Repeats::read(&tx)?);
         recovered.fence = owner::take(&tx, claim, recovered.previous_owner.as_ref())?;
         let (controller, fence) = (claim.controller(), recovered.fence);
         let holder = Holder { controller, machine: claim.machine.clone(), fence };
@@ -280,7 +277,7 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
         recovered.unreadable.extend(ownership::clear(&tx, &recovered.records)?);
         ownership::fill(&tx, &recovered.records, &holder.controller, fence)?;
         tx.commit()?;
-        Ok(Ok(Taken { recovered, used }))
+        Ok(Ok(Taken { recovered, used, repeats, holder }))
     };
     claim_it().map_err(sql)?.map_err(|held| {
         let dir = paths.dir().to_owned();

@@ -1,7 +1,7 @@
 //! The writer thread: applies commits as they come, keeps them in one transaction with one sync, then answers.
 //!
-//! Upholds: the fence is compared in the same transaction as every write (C16); nothing is answered as kept
-//! before its sync (P2); after a failure nothing more is written (C15).
+//! Upholds: nothing is answered as kept before its sync (P2); after a failure nothing more is written (C15). The
+//! transaction itself stands in `tables`.
 
 use std::sync::{
     Arc, Mutex, PoisonError,
@@ -10,26 +10,14 @@ use std::sync::{
 };
 use std::{collections::BTreeSet, io, time::Duration};
 
-use reconciler_core::{
-    id::{OperationId, PlanHash},
-    time::Timestamp,
-};
-use rusqlite::{Connection, ErrorCode, TransactionBehavior};
+use reconciler_core::id::{OperationId, PlanHash};
 
 use super::{
-    apply::{Apply, Fault},
-    current::Current,
-    prune,
     seal::seal,
     seam::{Commit, Committed, StoreError, Ticket},
+    tables::{Tables, Written},
 };
-use crate::{
-    lease::{self, Holder},
-    operation::OperationWrite,
-    oplock::OperationLocks,
-    owner,
-    retention::History,
-};
+use crate::oplock::OperationLocks;
 
 /// From so many commits on a transaction takes no more, so that the first of them does not wait for ever.
 const BATCH_MAX: usize = 256;
@@ -65,6 +53,11 @@ struct Batch {
 impl Batch {
     fn new(first: Job) -> Self {
         Self { done: Vec::new(), next: Some(first), is_due: false }
+    }
+
+    /// The commits that were not refused.
+    fn applied(&self) -> impl Iterator<Item = &Commit> {
+        self.done.iter().filter(|(_, result)| result.is_ok()).map(|((_, commit), _)| commit)
     }
 
     /// Notes what came of the present commit and takes the next one: all up to the next sync, and behind that what is
@@ -121,18 +114,12 @@ impl Drop for Wake {
 
 /// The state of the writer thread. The answers stand before `wake`, so that they are closed when it is called.
 pub(super) struct Writer {
-    pub(super) conn: Connection,
-    pub(super) holder: Holder,
+    pub(super) tables: Tables,
     pub(super) locks: OperationLocks,
-    pub(super) current: Current,
-    /// The time of the newest commit.
-    pub(super) at: Timestamp,
     pub(super) jobs: Receiver<Order>,
     pub(super) answers: Sender<Committed>,
     pub(super) shared: Arc<Shared>,
     pub(super) failed: Option<StoreError>,
-    /// Rows that may still be written before the history is bounded.
-    pub(super) until_prune: u64,
     pub(super) wake: Wake,
 }
 
@@ -150,24 +137,9 @@ impl Writer {
             (self.wake.0)();
             self.move_log(BUSY_PAGES);
         }
-        self.leave();
-    }
-
-    /// Gives the leases back, so that nobody has to wait for their end.
-    fn leave(&mut self) {
-        if self.failed.is_some() {
-            return;
-        }
-        let mut leave = || {
-            let tx = self.conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
-            if owner::fence(&tx)? == self.holder.fence {
-                lease::give_back(&tx, self.holder.fence, self.at)?;
-            }
-            tx.commit()
-        };
-        // Leases that are not given back run out.
-        if let Err(error) = leave() {
-            self.failed = Some(failure(error));
+        if self.failed.is_none() {
+            // Leases that are not given back run out, and the next writer prunes.
+            self.tables.leave(self.shared.rows.load(Ordering::Relaxed) > 0).unwrap_or_default();
         }
     }
 
@@ -203,11 +175,9 @@ impl Writer {
         };
         match written {
             Ok(()) => {
-                for ((_, commit), result) in &batch.done {
-                    if result.is_ok() {
-                        self.shared.commits.fetch_add(1, Ordering::Relaxed);
-                        commit.used_plan.iter().for_each(|plan| self.shared.use_plan(plan.hash));
-                    }
+                for commit in batch.applied() {
+                    self.shared.commits.fetch_add(1, Ordering::Relaxed);
+                    commit.used_plan.iter().for_each(|plan| self.shared.use_plan(plan.hash));
                 }
                 batch.done
             }
@@ -220,21 +190,27 @@ impl Writer {
     }
 
     fn write(&mut self, batch: &mut Batch) -> Result<(), StoreError> {
-        let broken = self.transact(batch)?;
-        let newest = batch.done.iter().map(|((_, commit), _)| commit.at).max();
-        self.at = newest.unwrap_or(self.at).max(self.at);
+        let Written { rows, ended } = self.transact(batch).inspect_err(|error| {
+            if let StoreError::Fenced { present, .. } = error {
+                self.shared.fence.store(present.get(), Ordering::SeqCst);
+            }
+            // The first error is the one to tell; a transaction that cannot be undone is void with its connection.
+            self.tables.undo().unwrap_or_default();
+        })?;
+        self.shared.syncs.fetch_add(u64::from(rows > 0), Ordering::Relaxed);
+        self.shared.rows.fetch_add(rows, Ordering::Relaxed);
         // What is on disk is answered as kept, whatever becomes of the locks; with those in doubt nothing follows it.
-        if let Err(error) = self.unlock(&batch.done, &broken) {
+        if let Err(error) = self.unlock(&batch.done, &ended) {
             self.failed = Some(error);
         }
         Ok(())
     }
 
-    /// Lets go what is on disk now, what was refused and so never goes out, and what was `broken` off.
+    /// Lets go what is on disk now, what was refused and so never goes out, and what has `ended`.
     fn unlock(
         &mut self,
         done: &[(Job, Result<(), StoreError>)],
-        broken: &[OperationId],
+        ended: &[OperationId],
     ) -> Result<(), StoreError> {
         for ((_, commit), result) in done {
             if result.is_err() {
@@ -244,62 +220,24 @@ impl Writer {
                 continue;
             }
             self.locks.evident(&commit.steps).map_err(lock_failure)?;
-            closed(commit).try_for_each(|id| self.locks.close(id).map_err(lock_failure))?;
         }
-        broken.iter().try_for_each(|id| self.locks.close(*id).map_err(lock_failure))
+        ended.iter().try_for_each(|id| self.locks.close(*id).map_err(lock_failure))
     }
 
-    /// One transaction: rows are applied as they come, while whoever submits them still decides, and synced once; gives
-    /// back the operations that were broken off.
-    fn transact(&mut self, batch: &mut Batch) -> Result<Vec<OperationId>, StoreError> {
-        let mut tx =
-            self.conn.transaction_with_behavior(TransactionBehavior::Immediate).map_err(failure)?;
-        let present = owner::fence(&tx).map_err(failure)?;
-        if present != self.holder.fence {
-            self.shared.fence.store(present.get(), Ordering::SeqCst);
-            return Err(StoreError::Fenced { mine: self.holder.fence, present });
-        }
-        let (mut rows, mut broken) = (0_u64, Vec::new());
+    /// One transaction: rows are applied as they come, while whoever submits them still decides, and synced once.
+    fn transact(&mut self, batch: &mut Batch) -> Result<Written, StoreError> {
+        self.tables.begin()?;
         while let Some((_, commit)) = &batch.next {
             lock(&mut self.locks, commit)?;
-            let mut part = tx.savepoint().map_err(failure)?;
-            let mut apply = Apply::new(&part, &self.holder, &mut self.current);
-            let applied = apply.commit(commit);
-            let Apply { rows: touched, broken: mut ended, .. } = apply;
-            let result = match applied {
-                Ok(()) => {
-                    part.commit().map_err(failure)?;
-                    rows = rows.saturating_add(touched);
-                    for id in closed(commit).chain(ended.iter().copied()) {
-                        self.current.forget(id);
-                    }
-                    broken.append(&mut ended);
-                    Ok(())
-                }
-                Err(Fault::Refused(error)) => {
-                    part.rollback().map_err(failure)?;
-                    for intent in &commit.intents {
-                        self.current.forget(intent.operation);
-                    }
-                    Err(error)
-                }
-                Err(Fault::Sql(error)) => return Err(failure(error)),
-            };
+            let result = self.tables.apply(commit);
+            match &result {
+                Ok(()) => {}
+                Err(error) if error.is_refusal() => self.tables.redo(batch.applied())?,
+                Err(error) => return Err(error.clone()),
+            }
             batch.step(result, &self.jobs);
         }
-        let mut until_prune = self.until_prune.saturating_sub(rows);
-        if until_prune == 0 {
-            let now = batch.done.iter().map(|((_, commit), _)| commit.at).max().unwrap_or_default();
-            prune::prune(&tx, now, History::bound).map_err(failure)?;
-            until_prune = prune::due(prune::nodes(&tx).map_err(failure)?);
-        }
-        tx.commit().map_err(failure)?;
-        self.until_prune = until_prune;
-        if rows > 0 {
-            self.shared.syncs.fetch_add(1, Ordering::Relaxed);
-            self.shared.rows.fetch_add(rows, Ordering::Relaxed);
-        }
-        Ok(broken)
+        self.tables.keep(batch.applied())
     }
 
     /// Moves the write-ahead log into the file if it has at least `pages`.
@@ -307,32 +245,14 @@ impl Writer {
         if self.failed.is_some() || self.shared.log_pages.load(Ordering::Relaxed) < pages {
             return;
         }
-        let moved = self.conn.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |row| {
-            row.get::<_, i64>(1).and_then(|log| Ok((log, row.get::<_, i64>(2)?)))
-        });
-        match moved {
-            Ok((log, moved)) => {
+        match self.tables.move_log() {
+            Ok(left) => {
                 self.shared.syncs.fetch_add(2, Ordering::Relaxed);
-                let left = log.saturating_sub(moved).max(0);
-                let left = u32::try_from(left).unwrap_or(u32::MAX);
                 self.shared.log_pages.store(left, Ordering::Relaxed);
             }
-            Err(error) => self.failed = Some(failure(error)),
+            Err(error) => self.failed = Some(error),
         }
     }
-}
-
-/// The operations that a commit closes.
-fn closed(commit: &Commit) -> impl Iterator<Item = OperationId> + '_ {
-    commit.operations.iter().filter_map(|write| match write {
-        OperationWrite::Close { id, .. } => Some(*id),
-        OperationWrite::Open { .. }
-        | OperationWrite::TurnBack { .. }
-        | OperationWrite::Restored { .. }
-        | OperationWrite::GoOn { .. }
-        | OperationWrite::Abandon { .. }
-        | OperationWrite::Break { .. } => None,
-    })
 }
 
 fn lock_failure(error: io::Error) -> StoreError {
@@ -348,12 +268,4 @@ fn lock(locks: &mut OperationLocks, commit: &Commit) -> Result<(), StoreError> {
         }
     }
     Ok(())
-}
-
-/// Names a failure of the database.
-fn failure(error: rusqlite::Error) -> StoreError {
-    match error.sqlite_error_code() {
-        Some(ErrorCode::DiskFull) => StoreError::Full(Arc::new(error)),
-        Some(_) | None => StoreError::Database(Arc::new(error)),
-    }
 }

@@ -138,7 +138,8 @@ fn age_bounds_history_and_spares_what_is_in_doubt() {
         };
         keep(&mut journal, commit).unwrap();
     }
-    for n in 0..300 {
+    // Enough for each kind of history to have its turn.
+    for n in 0..600 {
         let events = vec![event(Subject::Run, &format!("late {n}"), 200 * DAY)];
         keep(
             &mut journal,

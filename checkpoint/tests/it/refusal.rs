@@ -2,6 +2,7 @@
 
 use checkpoint::{
     operation::{OperationWrite, Outcome},
+    reader::Reader,
     step::StepWrite,
     store::{Commit, Journal, Store, StoreError},
 };
@@ -111,52 +112,66 @@ fn closed_operations_and_taken_numbers_are_refused() {
     keep(&mut journal, operations(close(1))).unwrap();
     check(&mut journal, operations(close(1)), "operation 1 is not open");
     check(&mut journal, intents(intent(2, 1, 2, fence)), "operation 1 is not open");
-    let late = |step| Commit {
-        steps: vec![StepWrite {
-            step: StepId::new(step),
-            mark: StepMark::Verified,
-            failure: None,
-            result: "late".into(),
-            finished_at: None,
-        }],
-        ..Commit::default()
-    };
     // A late result of a closed operation did happen, and is kept without waking the operation.
-    keep(&mut journal, late(1)).unwrap();
-    check(&mut journal, late(44), "step 44 does not exist");
+    keep(&mut journal, verified(1)).unwrap();
+    check(&mut journal, verified(44), "step 44 does not exist");
 }
 
-/// One step speaks for a slot in each operation, whatever was refused in between, and whoever wrote the one before.
+/// R112: the newest step speaks for a slot in each operation, whatever was refused in between, and whoever wrote the one
+/// before.
 #[test]
 fn one_step_speaks_for_a_slot() {
     let home = home();
     let dir = home.path().join("run");
-    let speakers = || {
-        let file = rusqlite::Connection::open(dir.join("journal.db")).unwrap();
-        let sql = "SELECT operation, slot, max(id) FROM step WHERE rank IS NOT NULL \
-                   GROUP BY operation, slot HAVING count(*) = 1 ORDER BY operation, slot";
-        let mut asked = file.prepare(sql).unwrap();
-        let row = |row: &rusqlite::Row<'_>| Ok((row.get(0)?, row.get(1)?, row.get(2)?));
-        let rows = asked.query_map([], row).unwrap();
-        rows.collect::<Result<Vec<(i64, String, i64)>, _>>().unwrap()
+    let stand = || -> Vec<String> {
+        let open = Reader::open(&dir).unwrap().recovered().unwrap().open_operations;
+        open.into_iter().map(|one| one.row.checkpoint.unwrap().to_string()).collect()
     };
-    let one = |operation, slot: &str, step| (operation, slot.to_owned(), step);
     let (mut journal, recovered) = open(&dir);
     keep(&mut journal, first_commit()).unwrap();
     keep(&mut journal, Commit { operations: vec![opened(2)], ..Commit::default() }).unwrap();
-    for (step, operation, index) in [(1, 1, 0), (2, 1, 0), (3, 2, 0), (4, 1, 1), (5, 1, 0)] {
+    for (step, operation, index) in [(1, 1, 0), (2, 1, 2), (3, 2, 0), (4, 1, 1), (5, 1, 0)] {
         keep(&mut journal, step_commit(step, operation, index, recovered.fence)).unwrap();
     }
-    assert_eq!(speakers(), [one(1, "web-0", 5), one(1, "web-1", 4), one(2, "web-0", 3)]);
     // The first of its steps is taken back with the second, which has a number that was given already.
     let half = vec![intent(6, 1, 0, recovered.fence), intent(5, 1, 1, recovered.fence)];
     let half = Commit { intents: half, ..Commit::default() };
     check(&mut journal, half, "step 5 exists already");
-    assert_eq!(speakers(), [one(1, "web-0", 5), one(1, "web-1", 4), one(2, "web-0", 3)]);
-    keep(&mut journal, step_commit(7, 1, 0, recovered.fence)).unwrap();
+    keep(&mut journal, verified(5)).unwrap();
+    assert_eq!(stand(), ["web-1:effect-pending", "web-0:effect-pending"]);
     drop(journal);
-    let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, step_commit(8, 1, 0, recovered.fence)).unwrap();
-    keep(&mut journal, step_commit(9, 2, 0, recovered.fence)).unwrap();
-    assert_eq!(speakers(), [one(1, "web-0", 8), one(1, "web-1", 4), one(2, "web-0", 9)]);
+    let (mut journal, _) = open(&dir);
+    keep(&mut journal, verified(4)).unwrap();
+    assert_eq!(stand(), ["web-2:effect-pending", "web-0:effect-pending"]);
+    keep(&mut journal, verified(2)).unwrap();
+    assert_eq!(stand(), ["web-0:verified", "web-0:effect-pending"], "step 1 speaks no more");
+}
+
+/// P2: a refusal takes nothing from the commits that share its transaction, and adds nothing to them.
+#[test]
+fn a_refusal_leaves_its_neighbours_as_they_would_be_without_it() {
+    let kept = |refused: bool| {
+        let home = home();
+        let dir = home.path().join("run");
+        let (mut journal, recovered) = open(&dir);
+        let step = |step, index| step_commit(step, 1, index, recovered.fence);
+        journal.submit(first_commit());
+        journal.submit(step(1, 0));
+        if refused {
+            journal.submit(Commit { steps: verified(1).steps, ..step(1, 1) });
+        }
+        journal.submit(step(2, 0));
+        let answers = std::iter::from_fn(|| journal.wait());
+        assert_eq!(answers.filter(|answer| answer.result.is_err()).count(), usize::from(refused));
+        assert_eq!(journal.stats().syncs, 1);
+        Reader::open(&dir).unwrap().recovered().unwrap()
+    };
+    assert_eq!(kept(true), kept(false));
+}
+
+/// The word that a step did what it was for.
+fn verified(step: u64) -> Commit {
+    let (step, mark, result) = (StepId::new(step), StepMark::Verified, "ok".into());
+    let write = StepWrite { step, mark, failure: None, result, finished_at: None };
+    Commit { steps: vec![write], ..Commit::default() }
 }

@@ -74,7 +74,7 @@ fn what_nothing_can_be_decided_without_is_unrecoverable() {
         ("UPDATE shape SET shape = x'7b7d'", "shape"),
         ("UPDATE used_plan SET serial = 7", "used_plan"),
         ("UPDATE migration SET digest = 'other' WHERE version = 2", "pages"),
-        ("DROP INDEX event_of_subject", "schema"),
+        ("DROP INDEX operation_open", "schema"),
         ("CREATE TABLE songs (title TEXT)", "schema"),
     ] {
         let (report, _opens) = spoilt(spoil);
@@ -180,7 +180,7 @@ fn older(dir: &Path) {
         INSERT INTO operation SELECT id, node_group, plan, fence, status, checkpoint, superseded_by, goals,
             opened_at, updated_at, closed_at FROM new.operation;
         INSERT INTO step SELECT id, operation, slot, ordinal, attempt, provider, kind, idem, fence, timeout,
-            command, checkpoint, CASE rank WHEN 7 THEN 4 ELSE rank END, result, started_at, finished_at
+            command, checkpoint, NULL, result, started_at, finished_at
             FROM new.step;
         INSERT INTO record SELECT slot, record FROM new.record;
         INSERT INTO event SELECT * FROM new.event;

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
 use checkpoint::{
@@ -33,6 +33,9 @@ use reconciler_core::{
 use tempfile::TempDir;
 
 pub(crate) const RUN: Uuid = Uuid::from_bytes([7; 16]);
+
+/// What all nodes are: made once and shared, as a driver has it.
+static WEB: LazyLock<RunNodeGroupSpec> = LazyLock::new(|| group(1));
 
 pub(crate) fn claim() -> OwnerClaim {
     OwnerClaim {
@@ -66,7 +69,7 @@ pub(crate) fn keep(
 }
 
 pub(crate) fn slot(index: u32) -> LogicalNodeId {
-    LogicalNodeId::new("web".parse().unwrap(), index)
+    LogicalNodeId::new(WEB.group.clone(), index)
 }
 
 fn spec() -> NodeSpec {
@@ -80,10 +83,13 @@ fn spec() -> NodeSpec {
     }
 }
 
+fn group(count: u32) -> RunNodeGroupSpec {
+    RunNodeGroupSpec::new("web".parse().unwrap(), count, spec(), Policy::default())
+}
+
 pub(crate) fn shape(generation: u64, count: u32) -> ClusterShape {
-    let group = RunNodeGroupSpec::new("web".parse().unwrap(), count, spec(), Policy::default());
     let name = "demo".parse().unwrap();
-    ClusterShape::new(name, RUN, Generation::new(generation), [group]).unwrap()
+    ClusterShape::new(name, RUN, Generation::new(generation), [group(count)]).unwrap()
 }
 
 pub(crate) fn shape_row(generation: u64, count: u32) -> ShapeRow {
@@ -107,9 +113,7 @@ pub(crate) fn used(n: u64) -> UsedPlan {
 }
 
 pub(crate) fn record(index: u32, at: u64) -> NodeRecord {
-    let shape = shape(1, index + 1);
-    let group = shape.group(&slot(index).group).unwrap();
-    let stamped = shape.stamp(group, slot(index), shape.generation, AttemptOrdinal::new(1));
+    let stamped = WEB.stamp(RUN, slot(index), Generation::new(1), AttemptOrdinal::new(1));
     NodeRecord::fresh(stamped, Backoff::default(), Timestamp::from_millis(at))
 }
 
@@ -137,8 +141,8 @@ pub(crate) fn intent(step: u64, operation: u64, index: u32, fence: Fence) -> Int
         run: RUN,
         slot: slot(index),
         attempt,
-        revision: spec().revision(),
-        spec: Arc::new(spec()),
+        revision: WEB.revision,
+        spec: Arc::clone(&WEB.spec),
     };
     Intent {
         operation: OperationId::new(operation),
@@ -146,7 +150,7 @@ pub(crate) fn intent(step: u64, operation: u64, index: u32, fence: Fence) -> Int
         fence,
         slot: slot(index),
         attempt,
-        provider: "process".parse().unwrap(),
+        provider: WEB.spec.provider.clone(),
         action: NodeManagerCommand::CreateLease(request).into(),
         key: idempotency_key(attempt.uuid, CommandKind::CreateLease, ""),
         timeout: Millis::from_secs(5),
