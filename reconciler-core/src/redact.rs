@@ -18,6 +18,9 @@ pub const MARK: &str = "[redacted]";
 /// Words longer than this are no words that announce anything.
 const LONG_WORD: usize = 128;
 
+/// What may stand before a word without being a part of it.
+const OPENERS: [char; 5] = ['"', '\'', '(', '[', '{'];
+
 const SECRET_PARTS: [&str; 8] =
     ["token", "pass", "secret", "credential", "auth", "apikey", "accesskey", "privatekey"];
 
@@ -48,6 +51,9 @@ impl Redacted {
         } else {
             Cow::Owned(text.chars().filter_map(plain).collect())
         };
+        if !plain.split_ascii_whitespace().any(may_announce) {
+            return Self(bounded(plain.into_owned()));
+        }
         let mut out = String::with_capacity(plain.len().min(limits::TEXT_LEN_MAX));
         let mut next = Next::Free;
         for (n, word) in plain.split(' ').enumerate() {
@@ -99,6 +105,14 @@ fn plain(c: char) -> Option<char> {
     (!c.is_control() && !unseen).then_some(c)
 }
 
+/// False for a word that neither holds a secret nor says that one follows, whatever stands before it; most texts have no
+/// other.
+fn may_announce(word: &str) -> bool {
+    let bare = word.trim_start_matches(OPENERS);
+    let gives = word.starts_with('>') || word.bytes().any(|byte| matches!(byte, b'=' | b':'));
+    gives || bare.starts_with("--") || is_scheme(bare)
+}
+
 /// Writes one word without its secrets; says what the next one is.
 fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
     let mut rest = word;
@@ -118,7 +132,7 @@ fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
 
 /// Writes the part of a free word up to its first secret.
 fn push_free<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
-    let bare = word.trim_start_matches(['"', '\'', '(', '[', '{']);
+    let bare = word.trim_start_matches(OPENERS);
     let whole = |next| ("", next);
     if is_scheme(bare)
         || (bare.starts_with("--") && !bare.contains(['=', ':']) && is_secret_key(bare))

@@ -52,11 +52,6 @@ impl CheckpointClass {
         }
     }
 
-    /// Its place in the precedence, higher wins; the number that the journal sorts by.
-    pub const fn rank(self) -> u8 {
-        self as u8
-    }
-
     /// True where what comes next can only be the way back: forward work is never taken up again (R123).
     pub const fn is_of_the_way_back(self) -> bool {
         match self {

@@ -4,11 +4,11 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{NoteKind, Settlement, StepEnd, fact::Verdict, saga::Before};
+use super::{Note, NoteKind, Settlement, StepEnd, fact::Verdict, saga::Before};
 use crate::{
     desired::HookPoint,
     effect::{ActionKind, Certainty, FailureClass, FailureKind},
-    id::{AttemptId, LogicalNodeId},
+    id::{AttemptId, AttemptOrdinal, LogicalNodeId},
     observed::{Ambiguity, ClusterState, Hooked, NodeRecord, NodeStage, Pending, Side, StageName},
     redact::Redacted,
     time::Timestamp,
@@ -18,8 +18,10 @@ use crate::{
 pub(super) struct Folding<'a> {
     pub(super) record: &'a mut NodeRecord,
     pub(super) now: Timestamp,
-    pub(super) notes: Vec<NoteKind>,
-    pub(super) settled: Vec<Settlement>,
+    /// The ordinal of the attempt, if it stands beside the present one.
+    beside: Option<AttemptOrdinal>,
+    notes: &'a mut Vec<Note>,
+    settled: &'a mut Vec<Settlement>,
     /// The hook that completed, or may have.
     pub(super) hooked: Option<HookPoint>,
     /// True where nobody will ask what the change told.
@@ -114,11 +116,16 @@ impl Folding<'_> {
         });
     }
 
-    /// Notes a failure.
+    /// Notes what is worth telling.
     pub(super) fn tell(&mut self, note: NoteKind) {
-        if !self.quiet {
-            self.notes.push(note);
+        if self.quiet {
+            return;
         }
+        let what = match self.beside {
+            Some(ordinal) => NoteKind::Beside(ordinal, Box::new(note)),
+            None => note,
+        };
+        self.notes.push(Note { about: (&self.record.slot).into(), what });
     }
 }
 
@@ -167,25 +174,21 @@ impl ClusterState {
         fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
     ) -> Verdict {
         let mut verdict = Verdict::Stale;
-        let (mut notes, mut settled) = (Vec::new(), Vec::new());
+        let (mut notes, mut settled) = (self.take_notes(), self.take_settled());
         let quiet = self.quiet;
-        let (mut beside, mut hooked, mut failing) = (None, None, None);
+        let (mut hooked, mut failing) = (None, None);
         self.change(slot, now, |record| {
             let Some(record) = pick(record, side) else { return false };
-            beside = (side == Side::Second).then_some(record.attempt.ordinal);
+            let beside = (side == Side::Second).then_some(record.attempt.ordinal);
             let (before, revision) = (Before::of(record), record.revision);
-            let (told, ended) = (Vec::new(), Vec::new());
-            let mut folding =
-                Folding { record, now, notes: told, settled: ended, hooked: None, quiet };
+            let (notes, settled) = (&mut notes, &mut settled);
+            let mut folding = Folding { record, now, beside, notes, settled, hooked: None, quiet };
             verdict = fold(&mut folding);
             failing = before.turned(folding.record).map(|why| (revision, why));
-            (notes, settled, hooked) = (folding.notes, folding.settled, folding.hooked);
+            hooked = folding.hooked;
             verdict == Verdict::Applied
         });
-        if let Some(ordinal) = beside {
-            notes = notes.into_iter().map(|n| NoteKind::Beside(ordinal, Box::new(n))).collect();
-        }
-        self.tell_all(slot, notes, settled);
+        (self.notes, self.settled) = (notes, settled);
         if let Some(point) = hooked {
             self.note_hook(slot, point);
         }

@@ -5,14 +5,13 @@
 use alloc::vec::Vec;
 
 use super::{cluster::ClusterState, due::next_due, pull::pull_in, record::NodeRecord};
-use crate::{id::LogicalNodeId, time::Timestamp};
+use crate::time::Timestamp;
 
 impl ClusterState {
     /// The slots that are due, taken off the index and marked as changed so that the next pass decides them.
     pub fn mark_due(&mut self, now: Timestamp) {
-        while let Some((group, indices)) = self.due.pop_due(now) {
-            for index in indices {
-                let slot = LogicalNodeId::new(group.clone(), index);
+        while let Some(slots) = self.due.pop_due(now) {
+            for slot in slots {
                 self.reindex(&slot, now, None);
                 self.dirty.push(slot);
             }

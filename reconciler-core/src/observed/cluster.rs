@@ -131,17 +131,6 @@ impl ClusterState {
         }
     }
 
-    /// Keeps what a fold of one record told.
-    pub(crate) fn tell_all(
-        &mut self,
-        slot: &LogicalNodeId,
-        notes: Vec<NoteKind>,
-        settled: Vec<Settlement>,
-    ) {
-        self.notes.extend(notes.into_iter().map(|what| Note { about: slot.into(), what }));
-        self.settled.extend(settled);
-    }
-
     /// What is worth telling of the folds since the last call.
     pub fn take_notes(&mut self) -> Vec<Note> {
         core::mem::take(&mut self.notes)

@@ -78,6 +78,7 @@ pub struct Backoff {
     /// How many delays were given so far; the exponent of the next.
     pub delays: u32,
     /// Before this, nothing new is tried.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_before: Option<Timestamp>,
 }
 
@@ -144,18 +145,24 @@ pub struct NodeRecord {
     /// The number that the next bootstrap session gets.
     pub next_session: SessionId,
     /// The effect on its way, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending: Option<Pending>,
     /// The effect whose outcome is unknown, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ambiguity: Option<Ambiguity>,
     /// The effect to try again, if one failed without failing the attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry: Option<Retry>,
     /// The deletion under way, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion: Option<Deletion>,
     /// The hold, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
     /// How failures are followed up.
     pub backoff: Backoff,
     /// When a complete listing first lacked its lease, if the last one did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing_since: Option<Timestamp>,
     /// When a listing first said that its workload had ended and was not believed, because too many were said to.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -116,7 +116,7 @@ fn the_class_of_highest_precedence_decides() {
         "terminal",
     ];
     assert_eq!(Class::ALL.map(Class::as_str), order);
-    assert!(Class::ALL.is_sorted_by_key(|class| class.rank()));
+    assert!(Class::ALL.is_sorted());
     let ladder = [
         "web-0:verified",
         "web-1:effect-pending",

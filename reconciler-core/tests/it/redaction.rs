@@ -10,7 +10,7 @@ use reconciler_core::{
 const CANARY: &str = "hunter2";
 
 /// In each of these the secret goes.
-const TEXTS: [&str; 34] = [
+const TEXTS: [&str; 36] = [
     "token=hunter2",
     "TOKEN=hunter2",
     "password: hunter2",
@@ -28,6 +28,8 @@ const TEXTS: [&str; 34] = [
     "\"token\": \"hunter2\"",
     "\"token\" : \"hunter2\"",
     "token => hunter2",
+    "token > hunter2",
+    "(Bearer hunter2",
     "Authorization: Bearer hunter2",
     "authorization: basic hunter2",
     "bearer hunter2",

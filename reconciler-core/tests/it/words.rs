@@ -16,14 +16,6 @@ use reconciler_core::{
 
 use crate::fleet::{RUN, in_stage, lease, provider, shape, stage};
 
-/// R112: classes rank in the order of their precedence, and each has its own name.
-#[test]
-fn classes_rank_in_their_order() {
-    for (rank, class) in CheckpointClass::ALL.into_iter().enumerate() {
-        assert_eq!(usize::from(class.rank()), rank, "{}", class.as_str());
-    }
-}
-
 /// R123: two classes are of the way back, and no other.
 #[test]
 fn the_way_back_has_two_classes() {
