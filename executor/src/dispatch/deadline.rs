@@ -1,9 +1,16 @@
 //! Waits for a piece of a provider's work: until it is done, crashes (D13), or its time is up (R67).
 
-use std::{any::Any, future::Future, time::Duration};
+use std::{
+    any::Any,
+    future::{Future, poll_fn},
+    panic::{AssertUnwindSafe, catch_unwind},
+    task::Poll,
+    time::Duration,
+};
 
 use reconciler_core::redact::Redacted;
-use tokio::task::JoinHandle;
+
+use crate::seam::Work;
 
 /// Longest time that any effect may be given; a longer wish would overflow no clock, but help nobody.
 pub(super) const TIMEOUT_MAX: Duration = Duration::from_hours(24);
@@ -14,25 +21,27 @@ pub(super) enum Finish<T> {
     Done(T),
     /// It panicked, with these words.
     Crashed(Redacted),
-    /// Its time is up; it may still be running.
-    Late(JoinHandle<T>),
-    /// The runtime is ending.
-    Stopped,
+    /// Its time is up: the rest of it, which ends when it is dropped.
+    Late(Work<'static, T>),
 }
 
-/// Runs `work` on its own, and waits for it no longer than `timeout`.
-pub(super) async fn within<T: Send + 'static>(
+/// Does `work` for no longer than `timeout`.
+///
+/// # Cancel safety
+/// Dropping the future drops the work.
+pub(super) fn within<T>(
     timeout: Duration,
     work: impl Future<Output = T> + Send + 'static,
-) -> Finish<T> {
-    let mut handle = tokio::spawn(work);
-    match tokio::time::timeout(timeout.min(TIMEOUT_MAX), &mut handle).await {
-        Ok(Ok(done)) => Finish::Done(done),
-        Ok(Err(error)) => match error.try_into_panic() {
-            Ok(panic) => Finish::Crashed(words(panic.as_ref())),
-            Err(_cancelled) => Finish::Stopped,
-        },
-        Err(_elapsed) => Finish::Late(handle),
+) -> impl Future<Output = Finish<T>> {
+    let mut work: Work<'static, T> = Box::pin(work);
+    async move {
+        let guarded =
+            poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(cx))) {
+                Ok(polled) => polled.map(Finish::Done),
+                Err(panic) => Poll::Ready(Finish::Crashed(words(panic.as_ref()))),
+            });
+        let finish = tokio::time::timeout(timeout.min(TIMEOUT_MAX), guarded).await;
+        finish.unwrap_or(Finish::Late(work))
     }
 }
 

@@ -30,12 +30,8 @@ pub(super) async fn list(shared: &Shared, ground: &Ground) {
     let (run, provider) = (shared.run, Arc::clone(&ground.provider));
     let why = match within(LISTING_TIMEOUT, async move { provider.list_owned(run).await }).await {
         Finish::Done(listing) => Ok(listing),
-        Finish::Late(work) => {
-            work.abort();
-            Err("the listing took too long".to_owned())
-        }
+        Finish::Late(_) => Err("the listing took too long".to_owned()),
         Finish::Crashed(words) => Err(format!("the listing crashed: {words}")),
-        Finish::Stopped => Err("the controller is stopping".to_owned()),
     };
     let listing = why.unwrap_or_else(|why| Listing::Unknown(Redacted::new(&why)));
     let visibility = ground.provider.capabilities().visibility;
@@ -70,8 +66,7 @@ pub(super) async fn last_lines(
         Finish::Done(tail) if !tail.as_str().trim().is_empty() => {
             (shared.report)(Report::Said { slot, attempt, session, tail });
         }
-        Finish::Done(_) | Finish::Stopped => {}
-        Finish::Late(work) => work.abort(),
+        Finish::Done(_) | Finish::Late(_) => {}
         Finish::Crashed(words) => {
             tracing::warn!(%slot, "the look at its last lines crashed: {words}");
         }
@@ -82,13 +77,9 @@ pub(super) async fn last_lines(
 pub(super) fn seen(finish: Finish<Look>) -> Look {
     let why = match finish {
         Finish::Done(look) => return look,
-        Finish::Late(work) => {
-            // A look changes nothing, so nothing is lost with it.
-            work.abort();
-            Redacted::new("the look took too long")
-        }
+        // A look changes nothing, so nothing is lost with it.
+        Finish::Late(_) => Redacted::new("the look took too long"),
         Finish::Crashed(words) => Redacted::new(&format!("the look crashed: {words}")),
-        Finish::Stopped => Redacted::new("the controller is stopping"),
     };
     Look::Unknown { why }
 }

@@ -35,7 +35,7 @@ pub(super) async fn perform(
         result: Ok(EffectOutcome::Closed),
         look: None,
     };
-    let refusal = match fenced(shared, &intent).await {
+    let refusal = match fenced(shared, &intent) {
         None => preflight(shared, ground, &intent).await,
         refusal => refusal,
     };
@@ -69,19 +69,12 @@ async fn look(
 }
 
 /// Why the fence forbids `intent`, read anew right before its effect (D11).
-async fn fenced(shared: &Arc<Shared>, intent: &Intent) -> Option<EffectFailure> {
-    let reader = Arc::clone(&shared.fence);
-    let expected = intent.fence;
-    match within(LOOK_TIMEOUT, async move { reader() }).await {
-        Finish::Done(now) if now == expected => None,
-        Finish::Done(now) => Some(definite(
-            FailureClass::Fenced,
-            &format!("the fence is {now}, the step was written under {expected}"),
-        )),
-        Finish::Crashed(_) | Finish::Late(_) | Finish::Stopped => {
-            Some(definite(FailureClass::Unavailable, "the fence cannot be read"))
-        }
-    }
+fn fenced(shared: &Shared, intent: &Intent) -> Option<EffectFailure> {
+    let (now, expected) = ((shared.fence)(), intent.fence);
+    (now != expected).then(|| {
+        let text = format!("the fence is {now}, the step was written under {expected}");
+        definite(FailureClass::Fenced, &text)
+    })
 }
 
 /// Why `intent` must not go out now; the first preflight that refuses says it.
@@ -112,15 +105,15 @@ async fn effect(shared: &Arc<Shared>, ground: &Arc<Ground>, intent: Intent) -> E
     let work = async move { perform_action(provider.as_ref(), &ctx, intent.action, sink).await };
     match within(timeout, work).await {
         Finish::Done(result) => result,
-        // The work goes on: cutting it off half way helps nobody. Its result is dropped with the handle.
-        Finish::Late(_dropped) => Err(ambiguous(
-            FailureClass::TimedOut,
-            &format!("no answer within {} ms", timeout.as_millis()),
-        )),
+        Finish::Late(rest) => {
+            // The work goes on: cutting it off half way helps nobody. Its result is dropped.
+            tokio::spawn(rest);
+            let text = format!("no answer within {} ms", timeout.as_millis());
+            Err(ambiguous(FailureClass::TimedOut, &text))
+        }
         Finish::Crashed(words) => {
             Err(definite(FailureClass::Crashed, &format!("the provider crashed: {words}")))
         }
-        Finish::Stopped => Err(ambiguous(FailureClass::Unavailable, "the controller is stopping")),
     }
 }
 

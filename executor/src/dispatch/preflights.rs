@@ -115,7 +115,7 @@ async fn at_hand(secrets: Secrets, boot: BootSpec) -> Result<(), EffectFailure> 
         Finish::Done(Ok(Err(missing))) => {
             Err(definite(FailureClass::Auth, &Missing::told(&missing)))
         }
-        Finish::Done(Err(_)) | Finish::Crashed(_) | Finish::Late(_) | Finish::Stopped => {
+        Finish::Done(Err(_)) | Finish::Crashed(_) | Finish::Late(_) => {
             Err(definite(FailureClass::Unavailable, "its secrets cannot be read"))
         }
     }

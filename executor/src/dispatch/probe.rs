@@ -107,12 +107,8 @@ async fn asked(ground: &Ground, probing: &Probing) -> ProbeAnswer {
 fn finished<T>(finish: Finish<T>) -> Option<Result<T, Redacted>> {
     match finish {
         Finish::Done(answer) => Some(Ok(answer)),
-        Finish::Late(work) => {
-            work.abort();
-            None
-        }
+        Finish::Late(_) => None,
         Finish::Crashed(words) => Some(Err(Redacted::new(&format!("the probe crashed: {words}")))),
-        Finish::Stopped => Some(Err(Redacted::new("the controller is stopping"))),
     }
 }
 

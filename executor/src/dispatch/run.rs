@@ -131,8 +131,9 @@ impl Dispatcher {
     /// How many more effects may go out now.
     pub fn room(&self) -> Room {
         let at = |(name, ground): (&ProviderName, &Arc<Ground>)| (name.clone(), ground.room());
+        let taken = self.shared.grounds.values().map(|at| at.in_flight.load(Ordering::SeqCst));
         Room {
-            free: self.shared.parallelism.saturating_sub(self.in_flight()),
+            free: self.shared.parallelism.saturating_sub(taken.sum()),
             at: self.shared.grounds.iter().map(at).collect(),
         }
     }
@@ -281,10 +282,11 @@ impl Shared {
 
     fn answer(&self, identity: &Identity, report: EffectReport) {
         self.ledger().settle(identity, &report);
-        (self.report)(Report::Effect(report));
+        // The place is free before anybody hears of it: nothing else would wake a pass that found it taken.
         if let Some(ground) = self.grounds.get(&identity.provider) {
             ground.in_flight.fetch_sub(1, Ordering::SeqCst);
         }
+        (self.report)(Report::Effect(report));
         self.in_flight.fetch_sub(1, Ordering::SeqCst);
         self.settled.notify_waiters();
     }

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, Semaphore};
 use super::{dedup::Ledger, ground::Ground, report::ReportSink};
 use crate::seam::Preflight;
 
-/// Reads the fence that is in force now.
+/// Reads the fence that is in force now; it neither waits nor fails.
 pub type FenceReader = Arc<dyn Fn() -> Fence + Send + Sync>;
 
 /// What the dispatcher's tasks have in common.

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, atomic::Ordering},
+    sync::{Arc, OnceLock, atomic::Ordering},
     time::Duration,
 };
 
@@ -20,7 +20,7 @@ use reconciler_core::{
     redact::Redacted,
     time::Millis,
 };
-use tokio::time::Instant;
+use tokio::{sync::mpsc, time::Instant};
 
 use crate::fake::{
     Behaviour, FENCE, Fake, Rig, attempt, create, destroy, durable, lease, name, slot, start,
@@ -151,6 +151,18 @@ async fn a_changed_fence_refuses_the_effect() {
     let report = rig.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Fenced));
     assert_eq!(fake.count(), 0);
+}
+
+/// R98: whoever hears of an effect finds its place free, so that the next one does not wait for other news.
+#[tokio::test(start_paused = true)]
+async fn a_place_is_free_when_its_report_is_heard() {
+    let (own, (free, mut heard)) = (Arc::new(OnceLock::<Rig>::new()), mpsc::unbounded_channel());
+    let rig = Arc::clone(&own);
+    let hears = move || free.send(rig.wait().dispatcher.room().left(&name("fake"))).unwrap();
+    let fake: Arc<dyn Provider> = Fake::new(Behaviour::Succeed, None);
+    let rig = own.get_or_init(|| Rig::hearing(BTreeMap::from([(name("fake"), fake)]), 1, hears));
+    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    assert_eq!(heard.recv().await, Some(1));
 }
 
 /// P2: a proof for one step starts no other.

@@ -222,6 +222,15 @@ impl Rig {
         providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
         parallelism: usize,
     ) -> Self {
+        Self::hearing(providers, parallelism, || {})
+    }
+
+    /// One that calls `hears` in the very moment of each report.
+    pub(crate) fn hearing(
+        providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
+        parallelism: usize,
+        hears: impl Fn() + Send + Sync + 'static,
+    ) -> Self {
         let (tx, reports) = mpsc::unbounded_channel();
         let fence = Arc::new(AtomicU64::new(FENCE.get()));
         let read = Arc::clone(&fence);
@@ -235,7 +244,10 @@ impl Rig {
             },
             providers,
             Arc::new(move || Fence::new(read.load(Ordering::SeqCst))),
-            Arc::new(move |report| tx.send(report).expect("the test listens")),
+            Arc::new(move |report| {
+                hears();
+                tx.send(report).expect("the test listens");
+            }),
         );
         Self { dispatcher, reports, fence }
     }
