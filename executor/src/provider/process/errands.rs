@@ -1,6 +1,7 @@
-//! Short pieces of work that touch the disk, one after another on one thread.
+//! Short pieces of work that touch the disk, in the order of their coming, on a few threads.
 //!
-//! When many nodes end at once, a thread for each of them would cost more than the work.
+//! When many nodes begin or end at once, a thread for each of them would cost more than the work. A thread takes the next
+//! piece by itself, so that none rests while the driver is in a pass.
 
 use std::{
     collections::VecDeque,
@@ -14,21 +15,28 @@ use super::lock::locked;
 type Errand = Box<dyn FnOnce() + Send>;
 
 /// What waits to be done.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct Errands(Arc<Mutex<Queue>>);
 
-#[derive(Default)]
 struct Queue {
     waiting: VecDeque<Errand>,
-    runs: bool,
+    /// How many more threads may work.
+    free: usize,
 }
 
 impl Errands {
+    /// Nothing waits; at most `threads` will work at once.
+    pub(super) fn new(threads: usize) -> Self {
+        Self(Arc::new(Mutex::new(Queue { waiting: VecDeque::new(), free: threads })))
+    }
+
     /// Has `errand` done soon, and never waits. Must be called within the runtime.
     pub(super) fn run(&self, errand: impl FnOnce() + Send + 'static) {
         let mut queue = locked(&self.0);
         queue.waiting.push_back(Box::new(errand));
-        if !std::mem::replace(&mut queue.runs, true) {
+        if let Some(free) = queue.free.checked_sub(1) {
+            queue.free = free;
+            drop(queue);
             let queue = Arc::clone(&self.0);
             drop(tokio::task::spawn_blocking(move || {
                 while let Some(errand) = next(&queue) {
@@ -51,7 +59,7 @@ impl fmt::Debug for Errands {
 fn next(queue: &Mutex<Queue>) -> Option<Errand> {
     let mut queue = locked(queue);
     let errand = queue.waiting.pop_front();
-    queue.runs = errand.is_some();
+    queue.free += usize::from(errand.is_none());
     errand
 }
 
@@ -63,7 +71,7 @@ mod tests {
 
     #[tokio::test]
     async fn one_that_panics_takes_no_other_with_it() {
-        let errands = Errands::default();
+        let errands = Errands::new(1);
         let (sender, answer) = oneshot::channel::<()>();
         errands.run(move || {
             let _dropped_when_it_panics = sender;

@@ -6,7 +6,7 @@ use std::{
     os::fd::OwnedFd,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, TryLockError, Weak,
+        Arc, Mutex, MutexGuard, TryLockError,
         atomic::{AtomicBool, Ordering},
     },
     time::Instant,
@@ -15,13 +15,12 @@ use std::{
 use reconciler_core::id::{AttemptId, LogicalNodeId, Uuid};
 use rustix::{
     io::Errno,
-    process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process_group, prlimit, setrlimit},
+    process::{Pid, Resource, Rlimit, Signal, kill_process_group, prlimit},
 };
-
-use tokio::sync::Semaphore;
 
 use super::{
     census::Census,
+    descriptors,
     ending::wait,
     errands::Errands,
     fence::FenceFile,
@@ -49,17 +48,18 @@ pub(super) struct Ground {
     pub(super) rotation: Arc<Rotation>,
     pub(super) sweeper: Arc<Sweeper>,
     pub(super) census: Census,
+    /// Ends that are to be told.
     pub(super) errands: Errands,
     pub(super) spawners: Spawners,
-    /// Turns for effects that only work and never wait.
-    pub(super) turns: Semaphore,
+    /// Effects that only work and never wait.
+    pub(super) briefs: Errands,
     open_files: Option<Rlimit>,
     /// True once no probe of an earlier driver is left.
     pub(super) asks_alone: Mutex<bool>,
     begun: AtomicBool,
     lanes: Mutex<BTreeMap<Uuid, Arc<Lane>>>,
     released: Mutex<BTreeSet<Uuid>>,
-    watched: Mutex<BTreeMap<Uuid, (Process, Weak<OwnedFd>)>>,
+    watched: Mutex<BTreeMap<Uuid, (Process, Arc<OwnedFd>)>>,
     ended: Mutex<BTreeMap<Uuid, Process>>,
 }
 
@@ -73,10 +73,10 @@ impl Ground {
             rotation: Arc::new(Rotation::new(log_max_bytes)),
             sweeper: Arc::default(),
             census: Census::default(),
-            errands: Errands::default(),
+            errands: Errands::new(1),
             spawners: Spawners::default(),
-            turns: Semaphore::new(turns()),
-            open_files: raise_open_files(),
+            briefs: Errands::new(turns()),
+            open_files: descriptors::raise_limit(),
             asks_alone: Mutex::default(),
             begun: AtomicBool::new(false),
             lanes: Mutex::default(),
@@ -140,17 +140,21 @@ impl Ground {
         locked(&self.released).remove(&attempt);
     }
 
-    /// Notes that `process` is watched through `fd`.
+    /// Notes that `fd` is proven to refer to `process`: it tells at a small part of what `/proc` costs.
     pub(super) fn note_watched(&self, attempt: Uuid, process: &Process, fd: &Arc<OwnedFd>) {
-        locked(&self.watched).insert(attempt, (process.clone(), Arc::downgrade(fd)));
+        descriptors::make_room(fd);
+        locked(&self.watched).insert(attempt, (process.clone(), Arc::clone(fd)));
     }
 
-    /// True if `process` is watched and runs: the descriptor tells at a small part of what `/proc` costs.
+    /// The descriptor of `process`, if one was noted.
+    pub(super) fn watched(&self, attempt: Uuid, process: &Process) -> Option<Arc<OwnedFd>> {
+        let watched = locked(&self.watched);
+        watched.get(&attempt).filter(|(known, _)| known == process).map(|(_, fd)| Arc::clone(fd))
+    }
+
+    /// True if `process` is watched and runs.
     pub(super) fn is_watched_running(&self, attempt: Uuid, process: &Process) -> bool {
-        let fd = match locked(&self.watched).get(&attempt) {
-            Some((watched, fd)) if watched == process => fd.upgrade(),
-            Some(_) | None => None,
-        };
+        let fd = self.watched(attempt, process);
         fd.is_some_and(|fd| matches!(wait(&fd, Instant::now()), Ok(false)))
     }
 
@@ -275,23 +279,4 @@ pub(super) fn kill_group(pid: Pid) {
 /// Two for each processor: one works while the other waits for the file system.
 fn turns() -> usize {
     std::thread::available_parallelism().map_or(4, |cores| cores.get().saturating_mul(2))
-}
-
-/// Watching a node takes a descriptor, and the usual soft limit is 1 024. Gives the limit before the change.
-fn raise_open_files() -> Option<Rlimit> {
-    static BEFORE: OnceLock<Option<Rlimit>> = OnceLock::new();
-    *BEFORE.get_or_init(|| {
-        let before = getrlimit(Resource::Nofile);
-        if before.current == before.maximum {
-            return None;
-        }
-        let raised = Rlimit { current: before.maximum, maximum: before.maximum };
-        match setrlimit(Resource::Nofile, raised) {
-            Ok(()) => Some(before),
-            Err(error) => {
-                tracing::warn!(%error, "cannot raise the limit of open files");
-                None
-            }
-        }
-    })
 }

@@ -73,8 +73,7 @@ impl ProcessProvider {
         &self,
         job: impl FnOnce(&Ground) -> Result<T, EffectFailure> + Send + 'static,
     ) -> Work<'a, Result<T, EffectFailure>> {
-        let answer = beside(&self.ground, job);
-        Box::pin(async move { answer.await.unwrap_or_else(|_| Err(Problem::Crashed.ambiguous())) })
+        Box::pin(answered(beside(&self.ground, job)))
     }
 
     /// An effect that only works: more of them at once than the machine can do would get in each other's way.
@@ -82,13 +81,17 @@ impl ProcessProvider {
         &self,
         job: impl FnOnce(&Ground) -> Result<T, EffectFailure> + Send + 'static,
     ) -> Work<'a, Result<T, EffectFailure>> {
-        let ground = Arc::clone(&self.ground);
-        Box::pin(async move {
-            let _turn = ground.turns.acquire().await;
-            let answer = beside(&ground, job);
-            answer.await.unwrap_or_else(|_| Err(Problem::Crashed.ambiguous()))
-        })
+        let (ground, (sender, answer)) = (Arc::clone(&self.ground), oneshot::channel());
+        self.ground.briefs.run(move || drop(sender.send(job(&ground))));
+        Box::pin(answered(answer))
     }
+}
+
+/// What came of an effect; one that broke off may have had a part of it.
+async fn answered<T>(
+    answer: oneshot::Receiver<Result<T, EffectFailure>>,
+) -> Result<T, EffectFailure> {
+    answer.await.unwrap_or_else(|_| Err(Problem::Crashed.ambiguous()))
 }
 
 /// Does `job` on a thread that may block.
@@ -192,10 +195,10 @@ impl Provider for ProcessProvider {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
+        workload: &'a Handle,
     ) -> Work<'a, Result<(), EffectFailure>> {
-        let ctx = ctx.clone();
-        self.brief(move |ground| session::complete(ground, &ctx))
+        let (ctx, known) = (ctx.clone(), Process::from_handle(workload));
+        self.brief(move |ground| session::complete(ground, &ctx, known.as_ref()))
     }
 
     fn run_hook<'a>(

@@ -6,6 +6,7 @@
 
 use std::{
     fs::File,
+    sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -45,16 +46,25 @@ impl From<Problem> for Failed {
     }
 }
 
-/// Gives each report of a session its number.
+/// Gives each report of a session its number. Each wakes the driver, so those that follow each other at once go together.
 struct Reports<'a> {
     sink: &'a SessionSink,
     seq: u64,
+    passed: Vec<SessionStage>,
 }
 
 impl Reports<'_> {
+    /// Notes a stage that takes no time.
+    fn pass(&mut self, stage: SessionStage) {
+        self.passed.push(stage);
+    }
+
+    /// Tells of the stages that were passed, and of this one.
     fn say(&mut self, stage: SessionStage, line: Option<Redacted>) {
-        self.seq = self.seq.saturating_add(1);
-        (self.sink)(SessionObservation { seq: self.seq, stage, line });
+        for (stage, line) in self.passed.drain(..).map(|it| (it, None)).chain([(stage, line)]) {
+            self.seq = self.seq.saturating_add(1);
+            (self.sink)(SessionObservation { seq: self.seq, stage, line });
+        }
     }
 }
 
@@ -84,10 +94,10 @@ pub(super) fn start(
     let Some(owner) = owner else {
         return Err(Problem::NoLease(dir.path().to_owned()).definite());
     };
-    let reports = Reports { sink, seq: 0 };
+    let reports = Reports { sink, seq: 0, passed: Vec::new() };
     let (dir, owner, lane) = (&dir, &owner, &*lane);
     let mut session = Session { ground, ctx, start, dir, owner, lane, reports };
-    session.reports.say(SessionStage::Created, None);
+    session.reports.pass(SessionStage::Created);
     match session.adopt_or_bring_up() {
         Ok(started) => {
             session.reports.say(SessionStage::WaitingForSwactorJoin, None);
@@ -101,29 +111,37 @@ pub(super) fn start(
 }
 
 /// Checks that the workload of a session that is to be closed still runs.
-pub(super) fn complete(ground: &Ground, ctx: &EffectContext) -> Result<(), EffectFailure> {
+pub(super) fn complete(
+    ground: &Ground,
+    ctx: &EffectContext,
+    known: Option<&Process>,
+) -> Result<(), EffectFailure> {
     let definite = |problem: Problem| problem.definite();
     ground.fence.admit(ctx.fence, false).map_err(definite)?;
-    let (dir, owner) = ground.owned(ctx).map_err(definite)?;
-    let Some(owner) = owner else { return Ok(()) };
-    let gone = || Problem::Workload("the workload ended before its session was closed".to_owned());
-    let process = if dir.is_starting().map_err(definite)? {
-        // The driver that started it died before it wrote so down; a look found it, and it was believed.
-        find_unrecorded(&dir, owner.attempt).map_err(definite)?
-    } else {
-        dir.started().map_err(definite)?.map(|started| started.process)
-    };
-    let process = process.ok_or_else(|| gone().definite())?;
-    match standing(&process, owner.attempt).map_err(definite)? {
-        Standing::Running(_) => {
-            // What an earlier attempt wrote before it failed is not asked for any more.
-            if let Err(problem) = kept::forget(ground, &owner.slot) {
-                tracing::warn!(problem = %problem.told(), "cannot remove the output of a failed attempt");
-            }
-            Ok(())
+    if !known.is_some_and(|process| ground.is_watched_running(ctx.attempt.uuid, process)) {
+        let (dir, Some(owner)) = ground.owned(ctx).map_err(definite)? else { return Ok(()) };
+        if !runs(&dir, owner.attempt).map_err(definite)? {
+            let text = "the workload ended before its session was closed";
+            return Err(Problem::Workload(text.to_owned()).definite());
         }
-        Standing::Zombie(_) | Standing::Gone => Err(gone().definite()),
     }
+    // What an earlier attempt wrote before it failed is not asked for any more.
+    if let Err(problem) = kept::forget(ground, &ctx.slot) {
+        tracing::warn!(problem = %problem.told(), "cannot remove the output of a failed attempt");
+    }
+    Ok(())
+}
+
+/// True if the workload of a lease runs.
+fn runs(dir: &LeaseDir, attempt: Uuid) -> Result<bool, Problem> {
+    let process = if dir.is_starting()? {
+        // The driver that started it died before it wrote so down; a look found it, and it was believed.
+        find_unrecorded(dir, attempt)?
+    } else {
+        dir.started()?.map(|started| started.process)
+    };
+    let Some(process) = process else { return Ok(false) };
+    Ok(matches!(standing(&process, attempt)?, Standing::Running(_)))
 }
 
 impl Session<'_> {
@@ -131,7 +149,7 @@ impl Session<'_> {
         if let Some(started) = self.adopt()? {
             return Ok(started);
         }
-        self.reports.say(SessionStage::StdoutStreaming, None);
+        self.reports.pass(SessionStage::StdoutStreaming);
         let boot = &self.start.request.spec.boot;
         let (inherited, place) = (&self.ground.inherited, &self.ground.place);
         let preparation = Preparation::new(inherited, place, self.dir, self.owner, boot)?;
@@ -139,7 +157,7 @@ impl Session<'_> {
         let launch = preparation.workload(&self.start.request.spec, self.ctx.fence)?;
         let mark = self.dir.mark_starting()?;
         let result = self.verify(&preparation).and_then(|()| {
-            self.reports.say(SessionStage::SwactorStarting, None);
+            self.reports.pass(SessionStage::SwactorStarting);
             self.launch(launch, mark)
         });
         if result.is_err() {
@@ -202,6 +220,10 @@ impl Session<'_> {
         let pid = spawned(&self.ground.spawners, launch)?;
         self.ground.restore_open_files(pid);
         let recorded = identify(pid).and_then(|process| {
+            // Nobody reaps a child before it is recorded, so its id is its own. Without a descriptor it is looked at.
+            if let Ok(Some(fd)) = open(pid) {
+                self.ground.note_watched(self.owner.attempt, &process, &Arc::new(fd));
+            }
             let started = self.started(process);
             self.dir.record_started(mark, &started).map(|()| started)
         });

@@ -24,6 +24,7 @@ use super::{
     ground::Ground,
     identity::{Standing, standing},
     logs::tail,
+    problem::Problem,
     spawn::watchable,
 };
 use crate::seam::Exit;
@@ -40,14 +41,8 @@ pub(super) fn watch(
     let process = Process::from_handle(workload)?;
     let attempt: Uuid = lease.handle.get("attempt")?.parse().ok()?;
     let dir = ground.leased(lease.id.as_str())?;
-    let (fd, runs) = match standing(&process, attempt) {
-        Ok(Standing::Running(fd)) => {
-            let fd = Arc::new(fd);
-            ground.note_watched(attempt, &process, &fd);
-            (Some(fd), true)
-        }
-        Ok(Standing::Zombie(fd)) => (Some(Arc::new(fd)), false),
-        Ok(Standing::Gone) => (None, false),
+    let fd = match descriptor(ground, attempt, &process) {
+        Ok(fd) => fd,
         Err(problem) => {
             tracing::warn!(problem = %problem.told(), lease = %lease.id, "cannot watch a node");
             return None;
@@ -57,8 +52,8 @@ pub(super) fn watch(
     let secrets = ground.place.secrets.clone();
     Some(async move {
         let fd = match fd {
-            Some(fd) if runs => until_end(fd).await,
-            other => other,
+            Some(fd) => until_end(fd).await,
+            None => None,
         };
         let (sender, answer) = oneshot::channel();
         errands.run(move || {
@@ -80,6 +75,23 @@ pub(super) fn watch(
             Exit { status: ExitStatus::Unknown, tail: "".into() }
         })
     })
+}
+
+/// A descriptor that is proven to refer to `process`; `None` if that is gone.
+fn descriptor(
+    ground: &Ground,
+    attempt: Uuid,
+    process: &Process,
+) -> Result<Option<Arc<OwnedFd>>, Problem> {
+    if let Some(known) = ground.watched(attempt, process) {
+        return Ok(Some(known));
+    }
+    let (Standing::Running(fd) | Standing::Zombie(fd)) = standing(process, attempt)? else {
+        return Ok(None);
+    };
+    let fd = Arc::new(fd);
+    ground.note_watched(attempt, process, &fd);
+    Ok(Some(fd))
 }
 
 /// Waits for the end; gives the descriptor back for the status.
