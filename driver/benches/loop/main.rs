@@ -24,24 +24,14 @@ use rustix::time::{ClockId, clock_gettime};
 const NODES: u32 = 10_000;
 const EXITS: u32 = 1_000;
 const RETRIES: u32 = 100;
-const RESTARTS: usize = 5;
+const ROUNDS: usize = 5;
 const IDLE: Duration = Duration::from_secs(6);
 
 fn main() -> io::Result<()> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let begun = Instant::now();
+    steps()?;
     let rig = runtime.block_on(Rig::up(NODES))?;
-    let up = begun.elapsed();
-    tell(
-        "SR4 10000 nodes up without disk or provider, per node",
-        us(up) / f64::from(NODES),
-        "us",
-        None,
-    )?;
-    #[expect(clippy::cast_precision_loss, reason = "far fewer steps than a float counts exactly")]
-    let steps = rig.steps() as f64;
-    tell("SD6 the same, per step of it", us(up) / steps, "us", Some(5.7))?;
     runtime.block_on(idle(&rig))?;
     let mut waits: Vec<f64> = Vec::with_capacity(EXITS as usize);
     for n in 0..EXITS {
@@ -64,13 +54,29 @@ fn main() -> io::Result<()> {
     drop(rig);
     drop(runtime);
     let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let mut all = Vec::with_capacity(RESTARTS);
-    for _ in 0..RESTARTS {
+    let mut all = Vec::with_capacity(ROUNDS);
+    for _ in 0..ROUNDS {
         all.push(us(rig::restart(home.path(), &records, NODES)?) / 1e3);
     }
+    tell("SD8 restart to the first command, 10000 records", median(all), "ms", Some(200.0))
+}
+
+/// SD6: all that a step costs but disk and provider, on one thread as a headless driver has it.
+fn steps() -> io::Result<()> {
+    let mut all = Vec::with_capacity(ROUNDS);
+    for _ in 0..ROUNDS {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let begun = Instant::now();
+        let rig = runtime.block_on(Rig::up(NODES))?;
+        let steps = u32::try_from(rig.steps()).map_err(io::Error::other)?;
+        all.push(us(begun.elapsed()) / f64::from(steps));
+    }
+    tell("SD6 10000 nodes up without disk or provider, per step", median(all), "us", Some(5.7))
+}
+
+fn median(mut all: Vec<f64>) -> f64 {
     all.sort_by(f64::total_cmp);
-    let middle = all.get(RESTARTS / 2).copied().unwrap_or_default();
-    tell("SD8 restart to the first command, 10000 records", middle, "ms", Some(200.0))
+    all.get(all.len() / 2).copied().unwrap_or_default()
 }
 
 /// ST1: how much later than due a retry comes, beside how late timers of the same runtime are.
