@@ -43,6 +43,9 @@ pub fn group_converged(seen: Option<&GroupState>, wanted: Option<&RunNodeGroupSp
 /// True if every node that is wanted on has come to what it is for, and every other one rests.
 fn as_wanted(seen: &GroupState, spec: &RunNodeGroupSpec) -> bool {
     let job = spec.policy.kind == GroupKind::Job;
+    if !job && seen.completed() > 0 {
+        return false;
+    }
     let reached = if job { seen.completed() } else { seen.ready() };
     if spec.power.is_plain() {
         return reached == spec.count;
