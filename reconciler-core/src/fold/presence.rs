@@ -140,6 +140,15 @@ impl ClusterState {
         });
     }
 
+    /// Takes back resources without a record as they were told of, for who decides without a listing.
+    pub fn recall_orphans(&mut self, told: impl IntoIterator<Item = (ProviderName, OwnedLease)>) {
+        for (provider, owned) in told {
+            if let Some(state) = self.group_mut(&owned.slot.group) {
+                state.orphans.entry(provider).or_default().push(owned);
+            }
+        }
+    }
+
     fn note_orphans(
         &mut self,
         provider: &ProviderName,

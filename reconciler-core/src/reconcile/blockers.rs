@@ -41,6 +41,20 @@ impl fmt::Display for Blocker {
 }
 
 impl Rung {
+    /// True where no time ends the wait: what falls due meanwhile, such as a stable interval, is another matter.
+    pub const fn is_open_ended(&self) -> bool {
+        matches!(
+            self,
+            Self::UpdatePaused
+                | Self::GroupHeld(_)
+                | Self::Gate(_)
+                | Self::Overshoot { .. }
+                | Self::Occupied(..)
+                | Self::AwaitTurn { .. }
+                | Self::AwaitCandidate(_)
+        )
+    }
+
     /// The command with which a person leads on a slot that stands here, where there is one.
     pub(super) fn way_out(&self, slot: &LogicalNodeId) -> Option<String> {
         match self {

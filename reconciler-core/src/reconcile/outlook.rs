@@ -45,6 +45,11 @@ pub enum Why {
     Unobserved(ProviderName),
 }
 
+impl Why {
+    /// What is said of a provider that holds orphans.
+    pub const ORPHANS: &str = "holds what no record accounts for; end it there by hand";
+}
+
 /// Slots of one group that stand where they are for one reason, or the group itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outstanding {
@@ -274,7 +279,7 @@ impl fmt::Display for Why {
             Self::Rung(rung) => rung.fmt(f),
             Self::Hold(hold) => write!(f, "{}: {}", hold.code.as_str(), hold.text),
             Self::Orphan(provider) => {
-                write!(f, "{provider} holds what no record accounts for; end it there by hand")
+                write!(f, "{provider} {}", Self::ORPHANS)
             }
             Self::Unobserved(provider) => write!(f, "{provider} cannot be observed"),
         }
