@@ -74,6 +74,9 @@ pub const EFFECT_TRIES_MAX: u32 = 3;
 pub const GATE_EDGES_MAX: usize = 16;
 /// How long an update may go without one more node of the new revision being ready.
 pub const PROGRESS_DEADLINE: Millis = Millis::from_secs(300);
+/// How many drivers in a row give an update that does not come on its time anew: enough for a node to be made, started
+/// and promoted by one each, while drivers that keep dying cannot keep a bad update alive.
+pub const UPDATE_TAKEOVERS_MAX: u32 = 3;
 /// How long a hook may run if nothing is said.
 pub const HOOK_TIMEOUT: Millis = Millis::from_secs(30);
 /// The longest that a hook may be given: until it is over, its node takes no other step.

@@ -15,7 +15,7 @@ use reconciler_core::{
     effect::{Certainty, FailureClass, FailureKind},
     hold::{Hold, HoldCode},
     id::{Fence, OperationId, RevisionDigest, StepId},
-    observed::{Hooked, Rollout},
+    observed::{Hooked, Respite, Rollout},
     ownership::Ownership,
     time::{Millis, Timestamp},
 };
@@ -137,6 +137,7 @@ fn rollout_write(n: u64) -> Option<RolloutWrite> {
         patience: Millis::from_secs(n),
         deadline: n.is_multiple_of(3).then(|| Timestamp::from_millis(n)),
         paused: n.is_multiple_of(4),
+        respite: Respite::default(),
         failing: None,
         hooked: n.is_multiple_of(2).then(|| Hooked { slot: slot(0), point: HookPoint::PostStart }),
     };

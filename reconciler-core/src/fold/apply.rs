@@ -96,7 +96,8 @@ impl ClusterState {
             });
             debug_assert_eq!(verdict, Verdict::Applied);
         }
-        if slots.is_empty() { Verdict::Unchanged } else { Verdict::Applied }
+        let updates = self.resume_rollouts();
+        if slots.is_empty() && !updates { Verdict::Unchanged } else { Verdict::Applied }
     }
 
     fn fold_released_slot(&mut self, slot: &LogicalNodeId, now: Timestamp) -> Verdict {

@@ -6,7 +6,8 @@ use super::{NoteKind, Verdict};
 use crate::{
     hold::{Hold, HoldCode},
     id::GroupId,
-    observed::{ClusterState, Rollout},
+    limits,
+    observed::{ClusterState, Respite, Rollout},
     reconcile::RolloutChange,
     redact::Redacted,
     time::Timestamp,
@@ -31,6 +32,7 @@ impl ClusterState {
                     done,
                     patience,
                     deadline: None,
+                    respite: Respite::default(),
                     paused: false,
                     // What was done under an update that this one follows half way is not undone by it either.
                     hooked: self.rollouts.get(group).and_then(|known| known.hooked.clone()),
@@ -45,6 +47,16 @@ impl ClusterState {
                 let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
                 (rollout.done, rollout.patience) = (done, patience);
                 rollout.begin_patience(now);
+            }
+            RolloutChange::Wait => {
+                let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
+                let Some(deadline) = rollout.deadline.take() else { return Verdict::Unchanged };
+                rollout.respite.left = Some(deadline.since(now));
+            }
+            RolloutChange::GoOn => {
+                let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
+                let Some(left) = rollout.respite.left.take() else { return Verdict::Unchanged };
+                rollout.deadline = Some(now.after(left));
             }
             RolloutChange::Revert { text, .. } => {
                 // Going back is a shape of its own; until that is live, nothing has changed.
@@ -61,6 +73,23 @@ impl ClusterState {
         }
         self.dirty_rollouts.insert(group.clone());
         Verdict::Applied
+    }
+
+    /// Another driver has the run; true if that changed an update.
+    ///
+    /// Nothing tells when the last one died, and so how long nothing could move: an update gets its whole patience,
+    /// counted from the first decision.
+    pub(super) fn resume_rollouts(&mut self) -> bool {
+        let mut changed = false;
+        for (group, rollout) in &mut self.rollouts {
+            let takeovers = rollout.respite.takeovers.saturating_add(1);
+            if takeovers <= limits::UPDATE_TAKEOVERS_MAX && rollout.deadline.take().is_some() {
+                rollout.respite = Respite { left: Some(rollout.patience), takeovers };
+                self.dirty_rollouts.insert(group.clone());
+                changed = true;
+            }
+        }
+        changed
     }
 
     /// An operator pauses an update, or lets it go on.
@@ -83,7 +112,7 @@ impl ClusterState {
 
     fn stall(&mut self, group: &GroupId, code: HoldCode, text: Redacted, now: Timestamp) {
         if let Some(rollout) = self.rollouts.get_mut(group) {
-            rollout.deadline = None;
+            rollout.end_patience();
         }
         self.tell(group, NoteKind::Held(code, text.clone()));
         if let Some(state) = self.group_mut(group) {

@@ -3,7 +3,7 @@
 //! The table itself stands in `saga`; here is what a record before and after a fold tells it.
 
 use crate::{
-    desired::OnFailure,
+    desired::{GroupKind, OnFailure},
     effect::FailureClass,
     id::{LogicalNodeId, RevisionDigest},
     observed::{ClusterState, Failing, NodeRecord, NodeStage, Rollout},
@@ -33,7 +33,8 @@ impl Before {
     /// A node that had been ready was verified: that it is lost later is no failure of the update.
     pub(super) fn turned(self, record: &NodeRecord) -> Option<Redacted> {
         let failed = record.backoff.failures > self.failures && !self.was_ready;
-        if !failed || record.policy.update.on_failure != OnFailure::Rollback {
+        let job = record.policy.kind == GroupKind::Job;
+        if !failed || job || record.policy.update.on_failure != OnFailure::Rollback {
             return None;
         }
         let (class, message) = match &record.stage {

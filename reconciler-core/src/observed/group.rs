@@ -228,6 +228,22 @@ impl GroupState {
         beyond.filter(|r| !r.hold.as_ref().is_some_and(untouchable)).any(|r| r.may_run())
     }
 
+    /// True if a workload that is switched off may still run, and no hold keeps it from being ended.
+    pub(crate) fn runs_though_off(&self, wanted: &RunNodeGroupSpec) -> bool {
+        if self.hold().is_some_and(|hold| !hold.code.is_of_update()) {
+            return false;
+        }
+        let runs = |record: &Arc<NodeRecord>| {
+            record.hold.is_none() && record.is_live() && record.may_run()
+        };
+        if wanted.power.is_all_off() {
+            // The counts spare a group that rests the walk.
+            let some = self.started() > self.completed() || self.busy() > 0;
+            return some && self.fleet.iter_down().any(runs);
+        }
+        wanted.power.off_slots(wanted.count).filter_map(|index| self.record(index)).any(runs)
+    }
+
     /// How many records implement `revision`.
     pub fn at_revision(&self, revision: RevisionDigest) -> u32 {
         self.share(revision).map_or(0, |share| share.records)
@@ -236,6 +252,16 @@ impl GroupState {
     /// How many nodes of `revision` are ready.
     pub fn ready_at(&self, revision: RevisionDigest) -> u32 {
         self.share(revision).map_or(0, |share| share.ready)
+    }
+
+    /// How many workloads of `revision` were started, and run or ended well.
+    pub fn started_at(&self, revision: RevisionDigest) -> u32 {
+        self.share(revision).map_or(0, |share| share.started)
+    }
+
+    /// How many nodes of `revision` are complete.
+    pub fn completed_at(&self, revision: RevisionDigest) -> u32 {
+        self.share(revision).map_or(0, |share| share.completed)
     }
 
     /// How many records implement another revision than `revision`, and how many of those are not destroyed yet.

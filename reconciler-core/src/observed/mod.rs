@@ -36,7 +36,7 @@ pub use health::{Health, ProbeAnswer, ProbeVerdict, Trial};
 pub use hooks::{HookFacts, HookMark};
 pub use note::{About, Note, NoteKind, Settlement, StepEnd};
 pub use record::{Ambiguity, Backoff, NodeRecord, Pending, Retry, Second, Side};
-pub use rollout::{Failing, Freeze, Hooked, NoWayBack, Prior, Rollout};
+pub use rollout::{Failing, Freeze, Hooked, NoWayBack, Prior, Respite, Rollout};
 pub use stage::{FailureFacts, NodeStage, Remains, StageName};
 
 pub use crate::lease::{Endpoint, Handle, LeaseFacts, LeaseId};

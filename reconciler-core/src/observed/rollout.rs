@@ -42,6 +42,21 @@ pub struct Failing {
     pub why: Redacted,
 }
 
+/// The time that is not counted against an update, because it could not move (R175).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Respite {
+    /// What is left of its patience, while its clock stands.
+    pub left: Option<Millis>,
+    /// How many drivers took it over and gave it its patience anew, since it last came on.
+    pub takeovers: u32,
+}
+
+impl Respite {
+    fn is_none(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 /// A group's update under way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollout {
@@ -57,8 +72,11 @@ pub struct Rollout {
     pub done: u32,
     /// How long it may go without a further one.
     pub patience: Millis,
-    /// When it has failed; never while it is paused or its group was held for it.
+    /// When it has failed; never while it is paused, its clock stands, or its group was held for it.
     pub deadline: Option<Timestamp>,
+    /// What is not counted against it.
+    #[serde(default, skip_serializing_if = "Respite::is_none")]
+    pub respite: Respite,
     /// True while an operator lets no further node give way.
     pub paused: bool,
     /// The first hook of the group that completed since it began, if one did.
@@ -116,5 +134,11 @@ impl Rollout {
     /// Gives it its whole patience again, unless it is paused.
     pub(crate) fn begin_patience(&mut self, now: Timestamp) {
         self.deadline = (!self.paused).then(|| now.after(self.patience));
+        self.respite = Respite::default();
+    }
+
+    /// It does not fail before it is given its patience again.
+    pub(crate) const fn end_patience(&mut self) {
+        (self.deadline, self.respite.left) = (None, None);
     }
 }

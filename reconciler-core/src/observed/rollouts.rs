@@ -56,7 +56,7 @@ impl ClusterState {
     /// No update fails any more: in a projection time jumps, and every effect succeeds.
     pub(crate) fn forget_deadlines(&mut self) {
         for rollout in self.rollouts.values_mut() {
-            rollout.deadline = None;
+            rollout.end_patience();
         }
     }
 

@@ -119,6 +119,8 @@ pub(super) struct Share {
     pub(super) revision: RevisionDigest,
     pub(super) records: u32,
     pub(super) ready: u32,
+    pub(super) started: u32,
+    pub(super) completed: u32,
     pub(super) gone: u32,
     pub(super) stuck: u32,
 }
@@ -164,12 +166,22 @@ impl Tally {
         let known = self.revisions.iter().position(|share| share.revision == marks.revision);
         let place = known.unwrap_or_else(|| {
             let revision = marks.revision;
-            self.revisions.push(Share { revision, records: 0, ready: 0, gone: 0, stuck: 0 });
+            self.revisions.push(Share {
+                revision,
+                records: 0,
+                ready: 0,
+                started: 0,
+                completed: 0,
+                gone: 0,
+                stuck: 0,
+            });
             self.revisions.len().saturating_sub(1)
         });
         let Some(share) = self.revisions.get_mut(place) else { return };
         share.records = step(share.records, 1);
         share.ready = step(share.ready, u32::from(marks.has(Count::Ready)));
+        share.started = step(share.started, u32::from(marks.has(Count::Started)));
+        share.completed = step(share.completed, u32::from(marks.has(Count::Completed)));
         share.gone = step(share.gone, u32::from(marks.has(Count::Gone)));
         share.stuck = step(share.stuck, u32::from(marks.has(Count::Stuck)));
         if share.records == 0 {

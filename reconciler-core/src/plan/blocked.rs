@@ -1,6 +1,14 @@
 //! What a plan does not bring to its target, since a person or something that is not planned has to come first.
 
-use crate::{desired::ClusterShape, id::LogicalNodeId, observed::ClusterState, reconcile::Rung};
+use alloc::collections::BTreeSet;
+
+use super::step::PlanStep;
+use crate::{
+    desired::ClusterShape,
+    id::LogicalNodeId,
+    observed::ClusterState,
+    reconcile::{Passage, Rung},
+};
 
 /// True for rungs that a fault-free future does not leave.
 pub(super) fn is_blocking(rung: &Rung) -> bool {
@@ -23,16 +31,25 @@ pub(super) fn is_blocking(rung: &Rung) -> bool {
     )
 }
 
-/// True for a node that stays at its revision because the update of its group moves nothing: one that took its steps
-/// did as it was asked, and is not blocked.
-pub(super) fn stays_as_it_was(
-    slot: &LogicalNodeId,
+/// The slots that take steps and are left as they were in `state`: they did as they were asked, and are not blocked.
+pub(super) fn did_as_asked<'s>(
+    steps: &'s [PlanStep],
     state: &ClusterState,
     target: &ClusterShape,
-) -> bool {
+) -> BTreeSet<&'s LogicalNodeId> {
+    steps
+        .iter()
+        .map(|step| &step.slot)
+        .filter(|slot| stays_as_it_was(slot, state, target))
+        .collect()
+}
+
+/// True for a node that stays at its revision because the update of its group moves nothing.
+fn stays_as_it_was(slot: &LogicalNodeId, state: &ClusterState, target: &ClusterShape) -> bool {
     let kept = state.record(slot).zip(target.wanted(slot));
     kept.is_some_and(|(record, wanted)| {
         let frozen = state.freeze(&slot.group, wanted.revision).is_some();
-        frozen && record.revision != wanted.revision
+        let gated = || record.is_ready() && Passage::of(state, target, wanted).keeps_old(wanted);
+        record.revision != wanted.revision && (frozen || gated())
     })
 }

@@ -1,9 +1,9 @@
 //! What a plan means for each slot, in one word and one line.
 
 use crate::{
-    desired::{ClusterShape, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
     id::LogicalNodeId,
-    observed::{ClusterState, NodeRecord, NodeStage, Side},
+    observed::{ClusterState, Freeze, NodeRecord, NodeStage, Side},
 };
 
 /// What happens to a slot.
@@ -11,7 +11,7 @@ use crate::{
 pub enum ChangeKind {
     /// A node is made where none was.
     Create,
-    /// A node gives way to one of another revision.
+    /// A node gives way to one of another revision or kind.
     Replace,
     /// A node that is on its way or broken is brought to readiness.
     Repair,
@@ -38,6 +38,16 @@ pub struct Change {
     pub why: &'static str,
 }
 
+impl Change {
+    /// The projection showed that the node keeps its revision, although another is wanted.
+    pub(super) fn keep_revision(&mut self, observed: &ClusterState, target: &ClusterShape) {
+        let known = observed.record(&self.slot).zip(target.wanted(&self.slot));
+        if let Some(what) = known.and_then(|(record, wanted)| of_its_revision(record, wanted)) {
+            (self.kind, self.why) = as_it_was(what);
+        }
+    }
+}
+
 /// What the target means for a slot as it stands; nothing if it simply stays.
 pub(super) fn of_slot(
     slot: &LogicalNodeId,
@@ -57,7 +67,14 @@ pub(super) fn of_slot(
         }
         (Some(_), None) => (ChangeKind::Destroy, "its index is beyond the count"),
         (Some(record), Some(wanted)) => {
-            let frozen = observed.freeze(&slot.group, wanted.revision).is_some();
+            let comes =
+                |second: &NodeRecord| second.is_live() && second.revision == wanted.revision;
+            let frozen = match observed.freeze(&slot.group, wanted.revision) {
+                None => false,
+                // A candidate that had begun still takes over.
+                Some(Freeze::Paused) => !record.side(Side::Second).is_some_and(comes),
+                Some(Freeze::Stalled(_)) => true,
+            };
             if frozen && record.revision != wanted.revision {
                 as_it_was(of_its_revision(record, wanted)?)
             } else {
@@ -102,6 +119,9 @@ fn of_its_revision(
     let index = record.slot.index;
     if record.deletion.is_some() {
         return Some((ChangeKind::Repair, "it is being deleted, and wanted again"));
+    }
+    if record.is_completed() && wanted.policy.kind == GroupKind::Service {
+        return Some((ChangeKind::Replace, "it ended as a job, and is to serve now"));
     }
     let behind = record.round < wanted.power.round(index);
     if wanted.power.is_off(index) {

@@ -5,7 +5,7 @@ use alloc::{collections::BTreeMap, format, string::String};
 use crate::{
     canonical::Canon,
     desired::{ClusterShape, RunNodeGroupSpec, UpdateMode},
-    id::GroupId,
+    id::{GroupId, LogicalNodeId},
     observed::{ClusterState, GroupState},
 };
 
@@ -49,6 +49,7 @@ impl Impact {
     /// What it means, in one line.
     pub fn summary(&self) -> String {
         let how = match self.mode {
+            UpdateMode::Rolling | UpdateMode::Recreate if self.replaced == 1 => "node",
             UpdateMode::Rolling => "a few at a time",
             UpdateMode::Recreate => "all at once",
         };
@@ -108,6 +109,23 @@ impl Impacts {
             let serving = group.ready_within(impact.desired);
             impact.minimum_available = impact.minimum_available.min(serving);
             impact.peak = impact.peak.max(group.owning());
+        }
+    }
+
+    /// A slot that did not serve, takes on the wanted revision and is `blocked` then is not replaced.
+    pub(super) fn leave_out<'s>(
+        &mut self,
+        blocked: impl Iterator<Item = &'s LogicalNodeId>,
+        before: &ClusterState,
+        after: &ClusterState,
+    ) {
+        for slot in blocked {
+            let both = before.record(slot).zip(after.record(slot));
+            if both.is_some_and(|(old, new)| !old.is_ready() && old.revision != new.revision)
+                && let Some((impact, _)) = self.0.get_mut(&slot.group)
+            {
+                impact.replaced = impact.replaced.saturating_sub(1);
+            }
         }
     }
 

@@ -9,8 +9,9 @@ use super::{after::After, key::StepKey, step::PlanStep};
 use crate::{
     desired::{ClusterShape, GateCondition, HookPoint, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind},
-    id::{GroupId, LogicalNodeId},
+    id::GroupId,
     limits,
+    observed::{DeleteReason, NodeRecord},
 };
 
 /// What a step does for those that wait.
@@ -56,12 +57,12 @@ impl Openers {
         self.steps.entry((step.slot.group.clone(), opens)).or_default().push(step.key());
     }
 
-    /// The steps of other groups that the next step of `slot` waited for, sorted.
+    /// The steps of other groups that the step of `record` waited for, sorted.
     ///
     /// Of a larger group the last ones are named: in the order of a plan the others come before them.
     pub(super) fn edges(
         &self,
-        slot: &LogicalNodeId,
+        record: &NodeRecord,
         kind: ActionKind,
         target: &ClusterShape,
     ) -> After {
@@ -73,37 +74,33 @@ impl Openers {
             let steps = self.steps.get(&(group.clone(), opens)).into_iter().flatten().rev();
             after.extend(steps.take(limits::GATE_EDGES_MAX).cloned());
         };
-        match kind {
+        let (starts, ends) = match kind {
             ActionKind::Command(CommandKind::CreateLease | CommandKind::StartBootstrap)
-            | ActionKind::Hook(HookPoint::PreStart) => {
-                let gates = target.group(&slot.group).map(|spec| &spec.policy.after);
-                for (on, condition) in gates.into_iter().flatten() {
-                    add(
-                        on,
-                        match condition {
-                            GateCondition::Started => Opens::Started,
-                            GateCondition::Ready | GateCondition::Completed => Opens::Ready,
-                        },
-                    );
-                }
-            }
+            | ActionKind::Hook(HookPoint::PreStart) => (true, false),
             ActionKind::Command(CommandKind::CancelBootstrap)
-            | ActionKind::Hook(HookPoint::PreStop)
-                if target.wanted(slot).is_none() =>
-            {
-                let waits =
-                    |spec: &&Arc<RunNodeGroupSpec>| spec.policy.after.contains_key(&slot.group);
-                for spec in target.groups().filter(waits) {
-                    add(&spec.group, Opens::Gone);
-                }
-            }
+            | ActionKind::Hook(HookPoint::PreStop) => (false, true),
             ActionKind::Command(
                 CommandKind::LookupEndpoint
                 | CommandKind::BootstrapConvergenceObserved
-                | CommandKind::CancelBootstrap
                 | CommandKind::DestroyLease,
             )
-            | ActionKind::Hook(HookPoint::PostStart | HookPoint::PreStop | HookPoint::PostStop) => {
+            | ActionKind::Hook(HookPoint::PostStart | HookPoint::PostStop) => (false, false),
+        };
+        let (slot, goes) = (&record.slot, record.deletion.as_ref().map(|going| going.reason));
+        if starts || (ends && goes == Some(DeleteReason::Replaced)) {
+            let gates = target.group(&slot.group).map(|spec| &spec.policy.after);
+            for (on, condition) in gates.into_iter().flatten() {
+                let opens = match condition {
+                    GateCondition::Started => Opens::Started,
+                    GateCondition::Ready | GateCondition::Completed => Opens::Ready,
+                };
+                add(on, opens);
+            }
+        }
+        let rests = |spec: &Arc<RunNodeGroupSpec>| goes.is_none() && spec.power.is_off(slot.index);
+        if ends && target.wanted(slot).is_none_or(rests) {
+            for spec in target.groups().filter(|spec| spec.policy.after.contains_key(&slot.group)) {
+                add(&spec.group, Opens::Gone);
             }
         }
         after.sort();

@@ -9,8 +9,8 @@ use alloc::{
 };
 
 use super::{
-    blocked::{is_blocking, stays_as_it_was},
-    change,
+    blocked::{did_as_asked, is_blocking},
+    change::{self, Change},
     graph::{Graph, GraphError},
     header::{PlanHeader, PlanInput, Scope},
     impact::{Impact, Impacts},
@@ -79,14 +79,15 @@ pub fn project(
 ) -> Result<LifecyclePlan, ProjectError> {
     let slots = slots(observed, input, scope);
     let meant = slots.iter().filter_map(|slot| change::of_slot(slot, observed, input.target));
-    let changes = meant.collect();
+    let mut changes: Vec<Change> = meant.collect();
     let mut projection = Projection::new(observed, input, slots);
     projection.run(now)?;
     if let Scope::All = scope {
         refuse_doubt(observed, input, &projection.steps)?;
     }
     let header = PlanHeader::new(observed, input, scope);
-    projection.forget_who_did_as_asked();
+    projection.forget_who_did_as_asked(observed, &mut changes);
+    projection.impacts.leave_out(projection.blocked.keys(), observed, &projection.state);
     let specs = projection.specs;
     let steps = in_order(projection.steps).map_err(ProjectError::Graph)?;
     let impacts: Vec<Impact> = projection.impacts.finish(&projection.state, input.target).collect();
@@ -222,14 +223,15 @@ impl<'a> Projection<'a> {
     }
 
     /// Who took steps and then stays as it was did as it was asked, and is not blocked.
-    fn forget_who_did_as_asked(&mut self) {
+    fn forget_who_did_as_asked(&mut self, observed: &ClusterState, changes: &mut [Change]) {
         if self.blocked.is_empty() {
             return;
         }
-        let stepped: BTreeSet<_> = self.steps.iter().map(|step| &step.slot).collect();
-        let (state, target) = (&self.state, self.input.target);
-        self.blocked
-            .retain(|slot, _| !stepped.contains(slot) || !stays_as_it_was(slot, state, target));
+        let kept = did_as_asked(&self.steps, &self.state, self.input.target);
+        self.blocked.retain(|slot, _| !kept.contains(slot));
+        for change in changes.iter_mut().filter(|change| kept.contains(&change.slot)) {
+            change.keep_revision(observed, self.input.target);
+        }
     }
 
     /// What changed is decided next, and what waits for something outside its own record.
@@ -359,7 +361,7 @@ impl<'a> Projection<'a> {
             slot: slot.clone(),
             attempt,
             action,
-            after: self.openers.edges(slot, action, self.input.target),
+            after: self.openers.edges(record, action, self.input.target),
             requires,
             brings: Condition::of(record),
             timeout,

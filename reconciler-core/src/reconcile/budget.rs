@@ -6,7 +6,7 @@
 
 use alloc::vec::Vec;
 
-use super::reason::Rung;
+use super::{gates::Passage, reason::Rung};
 use crate::{
     desired::{RunNodeGroupSpec, UpdateMode},
     fold::forbids_everything,
@@ -29,6 +29,8 @@ pub(super) struct Budget {
     surge: u32,
     surge_max: u32,
     freeze: Option<Freeze>,
+    /// True if every node stays at its revision, also one that is lost.
+    keeps: bool,
     /// True if who goes now would not be followed.
     unfollowed: bool,
     /// Indices whose name something has that no record accounts for, so that they alone would not be; sorted.
@@ -52,6 +54,7 @@ impl Budget {
         state: &GroupState,
         wanted: &RunNodeGroupSpec,
         freeze: Option<Freeze>,
+        passage: Passage,
         unfollowed: bool,
         now: Timestamp,
     ) -> Self {
@@ -67,15 +70,16 @@ impl Budget {
             surge: state.seconds(),
             surge_max: update.surge(count),
             freeze,
+            keeps: freeze.is_some() || passage.keeps_old(wanted),
             unfollowed,
             occupied: state.squatted().collect(),
             ..Self::default()
         };
         if freeze.is_none() && state.hold().is_none() {
             match update.mode {
-                UpdateMode::Rolling => budget.grant(state, wanted, now),
+                UpdateMode::Rolling if !passage.is_behind() => budget.grant(state, wanted, now),
                 UpdateMode::Recreate if left == 0 => budget.begin_anew(state, wanted),
-                UpdateMode::Recreate => {}
+                UpdateMode::Rolling | UpdateMode::Recreate => {}
             }
         }
         budget
@@ -126,7 +130,7 @@ impl Budget {
     /// How a node of another revision gives way.
     pub(super) fn turn(&self, record: &NodeRecord) -> Turn {
         let index = record.slot.index;
-        if self.freeze.is_some() {
+        if self.keeps {
             return Turn::Waits;
         }
         let beside = self.beside.binary_search(&index).is_ok();
@@ -146,7 +150,7 @@ impl Budget {
 
     /// Why a successor waits although nothing is left of its predecessor.
     pub(super) fn awaits_others(&self) -> Option<Rung> {
-        let waits = self.freeze.is_none() && self.mode == UpdateMode::Recreate && self.left > 0;
+        let waits = !self.keeps && self.mode == UpdateMode::Recreate && self.left > 0;
         waits.then_some(Rung::AwaitOthersGone { left: self.left })
     }
 

@@ -4,7 +4,7 @@ use alloc::{boxed::Box, collections::BTreeMap, sync::Arc};
 
 use super::{
     budget::Budget,
-    gates::{self, Lack},
+    gates::{self, Lack, Passage},
     power,
     reason::{Reason, Rung, rung_of},
     returned,
@@ -15,7 +15,7 @@ use crate::{
     fold::{Returned, Transition},
     hold::Hold,
     id::GroupId,
-    observed::{ClusterState, Freeze},
+    observed::{ClusterState, Freeze, NodeRecord},
     time::Timestamp,
 };
 
@@ -54,8 +54,12 @@ pub(super) struct GroupContext<'a> {
     pub(super) room: u32,
     /// How many more of those that serve may begin anew in this pass.
     pub(super) turns: u32,
-    /// What its gates lack, once that was asked.
-    pub(super) lacks: Option<Arc<[Lack]>>,
+    /// How its gates stand.
+    pub(super) passage: Passage,
+    /// What its gates lack at the wanted revisions, once that was asked.
+    lacks: Option<Arc<[Lack]>>,
+    /// What they lack at any revision, once that was asked.
+    lacks_of_any: Option<Arc<[Lack]>>,
     /// Which groups go before what is to go of it, once that was asked.
     pub(super) dependents: Option<Arc<[GroupId]>>,
     /// How many more may come to be beside present attempts.
@@ -97,7 +101,9 @@ impl<'a> GroupContext<'a> {
                 .min(count.saturating_add(surge).saturating_sub(owning))
                 .saturating_sub(orphans),
             turns: power::turns(state.map(AsRef::as_ref), spec.map(AsRef::as_ref), freeze),
+            passage: spec.map_or(Passage::Open, |spec| Passage::of(observed, desired, spec)),
             lacks: None,
+            lacks_of_any: None,
             dependents: None,
             spare: surge
                 .saturating_sub(seconds)
@@ -108,7 +114,8 @@ impl<'a> GroupContext<'a> {
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
         if let Some((state, spec)) = updating {
             let unfollowed = context.unfollowed().is_some();
-            context.budget = Some(Budget::of(state, spec, freeze, unfollowed, now));
+            context.budget =
+                Some(Budget::of(state, spec, freeze, context.passage, unfollowed, now));
         }
         if let Some(state) = state.filter(|_| context.hold.is_none()) {
             context.returned = returned::of(state, desired.uuid);
@@ -120,11 +127,23 @@ impl<'a> GroupContext<'a> {
         self.desired.filter(|group| index < group.count)
     }
 
-    pub(super) fn lacks(&mut self) -> &Arc<[Lack]> {
-        let (observed, shape, desired) = (self.observed, self.shape, self.desired);
-        self.lacks.get_or_insert_with(|| {
-            desired.map_or_else(Arc::default, |spec| gates::lacks(observed, shape, spec))
-        })
+    /// The gates that keep an attempt from getting a lease and from starting, if any does.
+    pub(super) fn closed_to(&mut self, record: &NodeRecord) -> Option<Rung> {
+        self.closed(self.passage.bars_new() && self.desired?.revision == record.revision)
+    }
+
+    fn closed(&mut self, as_wanted: bool) -> Option<Rung> {
+        let spec = self.desired.filter(|_| self.passage != Passage::Open)?;
+        let known = if as_wanted { &mut self.lacks } else { &mut self.lacks_of_any };
+        let lacks = known.get_or_insert_with(|| {
+            gates::lacking(self.observed, self.shape, spec, as_wanted).collect()
+        });
+        (!lacks.is_empty()).then(|| Rung::Gate(Arc::clone(lacks)))
+    }
+
+    /// True if whatever begins anew does so at the revision that it had.
+    pub(super) fn keeps_revisions(&self) -> bool {
+        self.freeze.is_some() || self.desired.is_some_and(|spec| self.passage.keeps_old(spec))
     }
 
     /// Why nothing more may come to be.
@@ -135,11 +154,7 @@ impl<'a> GroupContext<'a> {
 
     /// Why who goes now would not be followed: its gates are closed, or it would be one too many.
     pub(super) fn unfollowed(&mut self) -> Option<Rung> {
-        let is_gated = self.desired.is_some_and(|spec| !spec.policy.after.is_empty());
-        if is_gated && !self.lacks().is_empty() {
-            return Some(Rung::Gate(Arc::clone(self.lacks())));
-        }
-        self.crowded.then(|| self.one_too_many(0))
+        self.closed(true).or_else(|| self.crowded.then(|| self.one_too_many(0)))
     }
 
     pub(super) fn dependents(&mut self) -> &Arc<[GroupId]> {

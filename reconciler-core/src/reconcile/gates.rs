@@ -1,4 +1,7 @@
 //! Whether a group's gates are open, and whose end its own removal waits for: counts per group, never per slot.
+//!
+//! A revision that is new to its group may need what is new in those that it waits for, so for it only their nodes of
+//! the wanted revision count. What has run before needs no more than it had, and is content with any.
 
 use alloc::{sync::Arc, vec::Vec};
 use core::fmt;
@@ -6,8 +9,8 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{ClusterShape, GateCondition, Gates, RunNodeGroupSpec},
-    id::GroupId,
+    desired::{ClusterShape, GateCondition, Gates, GroupKind, RunNodeGroupSpec},
+    id::{GroupId, RevisionDigest},
     observed::{ClusterState, GroupState},
 };
 
@@ -26,12 +29,62 @@ pub struct Lack {
     pub held: u32,
     /// How many of its slots are switched off.
     pub off: u32,
+    /// How many of its nodes do not count because they are of another revision than the wanted one.
+    #[serde(default)]
+    pub outdated: u32,
+}
+
+/// How the gates of a group stand for its wanted revision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Passage {
+    /// Nothing is lacking.
+    Open,
+    /// Something is lacking, whichever revisions count.
+    Closed,
+    /// A group that is waited for has yet to come to its wanted revision.
+    Behind {
+        /// True if the revision of who waits has passed before, and so may start beside any.
+        passed: bool,
+    },
+}
+
+impl Passage {
+    /// How the gates of `spec` stand.
+    pub(crate) fn of(
+        observed: &ClusterState,
+        desired: &ClusterShape,
+        spec: &RunNodeGroupSpec,
+    ) -> Self {
+        match lacking(observed, desired, spec, true).map(|lack| lack.outdated).max() {
+            None => Self::Open,
+            Some(0) => Self::Closed,
+            Some(_) => Self::Behind { passed: has_passed(observed, spec) },
+        }
+    }
+
+    /// True while the update of another group is waited for.
+    pub(super) const fn is_behind(self) -> bool {
+        matches!(self, Self::Behind { .. })
+    }
+
+    /// True if nothing of the wanted revision may start before the update of another group has come far enough.
+    pub(super) const fn bars_new(self) -> bool {
+        matches!(self, Self::Behind { passed: false })
+    }
+
+    /// True if a lost node comes back at the revision that it had. A job does not: nobody asked for the old one.
+    pub(crate) fn keeps_old(self, spec: &RunNodeGroupSpec) -> bool {
+        self.bars_new() && spec.policy.kind == GroupKind::Service
+    }
 }
 
 impl fmt::Display for Lack {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { group, condition, have, want, held, off } = self;
+        let Self { group, condition, have, want, held, off, outdated } = self;
         write!(f, "{group} ({have} of {want} {}", condition.as_str())?;
+        if *outdated > 0 {
+            write!(f, ", {outdated} of another revision")?;
+        }
         if *held > 0 {
             write!(f, ", {held} held")?;
         }
@@ -42,7 +95,7 @@ impl fmt::Display for Lack {
     }
 }
 
-/// What the groups that `spec` waits for lack; nothing once its gates are open.
+/// What the groups that `spec` waits for lack at their wanted revisions; nothing once its gates are open.
 ///
 /// A group that wants no nodes holds nobody back.
 pub fn lacks(
@@ -50,10 +103,21 @@ pub fn lacks(
     desired: &ClusterShape,
     spec: &RunNodeGroupSpec,
 ) -> Arc<[Lack]> {
-    let lack = |(on, condition): (&GroupId, &GateCondition)| {
+    lacking(observed, desired, spec, true).collect()
+}
+
+/// The same one by one; unless `as_wanted`, nodes of any revision count.
+pub(super) fn lacking(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    spec: &RunNodeGroupSpec,
+    as_wanted: bool,
+) -> impl Iterator<Item = Lack> {
+    let lack = move |(on, condition): (&GroupId, &GateCondition)| {
         let wanted = desired.group(on)?;
         let seen = observed.group(on).map(AsRef::as_ref);
-        let have = seen.map_or(0, |seen| reached(seen, *condition));
+        let only = as_wanted.then_some(wanted.revision);
+        let have = seen.map_or(0, |seen| reached(seen, *condition, only));
         (have < wanted.count).then(|| Lack {
             group: on.clone(),
             condition: *condition,
@@ -61,9 +125,10 @@ pub fn lacks(
             want: wanted.count,
             held: seen.map_or(0, GroupState::held),
             off: wanted.power.off_count(wanted.count),
+            outdated: seen.zip(only).map_or(0, |(seen, only)| seen.outdated(only).0),
         })
     };
-    spec.policy.after.iter().filter_map(lack).collect()
+    spec.policy.after.iter().filter_map(lack)
 }
 
 /// What holds nodes of a group back at present: nothing once its gates are open, or all that are to run do.
@@ -76,19 +141,36 @@ pub fn held_back(
     if spec.policy.after.is_empty() || started >= spec.count_on() {
         return Arc::default();
     }
-    lacks(observed, desired, spec)
+    lacking(observed, desired, spec, Passage::of(observed, desired, spec).bars_new()).collect()
 }
 
-/// How many nodes of a group have come to what a gate waits for.
-fn reached(seen: &GroupState, condition: GateCondition) -> u32 {
-    match condition {
-        GateCondition::Started => seen.started(),
-        GateCondition::Ready => seen.ready(),
-        GateCondition::Completed => seen.completed(),
+/// How many nodes of a group have come to what a gate waits for: all, or `only` those of one revision.
+fn reached(seen: &GroupState, condition: GateCondition, only: Option<RevisionDigest>) -> u32 {
+    match (condition, only) {
+        (GateCondition::Started, None) => seen.started(),
+        (GateCondition::Started, Some(only)) => seen.started_at(only),
+        (GateCondition::Ready, None) => seen.ready(),
+        (GateCondition::Ready, Some(only)) => seen.ready_at(only),
+        (GateCondition::Completed, None) => seen.completed(),
+        (GateCondition::Completed, Some(only)) => seen.completed_at(only),
     }
 }
 
-/// The groups that wait for `group` and of which something that is to go may still run: they go first (R168).
+/// True if the wanted revision of a group was let through its gates before.
+fn has_passed(observed: &ClusterState, spec: &RunNodeGroupSpec) -> bool {
+    let Some(seen) = observed.group(&spec.group) else { return false };
+    let (update, wanted) = (observed.rollout(&spec.group), spec.revision);
+    if update.is_none() && seen.outdated(wanted).0 == 0 {
+        return seen.records().any(|record| record.begun.is_some());
+    }
+    let served = update.is_some_and(|update| {
+        let before = update.prior.as_ref().is_some_and(|prior| prior.revision == wanted);
+        before || (update.target == wanted && (update.reverts || update.done > 0))
+    });
+    served || seen.ready_at(wanted) > 0
+}
+
+/// The groups that wait for `group` and of which something that is to go or to rest may still run: they end first (R168).
 pub(super) fn dependents(
     observed: &ClusterState,
     desired: &ClusterShape,
@@ -99,8 +181,12 @@ pub(super) fn dependents(
         let after = gates_of(desired, name, seen)?;
         // Two groups whose declarations crossed while they were changed must not wait for each other.
         let crossed = || own.is_some_and(|own| own.contains_key(name));
-        let count = desired.group(name).map_or(0, |spec| spec.count);
-        let first = after.contains_key(group) && !crossed() && seen.runs_beyond(count);
+        let spec = desired.group(name);
+        let runs = || {
+            seen.runs_beyond(spec.map_or(0, |spec| spec.count))
+                || spec.is_some_and(|spec| seen.runs_though_off(spec))
+        };
+        let first = after.contains_key(group) && !crossed() && runs();
         first.then(|| name.clone())
     };
     observed.groups().filter_map(waits).collect::<Vec<_>>().into()

@@ -78,7 +78,7 @@ pub(super) fn decide(
         .or_else(|| probes::gives_up(record, group, now))
         .unwrap_or_else(|| {
             let step = by_stage(record, group.shape.uuid, now);
-            within_room(past_gates(past_freeze(step, record, group), group), record, group)
+            within_room(past_gates(past_freeze(step, record, group), record, group), record, group)
         });
     turn::or_awaited(decision, record, wanted, group)
 }
@@ -135,7 +135,7 @@ fn destroyed(
         return Some(frozen);
     }
     // Another revision is a fresh start, and so is an operator's word to begin anew.
-    let stays = group.freeze.is_some() || record.revision == wanted.revision;
+    let stays = group.keeps_revisions() || record.revision == wanted.revision;
     if stays && !is_behind(record, wanted) {
         if let Some(hold) = &record.hold {
             return Some(held(hold));

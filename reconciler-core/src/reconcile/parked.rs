@@ -6,8 +6,13 @@ use alloc::{
     sync::Arc,
     vec::Vec,
 };
+use core::ops::Bound;
 
-use super::{gates, power, reason::Rung};
+use super::{
+    gates::{self, Passage},
+    power,
+    reason::Rung,
+};
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId},
@@ -19,6 +24,8 @@ use crate::{
 pub enum Parking {
     /// The gates of its group.
     Gate,
+    /// The update of a group that its own waits for.
+    Update,
     /// The end of those that depend on its group.
     Dependents,
     /// Its turn to begin anew.
@@ -27,9 +34,10 @@ pub enum Parking {
 
 impl Parking {
     /// What a slot that waits on `rung` is parked for, if it is.
-    pub(super) const fn of(rung: &Rung) -> Option<Self> {
-        if matches!(rung, Rung::Gate(_)) {
-            return Some(Self::Gate);
+    pub(super) fn of(rung: &Rung) -> Option<Self> {
+        if let Rung::Gate(lacks) = rung {
+            let behind = lacks.iter().any(|lack| lack.outdated > 0);
+            return Some(if behind { Self::Update } else { Self::Gate });
         }
         if matches!(rung, Rung::Dependents(_)) {
             return Some(Self::Dependents);
@@ -42,6 +50,8 @@ impl Parking {
 #[derive(Clone, Debug, Default)]
 pub struct Parked {
     groups: BTreeMap<(GroupId, Parking), BTreeSet<u32>>,
+    /// How the gates stood when groups that have gates and are being updated were last decided.
+    updates: BTreeMap<GroupId, Passage>,
 }
 
 impl Parked {
@@ -60,6 +70,7 @@ impl Parked {
         desired: &ClusterShape,
         slots: &mut BTreeSet<LogicalNodeId>,
     ) {
+        self.follow_updates(observed, desired, slots);
         if self.groups.is_empty() {
             return;
         }
@@ -72,8 +83,11 @@ impl Parked {
             let slot = |index| LogicalNodeId::new(group.clone(), index);
             let spec = desired.group(group);
             let free = match parking {
-                Parking::Gate => {
-                    spec.is_none_or(|spec| gates::lacks(observed, desired, spec).is_empty())
+                Parking::Gate => spec.is_none_or(|spec| {
+                    gates::lacking(observed, desired, spec, false).next().is_none()
+                }),
+                Parking::Update => {
+                    spec.is_none_or(|spec| !Passage::of(observed, desired, spec).is_behind())
                 }
                 Parking::Dependents => gates::dependents(observed, desired, group).is_empty(),
                 Parking::Turn => {
@@ -90,6 +104,35 @@ impl Parked {
             }
         }
         self.groups.retain(|_, parked| !parked.is_empty());
+    }
+
+    /// Adds every slot of an update whose gates stand otherwise now: they bear on its clock and on each node that is
+    /// to give way, whatever else that waits for.
+    fn follow_updates(
+        &mut self,
+        observed: &ClusterState,
+        desired: &ClusterShape,
+        slots: &mut BTreeSet<LogicalNodeId>,
+    ) {
+        let passage = |group: &GroupId| {
+            let spec = desired.group(group).filter(|spec| !spec.policy.after.is_empty())?;
+            let (outdated, _) = observed.group(group)?.outdated(spec.revision);
+            let updated = outdated > 0 || observed.rollout(group).is_some();
+            updated.then(|| Passage::of(observed, desired, spec))
+        };
+        self.updates.retain(|group, known| {
+            let same = passage(group) == Some(*known);
+            if let Some(seen) = observed.group(group).filter(|_| !same) {
+                slots.extend(seen.records().map(|record| record.slot.clone()));
+            }
+            same
+        });
+        let mut next = slots.first();
+        while let Some(LogicalNodeId { group, .. }) = next {
+            self.updates.extend(passage(group).map(|passage| (group.clone(), passage)));
+            let last = LogicalNodeId::new(group.clone(), u32::MAX);
+            next = slots.range((Bound::Excluded(last), Bound::Unbounded)).next();
+        }
     }
 }
 

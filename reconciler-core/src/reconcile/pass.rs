@@ -8,6 +8,7 @@ use super::{
     decision::{self, Decision, GroupContext},
     ladder,
     parked::Parking,
+    patience,
     reason::{self, Reason, Rung},
     rollout::{self, RolloutChange},
     second,
@@ -147,17 +148,11 @@ impl ReconcilePlan {
         }
     }
 
-    fn add_rollout(
-        &mut self,
-        observed: &ClusterState,
-        desired: &ClusterShape,
-        group: &GroupId,
-        now: Timestamp,
-    ) {
-        let (known, wanted) = (observed.rollout(group), desired.group(group).map(Arc::as_ref));
-        let state = observed.group(group).map(Arc::as_ref);
-        if let Some(change) = rollout::decide(known, state, wanted, now) {
-            self.rollouts.push((group.clone(), change));
+    fn add_rollout(&mut self, group: &GroupContext<'_>, now: Timestamp) {
+        let change = rollout::decide(group, now);
+        let clock = patience::decide(group, change.as_ref());
+        for change in change.into_iter().chain(clock) {
+            self.rollouts.push((group.name.clone(), change));
         }
     }
 
@@ -273,9 +268,9 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
         if whole && observed.rollout(group).is_none() {
             continue;
         }
-        plan.add_rollout(observed, desired, group, now);
+        let mut context = GroupContext::of(observed, desired, group, now);
+        plan.add_rollout(&context, now);
         if !whole {
-            let mut context = GroupContext::of(observed, desired, group, now);
             whole_group(&mut plan, group, spec, state, &mut context, now);
         }
     }
@@ -294,7 +289,7 @@ pub fn reconcile_some(
     while let Some(first) = slots.peek() {
         let name = &first.group;
         let mut group = GroupContext::of(observed, desired, name, now);
-        plan.add_rollout(observed, desired, name, now);
+        plan.add_rollout(&group, now);
         let mut turns = called(&group).into_iter().peekable();
         let state = observed.group(name);
         let mut decide = |index: u32| {

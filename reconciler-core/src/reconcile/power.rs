@@ -70,12 +70,6 @@ pub(super) fn runs_again(
     again.then(|| stays(group).map_or(go, |rung| wait(rung, None)))
 }
 
-/// The wait for the gates of a group, while they are closed.
-fn closed(group: &mut GroupContext<'_>) -> Option<Decision> {
-    let lacks = Arc::clone(group.lacks());
-    (!lacks.is_empty()).then(|| wait(Rung::Gate(lacks), None))
-}
-
 /// What power has a record do; nothing where it is on and of the present round.
 pub(super) fn powered(
     record: &NodeRecord,
@@ -91,13 +85,16 @@ pub(super) fn powered(
         return Some(Decision::Move(Transition::Retune(Box::new(spec))));
     }
     if wanted.power.is_off(record.slot.index) {
+        if record.may_run() && !group.dependents().is_empty() {
+            return Some(wait(Rung::Dependents(Arc::clone(group.dependents())), None));
+        }
         return resting(record, group.shape.uuid);
     }
     if !behind {
         return None;
     }
-    if let Some(closed) = closed(group) {
-        return Some(closed);
+    if let Some(closed) = group.closed_to(record) {
+        return Some(wait(closed, None));
     }
     if record.is_ready() {
         let Some(left) = group.turns.checked_sub(1) else {

@@ -83,7 +83,7 @@ pub enum Rung {
     Occupied(ProviderName, String),
     /// The gates of its group are closed: these groups have not come far enough.
     Gate(Arc<[Lack]>),
-    /// It is to go, and nodes of these groups depend on it and go first.
+    /// It is to go or to rest, and nodes of these groups depend on it and end first.
     Dependents(Arc<[GroupId]>),
     /// It is switched off, and rests.
     Off,
@@ -190,7 +190,7 @@ impl fmt::Display for Rung {
             ),
             Self::Occupied(provider, held) => taken(f, provider, held),
             Self::Gate(lacks) => listed(f, "waits for ", lacks),
-            Self::Dependents(groups) => listed(f, "is to go after what depends on it: ", groups),
+            Self::Dependents(groups) => listed(f, "ends after what depends on it: ", groups),
             Self::Off => f.write_str("switched off: rests without a workload"),
             Self::Turn { ready, want } => {
                 write!(f, "begins anew in its turn: {ready} of {want} are ready")

@@ -2,6 +2,7 @@
 
 use alloc::{boxed::Box, format, string::String};
 
+use super::decision::GroupContext;
 use crate::{
     desired::{GroupKind, OnFailure, RunNodeGroupSpec},
     hold::HoldCode,
@@ -33,6 +34,10 @@ pub enum RolloutChange {
         /// How long it may go without a further one.
         patience: Millis,
     },
+    /// Time says nothing of its revision at present: its clock stands.
+    Wait,
+    /// Its clock runs on from where it stood.
+    GoOn,
     /// It has failed, and the group goes back to what served before.
     Revert {
         /// To what.
@@ -64,12 +69,9 @@ impl RolloutChange {
 }
 
 /// Decides what becomes of one group's update.
-pub(super) fn decide(
-    known: Option<&Rollout>,
-    state: Option<&GroupState>,
-    wanted: Option<&RunNodeGroupSpec>,
-    now: Timestamp,
-) -> Option<RolloutChange> {
+pub(super) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<RolloutChange> {
+    let known = group.observed.rollout(&group.name);
+    let (state, wanted) = (group.observed.group(&group.name), group.desired);
     let over = known.map(|_| RolloutChange::End);
     let Some((state, wanted)) = state.zip(wanted.filter(|wanted| wanted.count > 0)) else {
         return over;
@@ -90,7 +92,9 @@ pub(super) fn decide(
     let ready = state.ready_at(target);
     // A slot whose name is taken waits for a person, and not for the update.
     let reached = ready.saturating_add(state.occupied());
-    if outdated == 0 && state.seconds() == 0 && reached >= serving(wanted) {
+    // The update is what tells the gates that its revision is new, so it lasts while they bar that.
+    let through = reached >= serving(wanted) && !group.passage.bars_new();
+    if outdated == 0 && state.seconds() == 0 && through {
         return Some(RolloutChange::End);
     }
     if ready > known.done {
@@ -113,13 +117,19 @@ fn failed(
     wanted: &RunNodeGroupSpec,
     now: Timestamp,
 ) -> Option<RolloutChange> {
-    let deadline = known.deadline.filter(|_| state.hold().is_none())?;
-    let failing = known.failing.as_ref().filter(|_| deadline <= now || turns_back(known, state));
+    let judged = known.deadline.is_some() || known.respite.left.is_some();
+    // A job fails under its retry policy alone: going back would run the old one again, which nobody asked for.
+    let retried = wanted.policy.kind == GroupKind::Job && !known.reverts;
+    if !judged || retried || state.hold().is_some() {
+        return None;
+    }
+    let late = known.deadline.is_some_and(|deadline| deadline <= now);
+    let failing = known.failing.as_ref().filter(|_| late || turns_back(known, state));
     let why = if let Some(Failing { slot, why }) = failing {
         format!("{slot}: {why}")
     } else if state.stuck(known.target) > 0 {
         String::from("a node of the new revision is held")
-    } else if deadline <= now {
+    } else if late {
         String::from("no further node of the new revision became ready in time")
     } else {
         return None;

@@ -1,8 +1,6 @@
 //! What a step must pass before it goes out: an update that stalled, the gates of its group, and room for its lease. What is live, deleting,
 //! unresolved or unaccounted for never exceeds what may exist (D10, C4).
 
-use alloc::sync::Arc;
-
 use super::{
     decision::{Decision, GroupContext, wait},
     reason::Rung,
@@ -77,7 +75,11 @@ pub(super) fn past_freeze(
 }
 
 /// A new lease and a start wait until the gates of the group are open; what runs is not touched (R167).
-pub(super) fn past_gates(decision: Decision, group: &mut GroupContext<'_>) -> Decision {
+pub(super) fn past_gates(
+    decision: Decision,
+    record: &NodeRecord,
+    group: &mut GroupContext<'_>,
+) -> Decision {
     let gated = match &decision {
         Decision::Command(command) => match command.kind() {
             CommandKind::CreateLease | CommandKind::StartBootstrap => true,
@@ -89,8 +91,8 @@ pub(super) fn past_gates(decision: Decision, group: &mut GroupContext<'_>) -> De
         Decision::Hook(hook) => hook.point == HookPoint::PreStart,
         Decision::Steady | Decision::Wait(_) | Decision::Start(_) | Decision::Move(_) => false,
     };
-    if !gated || group.lacks().is_empty() {
+    if !gated {
         return decision;
     }
-    wait(Rung::Gate(Arc::clone(group.lacks())), None)
+    group.closed_to(record).map_or(decision, |rung| wait(rung, None))
 }

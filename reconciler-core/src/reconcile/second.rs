@@ -10,7 +10,7 @@ use super::{
     room::{past_freeze, past_gates, within_spare_room},
 };
 use crate::{
-    desired::RunNodeGroupSpec,
+    desired::{GroupKind, RunNodeGroupSpec},
     fold::Transition,
     limits,
     observed::{DeleteReason, Freeze, NodeRecord, NodeStage, Second},
@@ -37,7 +37,11 @@ pub(super) fn decide(
         .or_else(|| promotes(second, group, now))
         .unwrap_or_else(|| {
             let step = ladder::by_stage(record, group.shape.uuid, now);
-            within_spare_room(past_gates(past_freeze(step, record, group), group), record, group)
+            within_spare_room(
+                past_gates(past_freeze(step, record, group), record, group),
+                record,
+                group,
+            )
         })
 }
 
@@ -126,6 +130,10 @@ fn promotes(second: &Second, group: &GroupContext<'_>, now: Timestamp) -> Option
     }
     if let Some(freeze) = group.freeze.filter(|freeze| record.is_ready() && freeze.is_stalled()) {
         return Some(wait(Rung::of_freeze(freeze), None));
+    }
+    // A good end is all that a job can prove, and no look will show it running again.
+    if record.policy.kind == GroupKind::Job && record.is_completed() {
+        return Some(Decision::Move(Transition::Promote));
     }
     if let Some(kind) = record.unproven_probe().filter(|_| record.stage.is_ready()) {
         return Some(wait(probes::awaited(record, kind), None));

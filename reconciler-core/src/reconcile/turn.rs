@@ -53,7 +53,7 @@ pub(super) fn next(
     group: &GroupContext<'_>,
 ) -> LogicalNodeSpec {
     let spec = group.shape.stamp(wanted, record.slot.clone(), record.born, record.next_ordinal());
-    if group.freeze.is_none() {
+    if !group.keeps_revisions() {
         return spec;
     }
     LogicalNodeSpec { spec: Arc::clone(&record.spec), revision: record.revision, ..spec }

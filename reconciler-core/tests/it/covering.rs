@@ -3,7 +3,7 @@
 use reconciler_core::{
     checkpoint::Direction,
     hold::HoldCode,
-    observed::{NoWayBack, Prior, Rollout},
+    observed::{NoWayBack, Prior, Respite, Rollout},
     saga::{Cover, Touched},
     time::Millis,
 };
@@ -49,6 +49,7 @@ fn there_is_no_way_back_from_a_way_back() {
         deadline: None,
         paused: false,
         hooked: None,
+        respite: Respite::default(),
         failing: None,
     };
     let cases = [

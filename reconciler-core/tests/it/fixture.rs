@@ -9,8 +9,8 @@ use reconciler_core::{
     fold::Fact,
     hold::{Hold, HoldCode},
     observed::{
-        Backoff, ClusterState, DeleteReason, Deletion, Handle, NodeRecord, NodeStage, Prior, Retry,
-        Rollout, SessionStage, StageName,
+        Backoff, ClusterState, DeleteReason, Deletion, Handle, NodeRecord, NodeStage, Prior,
+        Respite, Retry, Rollout, SessionStage, StageName,
     },
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -107,6 +107,7 @@ fn rollout() -> Rollout {
         deadline: None,
         paused: false,
         hooked: None,
+        respite: Respite { left: Some(Millis::new(700)), takeovers: 2 },
         failing: None,
     }
 }

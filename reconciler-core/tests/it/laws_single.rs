@@ -122,7 +122,7 @@ fn room(state: &ClusterState, shape: &ClusterShape, plan: &ReconcilePlan) {
     }
     for (name, creates) in creates {
         let group = state.group(name).expect("a group with commands");
-        let orphans = u32::try_from(group.orphans().count()).expect("few orphans");
+        let orphans = group.strays();
         let most = shape.group(name).map_or(0, |g| g.count + g.policy.update.surge(g.count));
         assert!(group.owning() + orphans + creates <= most, "never beyond count and surge (D10)");
     }

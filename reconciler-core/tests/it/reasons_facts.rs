@@ -6,7 +6,8 @@ use reconciler_core::{
     fold::Fact,
     id::{StepId, Uuid},
     observed::{
-        Ambiguity, ClusterState, DeleteReason, Deletion, Failing, Retry, Rollout, StageName,
+        Ambiguity, ClusterState, DeleteReason, Deletion, Failing, Respite, Retry, Rollout,
+        StageName,
     },
     reconcile::{Explanation, explain, held_back, reconcile},
     redact::Redacted,
@@ -89,6 +90,7 @@ fn an_update_is_told_in_full() {
         deadline: Some(at(900)),
         paused: false,
         hooked: None,
+        respite: Respite::default(),
         failing: Some(Failing { slot: slot("web-2"), why: Redacted::new("no such option") }),
     };
     let state = state([first, node("web-1"), node("web-2")]);

@@ -6,7 +6,7 @@ use reconciler_core::{
     effect::CommandKind,
     fold::{Fact, Transition, Verdict},
     hold::HoldCode,
-    observed::{ClusterState, NodeRecord, Prior, ProbeAnswer, Rollout, StageName},
+    observed::{ClusterState, NodeRecord, Prior, ProbeAnswer, Respite, Rollout, StageName},
     reconcile::{Parked, Parking, RolloutChange, Rung, reconcile},
     redact::Redacted,
     time::Millis,
@@ -39,6 +39,7 @@ fn known(target: &ClusterShape) -> Rollout {
         deadline: None,
         paused: false,
         hooked: None,
+        respite: Respite::default(),
         failing: None,
     }
 }

@@ -168,8 +168,8 @@ fn a_doubt_in_the_wave_is_looked_into_before_anything_is_taken_back() {
         world.advance(Millis::from_secs(1));
     }
     assert_eq!(world.flights.len(), 2, "the starts of both candidates are on their way");
-    let _doubted = world.state.fold(Fact::Resumed, world.now);
     let rollout = world.state.rollout(&group("web")).expect("an update").clone();
+    let _doubted = world.state.fold(Fact::Resumed, world.now);
     let why = Failing { slot: slot("web-0"), why: Redacted::new("gone") };
     let failing = (group("web"), Rollout { failing: Some(why), ..rollout });
     let state = world.state.clone().with_rollouts([failing], world.now);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use reconciler_core::{
     desired::{ClusterShape, Policy, UpdateMode},
     hold::{Hold, HoldCode},
-    observed::{ClusterState, NodeRecord, Rollout, StageName},
+    observed::{ClusterState, NodeRecord, Respite, Rollout, StageName},
     reconcile::reconcile_some,
     redact::Redacted,
     time::Millis,
@@ -35,6 +35,7 @@ fn paused(state: ClusterState, shape: &ClusterShape) -> ClusterState {
         deadline: None,
         paused: true,
         hooked: None,
+        respite: Respite::default(),
         failing: None,
     };
     state.with_rollouts([(group("web"), rollout)], T0)

@@ -174,6 +174,9 @@ fn waits(plan: &ReconcilePlan, present: &Said, beside: &Said, now: Timestamp) {
     let parkings =
         [("gate", Parking::Gate), ("dependents", Parking::Dependents), ("turn", Parking::Turn)];
     let parking = |answer: &Answer| {
+        if matches!(&answer.why.rung, Rung::Gate(lacks) if lacks.iter().any(|l| l.outdated > 0)) {
+            return Some(Parking::Update);
+        }
         let name = answer.why.rung.name();
         parkings.into_iter().find(|(rung, _)| *rung == name).map(|(_, parking)| parking)
     };

@@ -16,8 +16,8 @@ use reconciler_core::{
     },
     observed::{
         AgentFacts, Backoff, ClusterState, DeleteReason, Deletion, Endpoint, Failing, Handle,
-        Health, HookMark, Hooked, NodeRecord, NodeStage, Prior, ProbeVerdict, Remains, Retry,
-        Rollout, Second, SessionStage, StageName, Trial,
+        Health, HookMark, Hooked, NodeRecord, NodeStage, Prior, ProbeVerdict, Remains, Respite,
+        Retry, Rollout, Second, SessionStage, StageName, Trial,
     },
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -380,6 +380,7 @@ impl Dice {
             deadline: self.one_in(2).then(|| self.time()),
             paused: self.one_in(2),
             hooked: self.one_in(2).then_some(hooked),
+            respite: Respite::default(),
             failing: self.one_in(2).then(|| Failing { slot, why: self.said() }),
         }
     }

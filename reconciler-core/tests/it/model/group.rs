@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, Gates, HookPoint, RunNodeGroupSpec},
+    desired::{ClusterShape, GateCondition, Gates, GroupKind, HookPoint, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind, OwnedLease},
     hold::{Hold, HoldCode},
     id::{GroupId, ProviderName},
@@ -14,8 +14,8 @@ use reconciler_core::{
 
 use super::{
     node::{
-        Answer, has_ended_well, has_workload, is_deleting, is_in, is_untouchable, may_own, may_run,
-        serves, wait,
+        Answer, has_ended_well, has_workload, is_deleting, is_in, is_live, is_untouchable, may_own,
+        may_run, serves, wait,
     },
     update::{self, Update},
 };
@@ -137,7 +137,7 @@ impl<'a> Sight<'a> {
 
     /// Why who goes now would not be followed: a gate, or something without a record that has the place.
     pub(super) fn unfollowed(&self) -> Option<Rung> {
-        if let Some(lacks) = self.lacks() {
+        if let Some(lacks) = self.lacks(true) {
             return Some(lacks.why.rung);
         }
         let (orphans, count) = (self.orphans(), self.wanted());
@@ -204,15 +204,49 @@ impl<'a> Sight<'a> {
         to_run(spec).saturating_sub(kept)
     }
 
-    /// What the groups that this one waits for lack (R167).
-    pub(super) fn lacks(&self) -> Option<Answer> {
-        let after = &self.spec?.policy.after;
-        let lacks: Vec<_> = after.iter().filter_map(|(on, what)| self.lack(on, *what)).collect();
+    /// What the groups that this one waits for lack, at their wanted revisions or at any (R167).
+    fn lacks(&self, as_wanted: bool) -> Option<Answer> {
+        let lacks = self.lacking(as_wanted);
         (!lacks.is_empty()).then(|| wait(Rung::Gate(lacks.into()), None))
     }
 
-    fn lack(&self, on: &GroupId, condition: GateCondition) -> Option<Lack> {
+    fn lacking(&self, as_wanted: bool) -> Vec<Lack> {
+        let after = self.spec.into_iter().flat_map(|spec| &spec.policy.after);
+        after.filter_map(|(on, what)| self.lack(on, *what, as_wanted)).collect()
+    }
+
+    /// A revision that is new needs the wanted revisions of others; any other takes what there is.
+    pub(super) fn closed_to(&self, record: &NodeRecord) -> Option<Answer> {
+        let spec = self.spec?;
+        self.lacks(record.revision == spec.revision && self.is_new(spec))
+    }
+
+    pub(super) fn awaits_update(&self) -> bool {
+        self.lacking(true).iter().any(|lack| lack.outdated > 0)
+    }
+
+    /// True if each node stays at the revision that it has.
+    pub(super) fn keeps(&self) -> bool {
+        let new = self.spec.is_some_and(|s| s.policy.kind == GroupKind::Service && self.is_new(s));
+        self.frozen().is_some() || (new && self.awaits_update())
+    }
+
+    fn is_new(&self, spec: &RunNodeGroupSpec) -> bool {
+        let of_it = |r: &NodeRecord| r.revision == spec.revision;
+        let none_serves = !self.records().any(|r| of_it(r) && serves(r));
+        match self.state.rollout(self.name) {
+            None if self.records().all(of_it) => self.records().all(|r| r.begun.is_none()),
+            Some(update) if update.prior.iter().any(|p| p.revision == spec.revision) => false,
+            Some(update) if self.is_updating() => {
+                none_serves && !update.reverts && update.done == 0
+            }
+            None | Some(_) => none_serves,
+        }
+    }
+
+    fn lack(&self, on: &GroupId, condition: GateCondition, as_wanted: bool) -> Option<Lack> {
         let spec = self.shape.group(on)?;
+        let other = |r: &NodeRecord| as_wanted && r.revision != spec.revision;
         let there = |r: &NodeRecord| {
             let failed = is_in(r, &[StageName::Failed]);
             match condition {
@@ -227,15 +261,16 @@ impl<'a> Sight<'a> {
         let lack = Lack {
             group: on.clone(),
             condition,
-            have: count(records(self.state, on), there),
+            have: count(records(self.state, on), |r| there(r) && !other(r)),
             want: spec.count,
             held: count(records(self.state, on), held),
             off: spec.count - to_run(spec),
+            outdated: count(records(self.state, on), other),
         };
         (lack.have < lack.want).then_some(lack)
     }
 
-    /// Who waits for this group, and of whom something that is to go may still run (R168).
+    /// Who waits for this group, and of whom something that is to go or to rest may still run (R168).
     pub(super) fn dependents(&self) -> Option<Answer> {
         let own = self.gates(self.name);
         let first = |name: &GroupId| {
@@ -244,7 +279,13 @@ impl<'a> Sight<'a> {
                 |r: &NodeRecord| r.slot.index >= n_wanted && !is_untouchable(r) && may_run(r);
             let crossed = own.is_some_and(|own| own.contains_key(name));
             let waits = self.gates(name).is_some_and(|gates| gates.contains_key(self.name));
-            waits && !crossed && count(records(self.state, name), beyond) > 0
+            let hold = self.state.group(name).and_then(|group| group.hold());
+            let free = hold.is_none_or(|hold| hold.code.is_of_update());
+            let stops = |r: &NodeRecord| {
+                let off = self.shape.group(name).is_some_and(|spec| is_off(spec, r.slot.index));
+                off && free && r.hold.is_none() && is_live(r) && may_run(r)
+            };
+            waits && !crossed && records(self.state, name).any(|r| beyond(r) || stops(r))
         };
         let names = self.state.groups().map(|(name, _)| name).filter(|name| first(name));
         let names: Vec<_> = names.cloned().collect();
@@ -270,7 +311,7 @@ impl<'a> Sight<'a> {
         }
         let pre_start = step.why.rung == Rung::Step(ActionKind::Hook(HookPoint::PreStart));
         if (creates || is(CommandKind::StartBootstrap) || pre_start)
-            && let Some(lacks) = self.lacks()
+            && let Some(lacks) = self.closed_to(record)
         {
             return lacks;
         }

@@ -49,7 +49,7 @@ impl Sight<'_> {
         };
         let same = record.revision == wanted.revision;
         let anew = record.round < round(wanted, record.slot.index);
-        let stays = (same || self.frozen().is_some()) && !anew;
+        let stays = (same || self.keeps()) && !anew;
         let stalls = || self.frozen().filter(|_| same && self.stalled().is_some());
         let waits = self
             .holds()
@@ -137,6 +137,9 @@ impl Sight<'_> {
             return Some(act(Rung::Retune));
         }
         if is_off(spec, record.slot.index) {
+            if let Some(first) = self.dependents().filter(|_| may_run(record)) {
+                return Some(first);
+            }
             let ends = stop(record).or_else(|| post_stop(record));
             let rests = if has_ended_well(record) { Rung::Steady } else { Rung::Off };
             return Some(ends.filter(|_| rests == Rung::Off).unwrap_or_else(|| wait(rests, None)));
@@ -144,7 +147,7 @@ impl Sight<'_> {
         if !behind {
             return None;
         }
-        if let Some(closed) = self.lacks() {
+        if let Some(closed) = self.closed_to(record) {
             return Some(closed);
         }
         if serves(record) {

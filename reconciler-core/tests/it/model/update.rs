@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::{Amount, RunNodeGroupSpec, UpdateMode},
+    desired::{Amount, GroupKind, RunNodeGroupSpec, UpdateMode},
     limits,
     observed::{DeleteReason, NodeRecord, Second, StageName},
     reconcile::Rung,
@@ -12,8 +12,9 @@ use reconciler_core::{
 use super::{
     group::{Sight, count, second, to_run},
     node::{
-        Answer, act, backs_off, by_stage, forbidden, gives_up, is_deleting, is_destroyed, is_held,
-        is_in, is_live, is_untouchable, may_own, open, ready_since, serves, unproven, wait,
+        Answer, act, backs_off, by_stage, forbidden, gives_up, has_ended_well, is_deleting,
+        is_destroyed, is_held, is_in, is_live, is_untouchable, may_own, open, ready_since, serves,
+        unproven, wait,
     },
 };
 
@@ -30,6 +31,7 @@ pub(super) struct Update {
     unfollowed: Option<Rung>,
     /// Whose name is taken, by index.
     occupied: BTreeMap<u32, Rung>,
+    keeps: bool,
     recreates: bool,
     /// How many nodes of another revision are not gone.
     left: u32,
@@ -89,7 +91,7 @@ impl Update {
         let named = |r: &&NodeRecord| sight.occupied(r).is_none();
         let mut next: Vec<u32> =
             within().filter(gives_way).filter(named).map(|r| r.slot.index).collect();
-        if sight.frozen().is_some() || sight.hold().is_some() {
+        if sight.frozen().is_some() || sight.hold().is_some() || sight.awaits_update() {
             next.clear();
         }
         let replace = next.split_off(may_add.min(next.len()));
@@ -100,6 +102,7 @@ impl Update {
                 .records()
                 .filter_map(|r| Some((r.slot.index, sight.occupied(r)?)))
                 .collect(),
+            keeps: sight.keeps(),
             recreates: spec.policy.update.mode == UpdateMode::Recreate,
             left: count(sight.records(), |r| other(r) && !is_destroyed(r)),
             replace: replace.into_iter().take(may_take).collect(),
@@ -119,7 +122,7 @@ impl Update {
         let beside = self.beside.contains(&index);
         let unfollowed = self.unfollowed.is_some() || self.occupied.contains_key(&index);
         let stays = unfollowed && may_own(record) && !beside;
-        if self.frozen.is_some() || stays {
+        if self.keeps || stays {
             Turn::Waits
         } else if self.recreates {
             Turn::Goes
@@ -139,7 +142,7 @@ impl Update {
     }
 
     pub(super) fn awaits_others(&self) -> Option<Answer> {
-        let waits = self.recreates && self.left > 0 && self.frozen.is_none();
+        let waits = self.recreates && self.left > 0 && !self.keeps;
         waits.then(|| wait(Rung::AwaitOthersGone { left: self.left }, None))
     }
 }
@@ -205,6 +208,9 @@ impl Sight<'_> {
         let stalls = self.frozen().filter(|_| self.stalled().is_some() && serves(record));
         if let Some(rung) = stalls {
             return Some(wait(rung, None));
+        }
+        if record.policy.kind == GroupKind::Job && has_ended_well(record) {
+            return Some(act(Rung::Promote));
         }
         if let Some(unproven) = unproven(record) {
             return Some(unproven);
