@@ -1,5 +1,7 @@
 //! Answering the faces: plans at once, changes when they are durable, releases after a fresh look.
 
+use std::collections::BTreeSet;
+
 use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash};
 
 use crate::{
@@ -19,16 +21,31 @@ impl Loop {
     pub(crate) fn answer(&mut self, ask: Ask) {
         let looks = match &ask {
             Ask::Plan(edit, _) | Ask::Apply { edit, .. } => self.state.recovery_looks(edit),
-            Ask::Release { .. } | Ask::Output(..) | Ask::Ping(_) => Vec::new(),
+            Ask::Release { .. } | Ask::Output(..) | Ask::Ping(_) => return self.answer_now(ask),
         };
-        if looks.is_empty() {
-            return self.answer_now(ask);
-        }
         for (slot, attempt) in &looks {
             self.look(slot, *attempt);
         }
-        let waiting = looks.into_iter().collect();
-        self.answers.recoveries.push(PendingRecovery { waiting, ask });
+        let mut pending = PendingRecovery {
+            waiting: looks.into_iter().collect(),
+            listings: BTreeSet::new(),
+            ask,
+        };
+        match self.state.mode {
+            // A plan that was made without a driver has seen what the listings left open, and so must its hash (P3).
+            Mode::Waiting => {
+                self.fold_waiting();
+                pending.waiting.extend(self.looking.iter().cloned());
+            }
+            Mode::Driving if matches!(pending.ask, Ask::Plan(..)) => {
+                pending.listings = self.list_for_orphans();
+            }
+            Mode::Driving => {}
+        }
+        if pending.has_seen() {
+            return self.answer_now(pending.ask);
+        }
+        self.answers.recoveries.push(pending);
     }
 
     fn answer_now(&mut self, ask: Ask) {
@@ -161,11 +178,11 @@ impl Loop {
     /// Answers the recoveries whose looks are all in, and takes back what was handed over for that.
     pub(crate) fn finish_recoveries(&mut self) {
         self.take_over();
-        if self.barrier.is_some() || self.answers.recoveries.iter().all(|r| !r.waiting.is_empty()) {
+        if self.barrier.is_some() || self.answers.recoveries.iter().all(|r| !r.has_seen()) {
             return;
         }
         let pending = std::mem::take(&mut self.answers.recoveries);
-        let (ready, waiting) = pending.into_iter().partition(|r| r.waiting.is_empty());
+        let (ready, waiting) = pending.into_iter().partition(PendingRecovery::has_seen);
         self.answers.recoveries = waiting;
         let ready: Vec<PendingRecovery> = ready;
         for recovery in ready {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use checkpoint::store::{StoreError, Ticket};
-use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash};
+use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash, ProviderName};
 
 use crate::{
     inbox::{Answer, Ask},
@@ -23,10 +23,18 @@ pub(crate) struct Answers {
     pub(crate) recoveries: Vec<PendingRecovery>,
 }
 
-/// A recovery that waits for its fresh look.
+/// A plan or a confirmation that waits for its fresh look, as that of a recovery does.
 pub(crate) struct PendingRecovery {
     pub(crate) waiting: BTreeSet<(LogicalNodeId, AttemptId)>,
+    pub(crate) listings: BTreeSet<ProviderName>,
     pub(crate) ask: Ask,
+}
+
+impl PendingRecovery {
+    /// True once all that it waited for is in.
+    pub(crate) fn has_seen(&self) -> bool {
+        self.waiting.is_empty() && self.listings.is_empty()
+    }
 }
 
 /// A release that waits for its fresh look.

@@ -67,6 +67,13 @@ impl Listings {
         due.map(|(name, _)| name.clone()).collect()
     }
 
+    /// Lets the next listing of a provider be due `within` so long at the latest.
+    pub(crate) fn hasten(&mut self, name: &ProviderName, within: Duration) {
+        if let Some(round) = self.rounds.get_mut(name) {
+            round.next_at = round.next_at.min(Instant::now() + within);
+        }
+    }
+
     /// Notes that a listing is asked for; false if there is no such provider.
     pub(crate) fn begin(&mut self, name: &ProviderName, now: Timestamp) -> bool {
         let Some(round) = self.rounds.get_mut(name) else { return false };

@@ -1,6 +1,6 @@
 //! Observing: listings, looks by id and watches are asked for, and what comes back turns into facts.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use executor::dispatch::Report;
 use reconciler_core::{
@@ -8,7 +8,7 @@ use reconciler_core::{
     fold::Fact,
     id::{AttemptId, LogicalNodeId, ProviderName},
     limits,
-    observed::NodeRecord,
+    observed::{ClusterState, NodeRecord},
     time::Millis,
 };
 
@@ -16,6 +16,9 @@ use crate::{
     looping::Loop,
     state::{Mode, millis},
 };
+
+/// How often a provider that holds orphans is listed at least: who removed one by hand waits for what follows.
+const ORPHAN_PERIOD: Duration = Duration::from_secs(5);
 
 impl Loop {
     /// Asks every provider at once.
@@ -30,6 +33,36 @@ impl Loop {
         for name in self.listings.due() {
             self.list(&name);
         }
+    }
+
+    /// Has those that hold orphans listed now, and says which: nothing else tells that a person removed one.
+    pub(crate) fn list_for_orphans(&mut self) -> BTreeSet<ProviderName> {
+        let holders = self.holders_of_orphans();
+        for name in &holders {
+            self.listings.hasten(name, Duration::ZERO);
+        }
+        self.list_due();
+        holders
+    }
+
+    /// Has those that hold orphans listed again soon.
+    pub(crate) fn watch_orphans(&mut self) {
+        for name in self.holders_of_orphans() {
+            self.listings.hasten(&name, ORPHAN_PERIOD);
+        }
+    }
+
+    /// The providers that hold orphans, but for those that do not answer or asked for a pause.
+    fn holders_of_orphans(&self) -> BTreeSet<ProviderName> {
+        let cluster = &self.state.cluster;
+        let answers = |name: &&ProviderName| {
+            let known = cluster.providers().get(*name);
+            known.is_some_and(|one| {
+                !one.is_blind() && one.paused_until.is_none_or(|until| until <= self.now())
+            })
+        };
+        let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
+        orphans.map(|(name, _)| name).filter(answers).cloned().collect()
     }
 
     /// Asks one provider for everything that it holds.
@@ -128,6 +161,9 @@ impl Loop {
     fn take_listing(&mut self, provider: ProviderName, listing: Listing, visibility: Millis) {
         let Some(asked_at) = self.listings.end(&provider) else { return };
         self.look_for_unsaid(&listing);
+        for pending in &mut self.answers.recoveries {
+            pending.listings.remove(&provider);
+        }
         let grace = limits::ABSENCE_GRACE.max(visibility);
         let fence = self.state.fence;
         self.news.listed = true;
@@ -137,17 +173,7 @@ impl Loop {
 
     /// Looks by id at the workloads of which a listing says nothing: it may show what there is and not how it fares.
     fn look_for_unsaid(&mut self, listing: &Listing) {
-        let (Listing::Complete(owned) | Listing::Partial(owned, _)) = listing else { return };
-        let unsaid = owned.iter().filter(|lease| matches!(lease.workload, WorkloadState::Unknown));
-        let attempt = |lease: &OwnedLease| {
-            let attempts = self.state.cluster.record(&lease.slot)?.attempts();
-            let has_one = |one: &&NodeRecord| {
-                one.attempt.uuid == lease.attempt && one.stage.has_workload() && !one.is_open()
-            };
-            Some((lease.slot.clone(), attempts.into_iter().find(has_one)?.attempt))
-        };
-        let attempts: Vec<_> = unsaid.filter_map(attempt).collect();
-        for (slot, attempt) in attempts {
+        for (slot, attempt) in unsaid(&self.state.cluster, listing) {
             self.look(&slot, attempt);
         }
     }
@@ -158,4 +184,20 @@ impl Loop {
             self.look(&slot, attempt);
         }
     }
+}
+
+/// The attempts with a workload that `listing` shows without saying how it fares.
+pub(crate) fn unsaid(cluster: &ClusterState, listing: &Listing) -> Vec<(LogicalNodeId, AttemptId)> {
+    let (Listing::Complete(owned) | Listing::Partial(owned, _)) = listing else {
+        return Vec::new();
+    };
+    let unsaid = owned.iter().filter(|lease| matches!(lease.workload, WorkloadState::Unknown));
+    let attempt = |lease: &OwnedLease| {
+        let attempts = cluster.record(&lease.slot)?.attempts();
+        let has_one = |one: &&NodeRecord| {
+            one.attempt.uuid == lease.attempt && one.stage.has_workload() && !one.is_open()
+        };
+        Some((lease.slot.clone(), attempts.into_iter().find(has_one)?.attempt))
+    };
+    unsaid.filter_map(attempt).collect()
 }

@@ -1,6 +1,10 @@
 //! A run without its driver: what the journal says, and what a plan would be, without changing anything.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use checkpoint::{
     event::EventRow,
@@ -10,6 +14,7 @@ use checkpoint::{
     store::OpenError,
 };
 use executor::{seam::Provider, secret::Secrets};
+use futures_util::future::join_all;
 use reconciler_core::{
     fixture::{self, Catalogue},
     fold::Fact,
@@ -21,6 +26,7 @@ use reconciler_core::{
 
 use crate::{
     capacity::{self, Declared},
+    observing::unsaid,
     orphans,
     publish::Published,
     recovery_list::{listed, operation_view, unread_view},
@@ -34,6 +40,9 @@ use crate::{
 
 /// How long one look by id may take beside a driver; as long as a driver's own.
 const LOOK_BOUND: Duration = Duration::from_secs(30);
+
+/// How many looks by id are under way at once: one may be a process of its own.
+const LOOKS_AT_ONCE: usize = 8;
 
 /// Why a run cannot be looked at.
 #[derive(Debug, thiserror::Error)]
@@ -117,7 +126,9 @@ impl Offline {
 
     /// What the journal says, marked as unattended.
     pub fn published(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> Published {
-        let state = self.state(self.given(run, uuid), false, now);
+        let mut state = self.state(self.given(run, uuid), false, now);
+        let remembered = orphans::remembered(&self.recovered);
+        state.cluster.recall_orphans(remembered.iter().map(orphans::as_listed));
         Published {
             cluster: state.cluster.snapshot(),
             shape: Arc::clone(&state.shape),
@@ -135,7 +146,7 @@ impl Offline {
             proving: false,
             observed: false,
             totals: state.totals.clone(),
-            remembered: orphans::remembered(&self.recovered),
+            remembered,
         }
     }
 
@@ -202,11 +213,19 @@ impl Offline {
     pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
         let providers = build_providers(options)?;
         let mut state = self.stand_in(options, &providers, true);
+        let mut open = BTreeSet::new();
         for (name, provider) in &providers {
-            self.look(&mut state, options, name, provider.as_ref()).await;
+            open.extend(self.look(&mut state, options, name, provider.as_ref()).await);
         }
-        for (slot, attempt) in state.recovery_looks(edit) {
-            look_by_id(&mut state, options, &providers, slot, attempt).await;
+        // A driver looks at these before it acts; a plan that did not would show other steps than are taken (P3).
+        open.extend(state.cluster.missing());
+        open.extend(state.recovery_looks(edit));
+        let open: Vec<_> = open.into_iter().collect();
+        for some in open.chunks(LOOKS_AT_ONCE) {
+            let looks = some.iter().map(|one| look_by_id(&state, options, &providers, one));
+            for fact in join_all(looks).await.into_iter().flatten() {
+                state.fold(fact, (options.clock)());
+            }
         }
         Ok(state.planner(edit, (options.clock)())?.view()?)
     }
@@ -216,7 +235,10 @@ impl Offline {
     /// # Errors
     /// Fails if a provider cannot be made, and refuses an edit that makes no sense.
     pub fn plan_unseen(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
-        let state = self.stand_in(options, &build_providers(options)?, false);
+        let mut state = self.stand_in(options, &build_providers(options)?, false);
+        state
+            .cluster
+            .recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
         let view = state.planner(edit, (options.clock)())?.view()?;
         Ok(PlanView { offline: true, ..view })
     }
@@ -239,19 +261,22 @@ impl Offline {
         self.state(given, doubt, (options.clock)())
     }
 
+    /// Lists one provider; gives back the attempts of whose workload that says nothing.
     async fn look(
         &self,
         state: &mut State,
         options: &Options,
         name: &ProviderName,
         provider: &dyn Provider,
-    ) {
+    ) -> Vec<(LogicalNodeId, AttemptId)> {
         let asked_at = (options.clock)();
         let listing = options.secrets.listing(provider.list_owned(options.uuid).await);
         let grace = limits::ABSENCE_GRACE.max(millis(provider.capabilities().visibility));
         let (provider, fence) = (name.clone(), state.fence);
+        let open = unsaid(&state.cluster, &listing);
         let fact = Fact::Listed { provider, listing, asked_at, grace, fence };
         state.fold(fact, (options.clock)());
+        open
     }
 
     /// What a driver would be told, without providers.
@@ -275,24 +300,19 @@ impl Offline {
 
 /// Looks at one attempt in doubt, as a driver would.
 async fn look_by_id(
-    state: &mut State,
+    state: &State,
     options: &Options,
     providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
-    slot: LogicalNodeId,
-    attempt: AttemptId,
-) {
-    let Some(record) = state.cluster.record(&slot).and_then(|record| record.of_attempt(attempt))
-    else {
-        return;
-    };
-    let Some(provider) = providers.get(&record.spec.provider) else { return };
-    let lease = record.stage.lease().cloned();
-    let seen = provider.inspect(options.uuid, &slot, attempt, lease.as_ref());
+    (slot, attempt): &(LogicalNodeId, AttemptId),
+) -> Option<Fact> {
+    let record = state.cluster.record(slot)?.of_attempt(*attempt)?;
+    let provider = providers.get(&record.spec.provider)?;
+    let seen = provider.inspect(options.uuid, slot, *attempt, record.stage.lease());
     // What cannot be seen in time is as unknown as it was.
-    let Ok(look) = tokio::time::timeout(LOOK_BOUND, seen).await else { return };
+    let look = tokio::time::timeout(LOOK_BOUND, seen).await.ok()?;
     let look = options.secrets.look(&slot.group, look);
-    let visibility = state.visibility(&slot, attempt);
-    state.fold(Fact::Looked { slot, attempt, look, visibility }, (options.clock)());
+    let visibility = state.visibility(slot, *attempt);
+    Some(Fact::Looked { slot: slot.clone(), attempt: *attempt, look, visibility })
 }
 
 /// Events of a run from its journal, oldest first: those after `after`, or the newest. A run without a journal has none.

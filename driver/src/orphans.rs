@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 
 use checkpoint::{event::EventRow, scan::Recovered};
 use reconciler_core::{
-    id::{LogicalNodeId, ProviderName},
-    observed::NoteKind,
+    effect::{OwnedLease, Site, WorkloadState},
+    id::{Fence, LogicalNodeId, ProviderName, Uuid},
+    observed::{Handle, LeaseFacts, LeaseId, NoteKind},
     reconcile::{Blocker, Explanation, Known},
+    redact::Redacted,
 };
 
 use crate::{
@@ -23,7 +25,7 @@ impl Published {
             return self.remembered.clone();
         }
         let owned = self.cluster.groups().flat_map(|(_, group)| group.orphans());
-        let view = |(provider, owned): (&ProviderName, &reconciler_core::effect::OwnedLease)| {
+        let view = |(provider, owned): (&ProviderName, &OwnedLease)| {
             let place = owned.site.place.as_str();
             OrphanView {
                 provider: provider.clone(),
@@ -90,6 +92,22 @@ pub(crate) fn remembered(recovered: &Recovered) -> Vec<OrphanView> {
         ended: false,
     };
     there.into_iter().map(view).collect()
+}
+
+/// What was told of an orphan, as the decider reads it. Its identity was not told, so it passes for no attempt.
+pub(crate) fn as_listed(orphan: &OrphanView) -> (ProviderName, OwnedLease) {
+    let (id, fence) = (LeaseId::new(&orphan.lease), Fence::default());
+    let place = Redacted::new(orphan.place.as_deref().unwrap_or_default());
+    let owned = OwnedLease {
+        slot: orphan.slot.clone(),
+        attempt: Uuid::from_bytes([0; 16]),
+        fence,
+        lease: LeaseFacts { id, fence, handle: Handle::default() },
+        endpoint: None,
+        workload: WorkloadState::Unknown,
+        site: Site { place, spent: orphan.ended },
+    };
+    (orphan.provider.clone(), owned)
 }
 
 /// A lease as it is told, parted from where it is.

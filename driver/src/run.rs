@@ -263,6 +263,7 @@ impl Loop {
         if std::mem::take(&mut self.news.listed) {
             self.look_for_missing();
             self.look_for_health();
+            self.watch_orphans();
         }
         // What a group that was being taken back refused may be taken up now.
         self.news.file |= std::mem::take(&mut self.state.taken_back) && self.follow.is_some();

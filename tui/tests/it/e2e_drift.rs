@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::world::{World, servers};
+use crate::world::{World, kill, servers, until_true};
 
 /// The owner file of a lease.
 fn owner(world: &World, lease: &str) -> std::path::PathBuf {
@@ -97,4 +97,17 @@ fn a_garbled_owner_holds_its_slot_with_the_way_out() {
     world.expect(0, &words);
     world.expect(0, &["down", "--yes", "FILE"]);
     assert!(world.leases().is_empty());
+}
+
+/// P3, R84, C9: without a driver a plan looks by id where a listing proves nothing, and its hash does what it showed.
+#[test]
+fn nodes_that_all_died_unseen_are_planned_as_repairs() {
+    let world = World::new(&servers("web", 3));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world.pids().into_values().for_each(kill);
+    until_true("all have ended", || world.alive().is_empty());
+    let plan = world.json(&["plan", "FILE"]);
+    assert!(plan["repair"] == 3 && plan["held"] == 0, "{plan}");
+    world.expect(0, &["up", "--confirm", plan["hash"].as_str().unwrap(), "FILE"]);
+    assert_eq!(world.pids().len(), 3);
 }
