@@ -12,14 +12,14 @@ use reconciler_core::id::Uuid;
 use serde_json::json;
 use tempfile::TempDir;
 
-/// The example of the documentation, run by the Python of this machine; without one there is nothing to show.
+/// The example of the documentation with its hooks, run by the Python of this machine; without one there is nothing to show.
 #[tokio::test]
 async fn the_example_program_passes_the_battery() {
     if !Command::new("python3").arg("--version").output().is_ok_and(|out| out.status.success()) {
         return;
     }
     let directory = TempDir::new().unwrap();
-    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/exec-provider.py");
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/exec-provider-hooks.py");
     let options = ProviderOptions::from([
         ("program".to_owned(), json!(["python3", example])),
         ("hooks".to_owned(), json!(true)),

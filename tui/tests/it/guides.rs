@@ -146,3 +146,9 @@ fn the_certificates_of_the_page_let_in() {
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);
 }
+
+/// The example of a provider is as short as its guide says.
+#[test]
+fn the_example_provider_has_forty_lines_at_most() {
+    assert!(PROVIDER.lines().count() <= 40);
+}
