@@ -95,7 +95,9 @@ impl State {
             let (rollout, live) = (self.cluster.rollout(group), self.shape.group(group));
             let Some((rollout, live)) = rollout.zip(live) else {
                 let message = format!("there is no update of `{group}` under way to take back");
-                return Err(refuse(RefusalKind::Invalid, message));
+                let hint =
+                    "to undo one that is over, put the old file back and apply it".to_owned();
+                return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) });
             };
             let prior = rollout.way_back(live.revision).map_err(|none| {
                 let message = format!("the update of `{group}` cannot be taken back: {none}");
@@ -114,8 +116,8 @@ impl State {
         failed: &[(GroupId, Redacted)],
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
-        let told = failed.iter().map(|(group, text)| format!("of {group} {text}"));
-        let who = format!("the driver: {}", told.collect::<Vec<_>>().join("; "));
+        let told = failed.iter().map(|(group, text)| format!("in {group} {text}"));
+        let who = format!("the driver, because {}", told.collect::<Vec<_>>().join("; "));
         let groups = failed.iter().map(|(group, _)| group.clone()).collect();
         let source = Source { face: Face::Driver, who, typed: None };
         Ok(self.confirm_own(&Edit::Rollback { groups }, &source, now)?.commit)

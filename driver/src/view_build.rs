@@ -298,7 +298,7 @@ fn node(
         since: record.since,
         pending: record.pending.as_ref().map(|pending| pending.command),
         failures: record.backoff.failures,
-        due: reason.and_then(|reason| reason.until),
+        due: reason.filter(|reason| !reason.rung.is_open_ended()).and_then(|reason| reason.until),
         reason: why(published, record, reason),
         last_error: last_error(record),
         endpoint: record.stage.endpoint().map(endpoint),

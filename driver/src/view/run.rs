@@ -6,6 +6,7 @@ use reconciler_core::{
     hold::HoldCode,
     id::{Fence, Generation, GroupId, LogicalNodeId, PassNumber, ProviderName, RunName, Uuid},
     observed::StageName,
+    reconcile::Why,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -229,11 +230,21 @@ pub struct OutstandingView {
 }
 
 impl OutstandingView {
+    /// The words that its line stands under.
+    pub fn heading(&self) -> &'static str {
+        if self.is_of_orphans() { "in the way" } else { "not there" }
+    }
+
+    fn is_of_orphans(&self) -> bool {
+        self.why.ends_with(Why::ORPHANS)
+    }
+
     /// What is not as it should be, in one line.
     pub fn line(&self) -> String {
         let Self { subject, count, why, .. } = self;
         match count.saturating_sub(1) {
             0 => format!("{subject}: {why}"),
+            _ if self.is_of_orphans() => format!("{subject}: {why} ({count} in all)"),
             more => format!("{subject} and {more} more: {why}"),
         }
     }

@@ -7,7 +7,7 @@ use reconciler_core::id::{GroupId, PlanHash};
 
 use super::{
     config::ConfigVerb,
-    flags::{Confirming, FileArg, FileFlag, Going, Powering},
+    flags::{Confirming, FileArg, FileFlag, Going, Powering, Updating},
     global::Global,
     journal::JournalVerb,
     ownership::OwnershipVerb,
@@ -192,14 +192,15 @@ pub(crate) enum RunVerb {
     },
     /// Pause an update that is under way, let it go on, or take it back.
     Update {
-        /// The groups whose update it is.
-        #[arg(value_name = "GROUP", required = true)]
-        groups: Vec<GroupId>,
         #[command(flatten)]
         what: UpdateWhat,
         #[command(flatten)]
-        rest: Powering,
+        of: Updating,
     },
+    /// Let a paused update go on, as `update --resume` does.
+    Resume(Updating),
+    /// Take an update back to what served before it, as `update --rollback` does.
+    Rollback(Updating),
     /// Show how the run stands.
     Status {
         #[command(flatten)]
@@ -363,7 +364,7 @@ mod tests {
         let mut found = Vec::new();
         changing(&Cli::command(), "", &mut found);
         let names: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).collect();
-        for verb in ["up", "down", "start", "stop", "restart", "rm", "update", "run", "scale"] {
+        for verb in "up down start stop restart rm update run scale resume rollback".split(' ') {
             assert!(names.contains(&verb), "{verb} changes a run: {names:?}");
         }
         for (name, flags) in &found {

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use reconciler_core::id::PlanHash;
+use reconciler_core::id::{GroupId, PlanHash};
 
 use super::values::duration;
 
@@ -76,4 +76,14 @@ pub(crate) struct Powering {
     pub(crate) how: Confirming,
     #[command(flatten)]
     pub(crate) going: Going,
+}
+
+/// Whose update is meant, and how what is done to it is confirmed and followed.
+#[derive(Debug, Args)]
+pub(crate) struct Updating {
+    /// The groups whose update it is.
+    #[arg(value_name = "GROUP", required = true)]
+    pub(crate) groups: Vec<GroupId>,
+    #[command(flatten)]
+    pub(crate) rest: Powering,
 }

@@ -132,7 +132,8 @@ fn short_of(edit: &Edit, view: &RunView) -> Arc<RunView> {
     let shape = if let Edit::File { shape, .. } = edit { Some(shape) } else { None };
     let of_group = |group: &GroupView| {
         let declared = shape?.group(&group.group)?.revision.short();
-        let text = format!("runs {} and not {declared}, which was declared: {why}", group.revision);
+        let text =
+            format!("runs {} and not the declared {declared}: taken back by {why}", group.revision);
         (declared != group.revision).then(|| lacks(group.group.to_string(), text))
     };
     let mut outstanding = view.outstanding.clone();
@@ -180,7 +181,7 @@ fn not_there(context: &Context, view: &RunView) -> Vec<String> {
     }
     let held = |one: &&OutstandingView| view.holds.iter().any(|hold| hold.subject == one.subject);
     for one in view.outstanding.iter().filter(|one| !held(one)) {
-        lines.push(format!("not there: {}", context.place.text(&one.line())));
+        lines.push(format!("{}: {}", one.heading(), context.place.text(&one.line())));
         lines.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));
     }
     lines

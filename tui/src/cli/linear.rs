@@ -111,7 +111,7 @@ impl Talk<'_> {
             ));
         }
         for one in &view.outstanding {
-            out::note(format!("not there: {}", place.text(&one.line())));
+            out::note(format!("{}: {}", one.heading(), place.text(&one.line())));
         }
         if view.holds.is_empty() && view.outstanding.is_empty() {
             out::note("nothing: everything is as it should be");

@@ -5,7 +5,7 @@ _levelhead_live() {
     local word="${COMP_WORDS[COMP_CWORD]}" what= at place=()
     for ((at = 1; at < COMP_CWORD; at++)); do
         case "${COMP_WORDS[at]}" in
-            scale | run | rm | update) what=groups ;;
+            scale | run | rm | update | resume | rollback) what=groups ;;
             stop | start | restart | explain) what=subjects ;;
             logs) what=nodes ;;
             release) what=holds ;;

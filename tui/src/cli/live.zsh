@@ -5,7 +5,7 @@ _levelhead_live() {
     local -a place names
     for ((at = 2; at < CURRENT; at++)); do
         case "${words[at]}" in
-            scale | run | rm | update) what=groups ;;
+            scale | run | rm | update | resume | rollback) what=groups ;;
             stop | start | restart | explain) what=subjects ;;
             logs) what=nodes ;;
             release) what=holds ;;

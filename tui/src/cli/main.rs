@@ -17,14 +17,14 @@ use super::{
     doctor, down, drive, events,
     exit::{Exit, Failure, Outcome},
     explain, export,
-    flags::Powering,
+    flags::{Powering, Updating},
     global::Global,
     init, journal, logs, man, names, next, node, out, ownership, plan,
     power::{self, Ask},
     recovery,
     recovery_args::RecoveryCommand,
     release, runs, scale, status, style, token, up, update, validate,
-    values::{LogFormat, Screen},
+    values::{LogFormat, Screen, UpdateWhat},
     visible, wait, watch,
 };
 use crate::place::Place;
@@ -172,8 +172,10 @@ fn file_of(verb: &RunVerb) -> &Path {
         | RunVerb::Start { rest, .. }
         | RunVerb::Restart { rest, .. }
         | RunVerb::Run { rest, .. }
-        | RunVerb::Rm { rest, .. }
-        | RunVerb::Update { rest, .. } => &rest.file.file,
+        | RunVerb::Rm { rest, .. } => &rest.file.file,
+        RunVerb::Update { of, .. } | RunVerb::Resume(of) | RunVerb::Rollback(of) => {
+            &of.rest.file.file
+        }
     }
 }
 
@@ -214,6 +216,8 @@ const fn here_alone(verb: &RunVerb) -> Option<&'static str> {
         | RunVerb::Run { .. }
         | RunVerb::Rm { .. }
         | RunVerb::Update { .. }
+        | RunVerb::Resume(_)
+        | RunVerb::Rollback(_)
         | RunVerb::Status { .. }
         | RunVerb::Watch { .. }
         | RunVerb::Wait { .. }
@@ -249,6 +253,8 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
     let look = |file: &Path| Context::open_to_look(global, catalogue, file);
     let asked =
         async |ask, rest: Powering| power::run(&context(&rest.file.file)?, ask, &rest).await;
+    let updated =
+        async |what, of: Updating| update::run(&context(&of.rest.file.file)?, what, of).await;
     match verb {
         RunVerb::Plan { file, offline, detailed_exitcode: tells } => {
             plan::run(&context(&file.file)?, offline, tells).await
@@ -271,9 +277,9 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
         RunVerb::Status { file, fixture, problems, watch, .. } => {
             status::run(&look(&file.file)?, fixture, problems, watch).await
         }
-        RunVerb::Update { groups, what, rest } => {
-            update::run(&context(&rest.file.file)?, groups, &what, &rest).await
-        }
+        RunVerb::Update { what, of } => updated(what, of).await,
+        RunVerb::Resume(of) => updated(UpdateWhat::RESUME, of).await,
+        RunVerb::Rollback(of) => updated(UpdateWhat::ROLLBACK, of).await,
         RunVerb::Watch { file } => watch::run(&look(&file.file)?).await,
         RunVerb::Wait { file, what, timeout } => {
             wait::run(&look(&file.file)?, &what, timeout).await

@@ -242,7 +242,9 @@ fn update(view: &RunView, group: &GroupView, update: &UpdateView) -> String {
         Some(prior) => format!("update from {prior} to {}", update.target),
         None => format!("update to {}", update.target),
     };
-    let left = update.deadline.map(|at| style::length(at.since(view.at).get()));
+    // Time without a driver is not counted.
+    let deadline = update.deadline.filter(|_| view.driver.is_some());
+    let left = deadline.map(|at| style::length(at.since(view.at).get()));
     let left = left.map_or_else(String::new, |left| format!(", {left} left for the next"));
     let paused = if update.paused { ", paused" } else { "" };
     format!("{}: {what}: {} of {} are ready{left}{paused}", group.group, update.ready, group.want)

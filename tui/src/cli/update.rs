@@ -1,16 +1,15 @@
-//! `levelhead update`: pauses an update that is under way, lets it go on, or takes it back.
+//! `levelhead update`, `resume` and `rollback`: pause an update that is under way, let it go on, or take it back.
 
 use driver::view::Edit;
 use reconciler_core::id::GroupId;
 
-use super::{change, context::Context, exit::Outcome, flags::Powering, values::UpdateWhat};
+use super::{change, context::Context, exit::Outcome, flags::Updating, values::UpdateWhat};
 
 /// Does `what` to the updates of `groups`.
 pub(crate) async fn run(
     context: &Context,
-    groups: Vec<GroupId>,
-    what: &UpdateWhat,
-    rest: &Powering,
+    what: UpdateWhat,
+    Updating { groups, rest }: Updating,
 ) -> Outcome {
     let names: Vec<&str> = groups.iter().map(GroupId::as_str).collect();
     let names = names.join(" ");

@@ -170,6 +170,13 @@ pub(crate) struct UpdateWhat {
     pub(crate) rollback: bool,
 }
 
+impl UpdateWhat {
+    /// What `resume` asks for.
+    pub(crate) const RESUME: Self = Self { pause: false, resume: true, rollback: false };
+    /// What `rollback` asks for.
+    pub(crate) const ROLLBACK: Self = Self { pause: false, resume: false, rollback: true };
+}
+
 /// How log lines look.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum LogFormat {

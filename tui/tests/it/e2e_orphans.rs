@@ -89,3 +89,42 @@ fn the_name_of_an_orphan_is_waited_for() {
     world.until_state("converged");
     assert_eq!(world.pids().len(), 5);
 }
+
+fn remove(world: &World, stray: i32) {
+    kill(stray);
+    until_true("it has ended", || !world.alive().contains_key("web-3"));
+    std::fs::remove_dir_all(world.state().join("providers/process/web-3.1")).unwrap();
+}
+
+/// C4, R150: an orphan that was removed by hand is in the way of no verb that comes after.
+#[test]
+fn a_verb_beside_a_driver_sees_that_an_orphan_is_gone() {
+    let (world, stray) = strayed();
+    let held = world.expect(72, &["up", "--yes", "FILE"]);
+    assert!(held.err.contains("in the way: web: process holds what no record"), "{held:?}");
+    remove(&world, stray);
+    world.expect(0, &["up", "--yes", "FILE"]);
+}
+
+/// C4: a driver that nobody asks sees it as well, long before the period of its provider is over.
+#[test]
+fn a_provider_that_holds_an_orphan_is_listed_sooner() {
+    let (world, stray) = strayed();
+    let listed = |view: Value| view["providers"][0]["listed_at"].as_u64().unwrap();
+    let before = listed(world.status());
+    remove(&world, stray);
+    assert!(listed(world.until_state("converged")) - before < 60_000);
+}
+
+/// P7, C4, C18: without a driver every verb gives the same reason where an orphan keeps an update from moving.
+#[test]
+fn an_orphan_that_was_told_of_is_a_reason_without_a_driver() {
+    let (mut world, _) = strayed();
+    assert_eq!(world.end_driver(Signal::TERM), 143);
+    world.write(&group("web", 3, r#"["sleep", "86392"]"#));
+    world.expect(72, &["up", "--yes", "FILE"]);
+    for words in ["status FILE", "explain web-0 --file FILE", "plan FILE", "plan --offline FILE"] {
+        let shown = world.expect(0, &words.split(' ').collect::<Vec<_>>()).out;
+        assert!(shown.contains("would be one too many") && !shown.contains("is to go"), "{shown}");
+    }
+}

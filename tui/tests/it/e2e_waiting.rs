@@ -126,3 +126,19 @@ fn what_cannot_be_done_says_what_can() {
     assert!(off.err.contains("`setup` is switched off"), "{off:?}");
     assert!(off.err.contains("`levelhead start setup --file "), "{off:?}");
 }
+
+/// R84, R175: `resume` and `rollback` are shown and confirmed as their flags of `update` are; a pause has no timer.
+#[test]
+fn resume_and_rollback_are_verbs() {
+    let world = paused();
+    world.until_state("held");
+    assert!(node(&world.status(), "web-2")["due"].is_null());
+    let hash = |words: &[&str]| {
+        world.json(&[words, &["web", "--dry-run", "--file", "FILE"]].concat())["hash"].clone()
+    };
+    assert_eq!(hash(&["rollback"]), hash(&["update", "--rollback"]));
+    let shown = hash(&["resume"]);
+    world.expect(0, &["resume", "web", "--confirm", shown.as_str().unwrap(), "--file", "FILE"]);
+    let over = world.expect(65, &["rollback", "web", "--yes", "--file", "FILE"]);
+    assert!(over.err.contains("put the old file back"), "{over:?}");
+}
