@@ -318,6 +318,9 @@ pub struct Site {
     pub place: Redacted,
     /// True if its provider vouches that nothing runs there and that it takes nothing but its name.
     pub spent: bool,
+    /// True if only marks that a copy bears as well say whose it is: it is ours only where a record has its id (C4).
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub unproven: bool,
 }
 
 /// One listing of everything that a provider holds for this run.

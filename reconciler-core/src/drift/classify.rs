@@ -171,7 +171,7 @@ fn slots(
 /// What is there and no record accounts for: a second one of an attempt, a newer controller's, or any other.
 fn unaccounted(state: &GroupState, fence: Option<Fence>, out: &mut Vec<Drift>) {
     let mut places: BTreeMap<(u32, Uuid), BTreeSet<(&ProviderName, &str)>> = BTreeMap::new();
-    for (provider, owned) in state.orphans() {
+    for (provider, owned) in state.orphans().filter(|(_, owned)| !owned.site.unproven) {
         let identity = (owned.slot.index, owned.attempt);
         places.entry(identity).or_default().insert((provider, owned.lease.id.as_str()));
     }
@@ -193,7 +193,7 @@ fn unaccounted(state: &GroupState, fence: Option<Fence>, out: &mut Vec<Drift>) {
             let both = (format!("fence {ours} at most"), format!("{found}, fence {}", owned.fence));
             let reason = "a newer controller made it";
             out.push(Drift::new(subject, DriftKind::Fence, both, reason));
-        } else if recorded.is_some() || twins > 1 {
+        } else if !owned.site.unproven && (recorded.is_some() || twins > 1) {
             let expected = recorded
                 .map_or_else(|| String::from("one lease"), |l| format!("lease {} alone", l.id));
             let reason = "one identity was observed in two places";

@@ -51,7 +51,8 @@ impl ClusterState {
             Listing::Partial(owned, why) => (owned, false, Some(why)),
             Listing::Complete(owned) => (owned, true, None),
         };
-        let seen: BTreeSet<Uuid> = owned.iter().map(|o| o.attempt).collect();
+        let seen: BTreeSet<Uuid> =
+            owned.iter().filter(|o| self.shows_attempt(o)).map(|o| o.attempt).collect();
         self.note_presence(round, owned, complete, now);
         if complete {
             self.note_absence(round, &seen, now);

@@ -59,6 +59,12 @@ impl ClusterState {
         self.note_duplicates(&round.provider, now);
     }
 
+    /// True if `lease` shows that its attempt is there; a copy of it does not.
+    pub(super) fn shows_attempt(&self, lease: &OwnedLease) -> bool {
+        let knows = |record: &NodeRecord| record.attempts().any(|one| accounts_for(one, lease));
+        !lease.site.unproven || self.record(&lease.slot).is_some_and(|record| knows(record))
+    }
+
     /// True if `lease` was seen at `provider` before, and no record accounted for it.
     fn is_stray(&self, provider: &ProviderName, lease: &OwnedLease) -> bool {
         let known = self.group(&lease.slot.group).and_then(|group| group.orphans.get(provider));
@@ -230,7 +236,7 @@ fn twins(group: &GroupState, record: &NodeRecord) -> Option<Redacted> {
     let known = record.stage.lease()?;
     let twin = |owned: &OwnedLease| {
         let same = owned.slot == record.slot && owned.attempt == record.attempt.uuid;
-        same && owned.lease.id != known.id
+        same && owned.lease.id != known.id && !owned.site.unproven
     };
     let twins = group.orphans().filter(|(_, owned)| twin(owned));
     let twins: Vec<&str> = twins.map(|(_, owned)| owned.lease.id.as_str()).collect();
@@ -252,6 +258,7 @@ fn is_same(one: &OwnedLease, other: &OwnedLease) -> bool {
 /// the attempt is left.
 fn accounts_for(record: &NodeRecord, lease: &OwnedLease) -> bool {
     let over = matches!(record.stage, NodeStage::Destroyed { .. });
-    let other = record.stage.lease().is_some_and(|known| known.id != lease.lease.id);
+    let other =
+        record.stage.lease().map_or(lease.site.unproven, |known| known.id != lease.lease.id);
     record.attempt.uuid == lease.attempt && !over && !other
 }

@@ -18,7 +18,7 @@ use crate::{
 /// What is to be ended of a group, by the index of its slot; one at a time for each.
 pub(super) fn of(state: &GroupState, run: Uuid) -> BTreeMap<u32, Box<Returned>> {
     let mut found = BTreeMap::new();
-    for (provider, owned) in state.orphans() {
+    for (provider, owned) in state.orphans().filter(|(_, owned)| !owned.site.unproven) {
         let index = owned.slot.index;
         let record = state.record(index).filter(|record| serves_alone(record, owned));
         let former = record.and_then(|record| former(record, provider, owned, run));

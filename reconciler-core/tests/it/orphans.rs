@@ -33,7 +33,11 @@ fn stray(spent: bool) -> OwnedLease {
     let (_, state) = fleet(1);
     OwnedLease {
         attempt: Uuid::from_bytes([9; 16]),
-        site: Site { place: Redacted::new("process 4711, directory /runs/web-3.1"), spent },
+        site: Site {
+            place: Redacted::new("process 4711, directory /runs/web-3.1"),
+            spent,
+            unproven: false,
+        },
         ..owned("web-3", of(&state, "web-0").attempt, "web-3.1")
     }
 }

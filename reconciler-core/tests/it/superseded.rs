@@ -198,3 +198,21 @@ fn it_is_no_candidate() {
     let seen = Fact::Looked { slot: slot("web-0"), attempt: two, look, visibility: Millis::ZERO };
     assert_ne!(state.fold(seen, at(2)), Verdict::Illegal);
 }
+
+/// C4, C12: what only bears the marks of an attempt, an earlier one or the present, is an orphan, and nothing is done.
+#[test]
+fn a_copy_of_an_attempt_is_left_alone() {
+    let shape = shape(&[("web", 1)]);
+    let record = third(&shape, "web-0");
+    for ordinal in [2, 3] {
+        let mut state = state([record.clone()]);
+        let mut copy = of(&record, ordinal, "mine");
+        copy.site.unproven = true;
+        list(&mut state, provider(), vec![copy], 1);
+        for now in 1..4 {
+            assert_eq!(pass(&mut state, &shape, now), []);
+        }
+        let web = state.group(&group("web")).unwrap();
+        assert_eq!((web.strays(), web.held(), web.seconds()), (1, 0, 0));
+    }
+}

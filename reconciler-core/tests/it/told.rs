@@ -188,7 +188,7 @@ fn an_orphan_reads_back() {
         stray.attempt = Uuid::from_bytes([n; 16]);
         stray.workload = WorkloadState::Exited { status, tail: Redacted::new("bye") };
         let place = Redacted::new("process 17, directory /a b");
-        stray.site = Site { place, spent: n > 1 };
+        stray.site = Site { place, spent: n > 1, unproven: false };
         let listing = Listing::Complete(vec![stray]);
         let (provider, grace, now) = (provider(), Millis::from_secs(60), at(600_000));
         let _listed =

@@ -49,10 +49,10 @@ impl Ended {
 pub(super) async fn make(
     ground: &Ground,
     body: ContainerCreateBody,
-    name: Option<String>,
+    name: String,
     limit: Instant,
 ) -> Result<String, Problem> {
-    let options = CreateContainerOptions { name, ..Default::default() };
+    let options = CreateContainerOptions { name: Some(name), ..Default::default() };
     let make =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
     Ok(ground.engine.ask(limit, make).await?.id)

@@ -230,7 +230,9 @@ impl Container {
 impl Listed {
     pub(super) fn of(found: ContainerSummary) -> Result<Self, EngineError> {
         use bollard::models::ContainerSummaryStateEnum as State;
-        let name = found.names.and_then(|names| names.into_iter().next()).unwrap_or_default();
+        // Beside its own name it has one below each container that is linked to it.
+        let mut names = found.names.into_iter().flatten();
+        let name = names.find(|name| !plain_name(name).contains('/')).unwrap_or_default();
         let runs = matches!(
             found.state,
             Some(State::RUNNING | State::PAUSED | State::RESTARTING | State::STOPPING)
@@ -245,6 +247,11 @@ impl Listed {
             runs,
             paused: matches!(found.state, Some(State::PAUSED)),
         })
+    }
+
+    /// True if it has the name that follows from its labels.
+    pub(super) fn is_named_by_us(&self) -> bool {
+        Mark::read(&self.labels).is_ok_and(|mark| mark.derives(&self.name))
     }
 
     pub(super) fn is(&self, role: labels::Role) -> bool {

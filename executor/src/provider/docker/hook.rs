@@ -55,7 +55,7 @@ pub(super) async fn run(
     };
     let body = blueprint.beside(&beside).map_err(failed)?;
     let name = hook_name(&ctx.slot, ctx.attempt.uuid, ctx.key);
-    let id = make(ground, body, Some(name), ctx.deadline).await.map_err(failed)?;
+    let id = make(ground, body, name, ctx.deadline).await.map_err(failed)?;
     let time = Duration::from_millis(hook.hook.timeout.get());
     let ended = run_to_end(ground, &id, time, ctx.deadline).await.map_err(failed)?;
     let what = format!("the {} hook", hook.point.as_str());
@@ -83,6 +83,7 @@ async fn done_before(
                     "a {point} hook was begun before and still runs"
                 )));
             }
+            Run::Ended { .. } | Run::Never if !one.is_named_by_us() => {}
             // One that failed is asked for once more; one that was never started never was.
             Run::Ended { .. } | Run::Never => remove(ground, ctx, &one.id).await?,
         }

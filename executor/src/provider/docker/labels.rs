@@ -1,6 +1,7 @@
 //! Names and labels: what says of a container whose it is (C12, D11).
 //!
-//! A name is for people, and keeps a second creation from succeeding; identity is in the labels alone.
+//! Labels say which attempt a container is of. An image that is committed from it hands them on to containers of
+//! anybody's, so it takes the journaled id or the name that is derived here to prove that it is ours (C4).
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -98,6 +99,16 @@ impl Mark {
         })
     }
 
+    /// True if a container with this mark is given `name` here.
+    pub(super) fn derives(&self, name: &str) -> bool {
+        let rest = name.strip_prefix(&node_name(&self.slot, self.attempt.uuid));
+        rest.is_some_and(|rest| match self.role {
+            Role::Node => rest.is_empty(),
+            Role::Verify => rest.starts_with("-verify-"),
+            Role::Hook => rest.starts_with("-hook-"),
+        })
+    }
+
     /// True if it is of this attempt.
     pub(super) fn is_of(&self, run: Uuid, slot: &LogicalNodeId, attempt: Uuid) -> bool {
         self.run == run && self.slot == *slot && self.attempt.uuid == attempt
@@ -132,6 +143,12 @@ pub(super) fn node_name(slot: &LogicalNodeId, attempt: Uuid) -> String {
 /// The name of the container of one request of a hook.
 pub(super) fn hook_name(slot: &LogicalNodeId, attempt: Uuid, key: IdempotencyKey) -> String {
     format!("levelhead-{slot}-{attempt}-hook-{}", key.short())
+}
+
+/// A name for the container of a verify command, by the time: one that an earlier try left is not in its way.
+pub(super) fn verify_name(slot: &LogicalNodeId, attempt: Uuid) -> String {
+    let time = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+    format!("{}-verify-{:x}", node_name(slot, attempt), time.as_micros())
 }
 
 #[cfg(test)]

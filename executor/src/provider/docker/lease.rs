@@ -14,8 +14,9 @@ use reconciler_core::{
 
 use super::{
     blueprint::Blueprint,
-    ground::{Container, Ground, admit, lease},
+    ground::{Container, Ground, lease},
     labels::{self, Mark, Role},
+    ours::ours,
     ports::PortPair,
     problem::{EngineError, Problem},
     sweep,
@@ -165,20 +166,10 @@ pub(super) async fn destroy(
     ctx: &EffectContext,
     lease: &LeaseFacts,
 ) -> Result<(), EffectFailure> {
-    let failed = |problem: Problem| problem.failure();
-    let found = ground.of_attempt(ctx.run, ctx.attempt.uuid, ctx.deadline).await;
-    let mut found = found.map_err(|error| failed(error.into()))?;
-    for one in &found {
-        let foreign = |why| failed(Problem::Foreign { name: one.name.clone(), why });
-        let mark = Mark::read(&one.labels).map_err(foreign)?;
-        if !mark.is_of(ctx.run, &ctx.slot, ctx.attempt.uuid) {
-            return Err(foreign(format!("it is of slot {}", mark.slot)));
-        }
-        admit(ctx.fence, mark.fence).map_err(failed)?;
+    let found = ours(ground, ctx, lease).await.map_err(|problem| problem.failure())?;
+    for mark in found.iter().filter_map(|one| Mark::read(&one.labels).ok()) {
         ground.ports.free(&mark.ports);
     }
-    // The node goes last, so that what is left half way is found by it.
-    found.sort_by_key(|one| one.is(Role::Node));
     for one in &found {
         remove(ground, ctx, &one.id).await.map_err(|problem| problem.half_done())?;
     }

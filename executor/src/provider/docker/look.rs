@@ -46,7 +46,8 @@ pub(super) async fn inspect(
         let container = if let Some(container) = known {
             container
         } else {
-            let Some(node) = first_node(&all) else { return Ok(Look::Absent) };
+            let node = all.iter().find(|one| one.is(Role::Node) && one.is_named_by_us());
+            let Some(node) = node else { return Ok(Look::Absent) };
             let Some(found) = ground.inspect(&node.id, limit).await? else {
                 return Ok(Look::Absent);
             };
@@ -62,11 +63,13 @@ pub(super) async fn inspect(
     look.unwrap_or_else(|problem| Look::Unknown { why: problem.told() })
 }
 
-/// The node among what belongs to an attempt; of two, the one that was made first.
-fn first_node(all: &[Listed]) -> Option<&Listed> {
-    all.iter()
-        .filter(|one| one.is(Role::Node))
-        .min_by(|a, b| a.created.cmp(&b.created).then_with(|| a.id.cmp(&b.id)))
+/// Where a container is that has our labels; one that was called otherwise is told by its name.
+fn site(one: &Listed, mark: &Mark) -> Site {
+    if mark.derives(&one.name) {
+        return Site::default();
+    }
+    let place = Redacted::new(&format!("container {}", one.name));
+    Site { place, spent: false, unproven: true }
 }
 
 async fn workload(ground: &Ground, container: &Container) -> WorkloadState {
@@ -104,10 +107,10 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
                 lease: lease(&one.id, mark.fence),
                 endpoint: Some(ground.endpoint(&mark.ports)),
                 workload: WorkloadState::Unknown,
+                site: site(one, &mark),
                 slot: mark.slot,
                 attempt: mark.attempt.uuid,
                 fence: mark.fence,
-                site: Site::default(),
             }),
             Err(why) => bad.push(format!("container {}: {why}", one.name)),
         }

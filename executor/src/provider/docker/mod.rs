@@ -21,6 +21,7 @@ mod lease;
 mod look;
 mod mounts;
 mod options;
+mod ours;
 mod output;
 mod port_rule;
 mod ports;

@@ -125,11 +125,11 @@ impl Provider for DockerProvider {
     fn cancel_bootstrap<'a>(
         &'a self,
         ctx: &'a EffectContext,
-        _lease: &'a LeaseFacts,
+        lease: &'a LeaseFacts,
         _workload: &'a Handle,
         grace: Duration,
     ) -> Work<'a, Result<(), EffectFailure>> {
-        Box::pin(session::cancel(&self.ground, ctx, grace))
+        Box::pin(session::cancel(&self.ground, ctx, lease, grace))
     }
 
     /// There is no session to close: a container needs nobody who watches its start.

@@ -6,7 +6,7 @@ use bollard::query_parameters::StopContainerOptions;
 use reconciler_core::{
     effect::{Certainty, EffectFailure},
     id::SessionId,
-    observed::{Handle, SessionStage},
+    observed::{Handle, LeaseFacts, SessionStage},
     redact::Redacted,
 };
 
@@ -14,9 +14,10 @@ use super::{
     blueprint::Blueprint,
     body::Beside,
     errand::{kill, make, run_to_end},
-    ground::{Container, Ground, Listed, admit},
-    labels::{Mark, Role},
+    ground::{Container, Ground, Listed},
+    labels::{Mark, Role, verify_name},
     lease::remove,
+    ours::ours,
     problem::Problem,
     state::{Run, handle},
 };
@@ -138,7 +139,7 @@ async fn verify(
         let program = command.argv.first().map(String::as_str).unwrap_or_default();
         teller.tell(SessionStage::BootChecking, Some(Redacted::new(program)));
         let body = blueprint.beside(&Beside { argv: &command.argv, hook: None, node: None })?;
-        let id = make(ground, body, None, ctx.deadline).await?;
+        let id = make(ground, body, verify_name(&ctx.slot, ctx.attempt.uuid), ctx.deadline).await?;
         let time = Duration::from_millis(command.timeout.get());
         let time = time.min(limit.saturating_duration_since(Instant::now()));
         let ended = run_to_end(ground, &id, time, ctx.deadline).await;
@@ -180,23 +181,20 @@ async fn launch(ground: &Ground, ctx: &EffectContext, node: &Container) -> Resul
 pub(super) async fn cancel(
     ground: &Ground,
     ctx: &EffectContext,
+    lease: &LeaseFacts,
     grace: Duration,
 ) -> Result<(), EffectFailure> {
-    cancel_any(ground, ctx, grace).await.map_err(|problem| problem.half_done())
+    cancel_any(ground, ctx, lease, grace).await.map_err(|problem| problem.half_done())
 }
 
-async fn cancel_any(ground: &Ground, ctx: &EffectContext, grace: Duration) -> Result<(), Problem> {
-    let mut all = ground.of_attempt(ctx.run, ctx.attempt.uuid, ctx.deadline).await?;
-    for one in &all {
-        let foreign = |why| Problem::Foreign { name: one.name.clone(), why };
-        let mark = Mark::read(&one.labels).map_err(foreign)?;
-        if !mark.is_of(ctx.run, &ctx.slot, ctx.attempt.uuid) {
-            return Err(foreign(format!("it is of slot {}", mark.slot)));
-        }
-        admit(ctx.fence, mark.fence)?;
-    }
+async fn cancel_any(
+    ground: &Ground,
+    ctx: &EffectContext,
+    lease: &LeaseFacts,
+    grace: Duration,
+) -> Result<(), Problem> {
+    let all = ours(ground, ctx, lease).await?;
     // What an earlier driver left running beside the node ends first, and is given no grace.
-    all.sort_by_key(|one| one.is(Role::Node));
     for one in all.iter().filter(|one| one.runs) {
         if one.is(Role::Node) {
             let hush = ground.wakes.hush(&one.id);

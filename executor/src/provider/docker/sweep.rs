@@ -1,6 +1,6 @@
 //! Takes away what a node leaves whose container somebody else removed: its volumes, and what ran beside it.
 //!
-//! Only what carries our labels is touched, and only where the engine has just said that its node is not there.
+//! Only what has our labels and name is touched, and only where the engine has just said that its node is not there.
 
 use std::{collections::BTreeSet, time::Instant};
 
@@ -77,7 +77,8 @@ pub(super) async fn rests(
     let nodes: BTreeSet<String> =
         all.iter().filter(|one| one.is(Role::Node)).filter_map(attempt).collect();
     let alone = |attempt: &Option<String>| attempt.as_ref().is_some_and(|at| !nodes.contains(at));
-    for one in all.iter().filter(|one| !one.is(Role::Node) && alone(&attempt(one))) {
+    let left = all.iter().filter(|one| !one.is(Role::Node) && alone(&attempt(one)));
+    for one in left.filter(|one| one.is_named_by_us()) {
         let options = RemoveContainerOptions { v: true, force: true, link: false };
         let id = one.id.as_str();
         let take = |client: bollard::Docker| async move {

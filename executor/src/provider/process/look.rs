@@ -115,7 +115,7 @@ fn site(dir: &LeaseDir, workload: &WorkloadState) -> Site {
         WorkloadState::Absent => (format!("no process, directory {path}"), true),
         WorkloadState::Unknown => (format!("directory {path}"), false),
     };
-    Site { place: Redacted::from(place), spent }
+    Site { place: Redacted::from(place), spent, unproven: false }
 }
 
 /// Lists what stands here for `run`.

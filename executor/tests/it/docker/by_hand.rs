@@ -69,23 +69,21 @@ async fn a_removed_container_is_proven_absent() {
     rig.clean().await;
 }
 
-/// C12: a name is no identity; a renamed container is the node that it was.
+/// C12: by its id a renamed container is the node that it was.
 #[tokio::test]
 async fn a_renamed_container_is_still_the_node() {
-    let Some(rig) = Rig::new("a_renamed_container_is_still_the_node", &[]).await else { return };
+    let Some(mut rig) = Rig::new("a_renamed_container_is_still_the_node", &[]).await else {
+        return;
+    };
     let (leased, workload) = up(&rig).await;
     let name = format!("by-hand-{}", rig.run);
     rig.docker
         .rename_container(leased.lease.id.as_str(), RenameContainerOptions { name })
         .await
         .unwrap();
-    for known in [Some(&leased.lease), None] {
-        let Look::Present { lease, workload: seen, .. } = rig.look(known).await else {
-            panic!("a renamed container was not found");
-        };
-        assert_eq!(lease, leased.lease);
-        assert_eq!(seen, WorkloadState::Running { workload: workload.clone() });
-    }
+    rig.provider = rig.another(&[]);
+    assert_eq!(rig.workload(&leased.lease).await, WorkloadState::Running { workload });
+    assert_eq!(rig.look(None).await, Look::Absent, "without its id nothing tells it from a copy");
     rig.destroy(&leased.lease).await.unwrap();
     assert!(containers(&rig.docker, &rig.run.to_string()).await.is_empty());
     rig.clean().await;

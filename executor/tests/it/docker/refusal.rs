@@ -257,3 +257,30 @@ async fn a_secret_stands_in_its_own_variable_alone() {
     assert!(!failure.message.as_str().contains("canary"), "{failure:?}");
     rig.clean().await;
 }
+
+/// C4, C12: containers that inherited our labels are not stopped, removed, swept or taken for the node.
+#[tokio::test]
+async fn labels_alone_end_no_container() {
+    let Some(mut rig) = Rig::new("labels_alone_end_no_container", &[]).await else { return };
+    let lease = rig.create().await.unwrap().lease;
+    let node = rig.docker.inspect_container(lease.id.as_str(), None).await.unwrap();
+    let inherited = node.config.unwrap().labels.unwrap();
+    rig.provider = rig.another(&[]);
+    for role in ["node", "hook", "verify"] {
+        let labels = inherited.iter().map(|(name, value)| (name.as_str(), value.clone()));
+        let labels: Vec<_> = labels.chain([("levelhead.role", role.to_owned())]).collect();
+        let id = plant(&rig, &format!("mine-{}", rig.run), &labels).await;
+        rig.docker.start_container(&id, None).await.unwrap();
+        rig.cancel(&lease).await.unwrap();
+        rig.destroy(&lease).await.unwrap();
+        let Listing::Complete(all) = rig.provider.list_owned(rig.run).await else {
+            panic!("{role}")
+        };
+        assert!(all.iter().all(|one| one.site.unproven), "{all:?}");
+        assert_eq!(rig.look(None).await, reconciler_core::effect::Look::Absent);
+        let state = rig.docker.inspect_container(&id, None).await.unwrap().state.unwrap();
+        assert_eq!(state.running, Some(true), "{role}");
+        remove(&rig.docker, &id).await;
+    }
+    rig.clean().await;
+}

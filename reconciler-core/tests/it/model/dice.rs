@@ -351,7 +351,7 @@ impl Dice {
             lease: lease(&format!("stray-{n}")),
             endpoint: None,
             workload: WorkloadState::Unknown,
-            site: Site::default(),
+            site: Site { unproven: n == 3, ..Site::default() },
         };
         let leases = (0..4).map(|n| {
             let slot = LogicalNodeId::new(group(self.of(&["db", "job", "web"])), self.small(3));

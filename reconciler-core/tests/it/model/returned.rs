@@ -33,7 +33,7 @@ impl Sight<'_> {
             .collect();
         let owned = self.strays().filter(|owned| owned.slot == record.slot);
         let mut known = owned
-            .filter(|owned| fences.contains(&owned.fence))
+            .filter(|owned| fences.contains(&owned.fence) && !owned.site.unproven)
             .filter_map(|owned| earlier.iter().find(|attempt| attempt.uuid == owned.attempt));
         known.next().map(|attempt| act(Rung::CameBack(attempt.ordinal)))
     }

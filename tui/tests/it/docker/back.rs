@@ -142,3 +142,24 @@ fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
 }
+
+/// C4, C12: a container of the user's own that inherited the labels of a node is an orphan, and outlives the run.
+#[test]
+fn a_copy_under_another_name_is_an_orphan() {
+    let test = "a_copy_under_another_name_is_an_orphan";
+    let Some(mut fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    let first = fleet.node("web-0").id;
+    let mut copy = inspected(&fleet, &first);
+    copy.name = Some(format!("mine-{}", fleet.world.uuid()));
+    fleet.ask(remove(&fleet.docker, &first));
+    fleet.until_replaced("web-0", &first);
+    fleet.world.until_state("converged");
+    let mine = restored(&fleet, &copy);
+    drive_anew(&mut fleet);
+    let view = fleet.world.until_state("held");
+    assert!(view["orphans"].to_string().contains("container mine-"), "{view}");
+    fleet.world.expect(72, &["down", "FILE", "--yes"]);
+    assert_eq!(fleet.ids()["web-0"], mine);
+}
