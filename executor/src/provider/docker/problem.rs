@@ -12,6 +12,9 @@ use crate::provider::template::TemplateError;
 /// Pause after an engine could not be reached, or asked for one.
 const PAUSE: Millis = Millis::from_secs(2);
 
+/// The engine's own words for what it does not have.
+const ABSENT: [&str; 4] = ["no such container", "no such volume", "no such image", "no such exec"];
+
 /// Why an engine gave no good answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum EngineError {
@@ -30,9 +33,11 @@ pub(super) enum EngineError {
 }
 
 impl EngineError {
-    /// True if the engine says that there is no such thing.
-    pub(super) const fn is_absence(&self) -> bool {
-        matches!(self, Self::Refused { status: 404, .. })
+    /// True if the engine says that there is no such thing; a proxy that has lost it answers with 404 as well (C1).
+    pub(super) fn is_absence(&self) -> bool {
+        let Self::Refused { status: 404, message } = self else { return false };
+        let words = message.to_ascii_lowercase();
+        ABSENT.iter().any(|absent| words.contains(absent))
     }
 
     /// True if the engine says that something is in the way.
@@ -59,9 +64,9 @@ impl EngineError {
             Self::Unreachable(_) => FailureClass::RateLimited { retry_after: PAUSE },
             Self::Refused { status, .. } => match status {
                 401 | 403 => FailureClass::Auth,
-                404 => FailureClass::NotFound,
+                404 if self.is_absence() => FailureClass::NotFound,
                 429 => FailureClass::RateLimited { retry_after: PAUSE },
-                408 | 500..=599 => FailureClass::Unavailable,
+                404 | 408 | 500..=599 => FailureClass::Unavailable,
                 _ => FailureClass::Invalid,
             },
             Self::Broken(_) => FailureClass::Unavailable,
@@ -171,7 +176,7 @@ mod tests {
         use Certainty::{Ambiguous, Definite};
         assert_eq!(told(400), (Definite, FailureClass::Invalid));
         assert_eq!(told(403), (Definite, FailureClass::Auth));
-        assert_eq!(told(404), (Definite, FailureClass::NotFound));
+        assert_eq!(told(404), (Definite, FailureClass::Unavailable));
         assert_eq!(told(409), (Definite, FailureClass::Invalid));
         assert_eq!(told(429), (Definite, FailureClass::RateLimited { retry_after: PAUSE }));
         assert_eq!(told(408), (Ambiguous, FailureClass::Unavailable));

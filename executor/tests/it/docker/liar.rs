@@ -146,6 +146,8 @@ async fn an_answer_that_makes_no_sense_shows_nothing() {
         Lie::Says(200, r#"[{"Names":["/a"]}]"#),
         Lie::Says(500, r#"{"message":"no"}"#),
         Lie::Says(503, ""),
+        Lie::Says(404, "<html>Not Found</html>"),
+        Lie::Says(404, r#"{"message":"page not found"}"#),
         Lie::Says(403, r#"{"message":"go away"}"#),
         Lie::BreaksOff,
     ];
@@ -209,4 +211,15 @@ async fn an_engine_that_is_away_charges_nobody() {
     let look = provider.inspect(RUN, &slot(0), attempt(), Some(&lease())).await;
     let Look::Unknown { why } = look else { panic!("{look:?}") };
     assert_ne!(why, Redacted::default());
+}
+
+/// C1, C5: a 404 of whoever stands before the engine gives no lease back; the engine's own is proof.
+#[tokio::test]
+async fn only_the_engine_s_own_words_prove_absence() {
+    let stand = Stand::new(Lie::Says(404, "<html>Not Found</html>"));
+    let ctx = context(Duration::from_secs(20));
+    let failure = stand.provider.destroy_lease(&ctx, &lease()).await.unwrap_err();
+    assert_eq!(failure.class, FailureClass::Unavailable);
+    let stand = Stand::new(Lie::Says(404, r#"{"message":"No such container: abc"}"#));
+    assert_eq!(stand.look(Some(&lease())).await, Look::Absent);
 }
