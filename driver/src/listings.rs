@@ -1,18 +1,26 @@
 //! When each provider was and will be listed.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use executor::seam::Capabilities;
-use reconciler_core::{id::ProviderName, time::Timestamp};
+use reconciler_core::{
+    id::{AttemptId, ProviderName},
+    time::Timestamp,
+};
 use tokio::time::Instant;
 
 /// How long the first decision waits for the first look at every provider; nothing absent is believed anyway.
-const FIRST_ROUND_BOUND: Duration = Duration::from_secs(10);
+pub(crate) const FIRST_ROUND_BOUND: Duration = Duration::from_secs(10);
 
 /// When each provider was and will be listed.
 pub(crate) struct Listings {
     rounds: BTreeMap<ProviderName, Round>,
     first_until: Instant,
+    /// The looks by id that the first round still waits for.
+    first_looks: BTreeSet<AttemptId>,
 }
 
 struct Round {
@@ -36,12 +44,24 @@ impl Listings {
         Self {
             rounds: capabilities.iter().map(|(name, c)| (name.clone(), round(c))).collect(),
             first_until: Instant::now() + FIRST_ROUND_BOUND,
+            first_looks: BTreeSet::new(),
         }
     }
 
     /// True once every provider was looked at, or enough time was given to it.
     pub(crate) fn first_round_over(&self) -> bool {
-        self.rounds.values().all(|round| round.seen) || Instant::now() >= self.first_until
+        let seen = self.first_looks.is_empty() && self.rounds.values().all(|round| round.seen);
+        seen || Instant::now() >= self.first_until
+    }
+
+    /// Makes a look at `attempt` part of the first round.
+    pub(crate) fn await_look(&mut self, attempt: AttemptId) {
+        self.first_looks.insert(attempt);
+    }
+
+    /// Notes that a look at `attempt` came in.
+    pub(crate) fn looked(&mut self, attempt: AttemptId) {
+        self.first_looks.remove(&attempt);
     }
 
     /// When the next listing is due.

@@ -102,6 +102,7 @@ impl Loop {
             Report::Looked { provider: _, slot, attempt, look } => {
                 let looked = (slot, attempt);
                 self.looking.remove(&looked);
+                self.listings.looked(attempt);
                 self.looked_for_release(&looked);
                 self.news.next_step |= self.state.operations.seen(&looked, &look);
                 let slot = looked.0;
@@ -126,6 +127,12 @@ impl Loop {
     }
 
     fn take_listing(&mut self, provider: ProviderName, listing: Listing, visibility: Millis) {
+        if !self.listings.first_round_over() {
+            for (slot, attempt) in self.state.cluster.unvouched(&provider, &listing) {
+                self.listings.await_look(attempt);
+                self.look(&slot, attempt);
+            }
+        }
         let Some(asked_at) = self.listings.end(&provider) else { return };
         self.look_for_unsaid(&listing);
         let grace = limits::ABSENCE_GRACE.max(visibility);

@@ -21,6 +21,7 @@ use reconciler_core::{
 
 use crate::{
     capacity::{self, Declared},
+    listings::FIRST_ROUND_BOUND,
     orphans,
     publish::Published,
     recovery_list::{listed, operation_view, unread_view},
@@ -203,7 +204,13 @@ impl Offline {
         let providers = build_providers(options)?;
         let mut state = self.stand_in(options, &providers, true);
         for (name, provider) in &providers {
-            self.look(&mut state, options, name, provider.as_ref()).await;
+            let open = self.look(&mut state, options, name, provider.as_ref()).await;
+            let looks = async {
+                for (slot, attempt) in open {
+                    look_by_id(&mut state, options, &providers, slot, attempt).await;
+                }
+            };
+            let _as_unknown_as_it_was = tokio::time::timeout(FIRST_ROUND_BOUND, looks).await;
         }
         for (slot, attempt) in state.recovery_looks(edit) {
             look_by_id(&mut state, options, &providers, slot, attempt).await;
@@ -239,19 +246,22 @@ impl Offline {
         self.state(given, doubt, (options.clock)())
     }
 
+    /// Folds a listing, and says what it leaves open.
     async fn look(
         &self,
         state: &mut State,
         options: &Options,
         name: &ProviderName,
         provider: &dyn Provider,
-    ) {
+    ) -> Vec<(LogicalNodeId, AttemptId)> {
         let asked_at = (options.clock)();
         let listing = options.secrets.listing(provider.list_owned(options.uuid).await);
         let grace = limits::ABSENCE_GRACE.max(millis(provider.capabilities().visibility));
         let (provider, fence) = (name.clone(), state.fence);
+        let open = state.cluster.unvouched(name, &listing);
         let fact = Fact::Listed { provider, listing, asked_at, grace, fence };
         state.fold(fact, (options.clock)());
+        open
     }
 
     /// What a driver would be told, without providers.

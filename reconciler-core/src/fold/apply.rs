@@ -58,13 +58,16 @@ impl ClusterState {
                 verdict
             }
             Fact::Looked { slot, attempt, look, visibility } => {
-                let runs = shows_running(&look);
+                let (runs, gone) = (shows_running(&look), matches!(look, Look::Absent));
                 let answers = self.answers_again(&slot, attempt, &look);
                 let verdict = self.with(&slot, attempt, now, |f| fold_look(f, look, visibility));
                 if let Some(provider) = answers {
                     self.look_at_once(&provider, now);
                 }
                 self.heal_mass(&slot.group, now);
+                if gone && verdict == Verdict::Applied {
+                    self.heal_implausible(&slot.group);
+                }
                 if self.note_sight(&slot, attempt, runs, now) { Verdict::Applied } else { verdict }
             }
             Fact::Listed { provider, listing, asked_at, grace, fence } => {

@@ -168,6 +168,15 @@ impl ClusterState {
         }
     }
 
+    /// Ends that hold once looks by id have left nothing unproven: proven losses never count towards it (D6).
+    pub(super) fn heal_implausible(&mut self, group: &GroupId) {
+        let Some(state) = self.group(group) else { return };
+        let held_so = state.hold().is_some_and(|hold| hold.code == HoldCode::Implausible);
+        if held_so && state.doubted() == 0 {
+            self.release_group(group);
+        }
+    }
+
     /// Ends the hold of a group, if it has one.
     pub(super) fn release_group(&mut self, group: &GroupId) {
         if let Some(hold) = self.group_mut(group).and_then(|state| state.hold.take()) {

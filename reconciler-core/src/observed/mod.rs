@@ -23,6 +23,7 @@ mod rollout;
 mod rollouts;
 mod stage;
 mod tally;
+mod unvouched;
 
 pub use admission::Admission;
 pub use agent::{AgentFacts, AgentNews};

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use reconciler_core::{
     effect::{Listing, Look, OwnedLease, Site, WorkloadState},
     id::{AttemptId, LogicalNodeId, Uuid},
-    observed::LeaseFacts,
+    observed::{Handle, LeaseFacts},
     redact::Redacted,
 };
 
@@ -106,7 +106,12 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
             Ok(mark) => owned.push(OwnedLease {
                 lease: lease(&one.id, mark.fence),
                 endpoint: Some(ground.endpoint(&mark.ports)),
-                workload: WorkloadState::Unknown,
+                // Since when it runs, or how it ended, only a look by id tells.
+                workload: if one.runs {
+                    WorkloadState::Running { workload: Handle::default() }
+                } else {
+                    WorkloadState::Unknown
+                },
                 site: site(one, &mark),
                 slot: mark.slot,
                 attempt: mark.attempt.uuid,

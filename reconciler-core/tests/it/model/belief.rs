@@ -100,6 +100,8 @@ impl Book {
     fn look(&mut self, index: usize, there: bool, now: u64) {
         if let Some(node) = self.nodes.get_mut(index).filter(|node| !node.lost) {
             *node = Node { missed_at: None, lost: !there };
+            let proven = !there && self.nodes.iter().all(|node| node.missed_at.is_none());
+            self.hold = self.hold.filter(|hold| !proven || *hold != HoldCode::Implausible);
         }
         self.heal(now);
     }

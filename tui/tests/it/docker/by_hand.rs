@@ -77,3 +77,24 @@ fn a_foreign_container_in_a_node_s_place_holds_its_slot() {
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
 }
+
+/// C1, D6, R84: what was removed or killed while nobody drove is in the next plan, also where that is every node.
+#[test]
+fn what_was_lost_without_a_driver_is_in_the_next_plan() {
+    let test = "what_was_lost_without_a_driver_is_in_the_next_plan";
+    let Some(fleet) = Fleet::new(test, &sleepers(3)) else { return };
+    fleet.world.expect(0, &["up", "FILE", "--yes"]);
+    for (lost, is_removed) in [(3, true), (1, true), (1, false)] {
+        for id in fleet.ids().values().take(lost) {
+            if is_removed {
+                fleet.ask(remove(&fleet.docker, id));
+            } else {
+                fleet.ask(fleet.docker.stop_container(id, None)).unwrap();
+            }
+        }
+        let plan = fleet.world.json(&["plan", "FILE"]);
+        assert_eq!((&plan["empty"], &plan["held"]), (&false.into(), &0.into()), "{plan}");
+        fleet.world.expect(0, &["up", "FILE", "--confirm", plan["hash"].as_str().unwrap()]);
+        assert_eq!(fleet.ids().len(), 3);
+    }
+}
