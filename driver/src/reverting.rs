@@ -91,6 +91,7 @@ impl State {
     pub(crate) fn rolled_back(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
         self.all_known(groups)?;
         let mut specs = Vec::new();
+        let mut shape = ClusterShape::clone(&self.shape);
         for group in groups {
             let (rollout, live) = (self.cluster.rollout(group), self.shape.group(group));
             let Some((rollout, live)) = rollout.zip(live) else {
@@ -101,9 +102,10 @@ impl State {
                 let message = format!("the update of `{group}` cannot be taken back: {none}");
                 refuse(RefusalKind::Invalid, message)
             })?;
+            shape = shape.with_probes(group, &prior.probes);
             specs.push((group.clone(), Arc::clone(&prior.spec)));
         }
-        Ok(self.shape.with_specs(specs))
+        Ok(shape.with_specs(specs))
     }
 
     /// Takes back updates that failed, each for its reason, under a plan of its own; the answer is to be journaled.

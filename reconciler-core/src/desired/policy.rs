@@ -1,5 +1,7 @@
 //! How the nodes of a group are treated; changing it never replaces a node.
 
+use alloc::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Gates, Hooks, Probes, UpdatePolicy};
@@ -155,6 +157,15 @@ impl Policy {
         let hooks = (!self.hooks.is_empty()).then(|| ("hooks", self.hooks.canon()));
         let probes = (!self.probes.is_empty()).then(|| ("probes", self.probes.canon()));
         Canon::object(members.into_iter().chain(hooks).chain(probes))
+    }
+
+    /// The same policy with `probes`.
+    #[must_use]
+    pub fn with_probes(self: &Arc<Self>, probes: &Probes) -> Arc<Self> {
+        if self.probes == *probes {
+            return Arc::clone(self);
+        }
+        Arc::new(Self { probes: probes.clone(), ..Self::clone(self) })
     }
 
     /// How many of `count` nodes may vanish unproven at once before the listing is not believed (D6).

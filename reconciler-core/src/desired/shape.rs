@@ -9,7 +9,7 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Brief, GateError, Guardrail, LogicalNodeSpec, NodeSpec, Power, RunNodeGroupSpec, gate,
+    Brief, GateError, Guardrail, LogicalNodeSpec, NodeSpec, Power, Probes, RunNodeGroupSpec, gate,
     groups::Groups,
 };
 use crate::{
@@ -199,6 +199,18 @@ impl ClusterShape {
             }
         });
         Self { groups, generation: self.generation.next(), ..self.clone() }
+    }
+
+    /// The same generation with other probes in one group.
+    #[must_use]
+    pub fn with_probes(&self, name: &GroupId, probes: &Probes) -> Self {
+        let groups = self.groups.changed(|groups| {
+            if let Some(group) = groups.get_mut(name) {
+                let group = Arc::make_mut(group);
+                group.policy = group.policy.with_probes(probes);
+            }
+        });
+        Self { groups, ..self.clone() }
     }
 
     /// The same shape with `group` in the place of the one of its name, or added, as the next generation.

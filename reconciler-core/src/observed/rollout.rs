@@ -8,7 +8,7 @@ use alloc::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{HookPoint, NodeSpec},
+    desired::{HookPoint, NodeSpec, Probes},
     hold::HoldCode,
     id::{LogicalNodeId, RevisionDigest},
     redact::Redacted,
@@ -22,6 +22,9 @@ pub struct Prior {
     pub revision: RevisionDigest,
     /// What its nodes are.
     pub spec: Arc<NodeSpec>,
+    /// What was asked of them.
+    #[serde(default, skip_serializing_if = "Probes::is_empty")]
+    pub probes: Probes,
 }
 
 /// A hook that completed, or may have, while an update was under way: there is no way back past it (R138).

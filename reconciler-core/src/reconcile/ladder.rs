@@ -200,10 +200,8 @@ fn begins_delete(
             | Decision::Move(_) => Some(again),
         };
     }
-    if !is_treated_as(record, wanted) {
-        let spec =
-            group.shape.stamp(wanted, record.slot.clone(), record.born, record.attempt.ordinal);
-        return Some(Decision::Move(Transition::Retune(Box::new(spec))));
+    if !is_treated_as(record, wanted) && record.policy != turn::treatment(record, wanted) {
+        return Some(turn::retune(record, wanted, group));
     }
     None
 }

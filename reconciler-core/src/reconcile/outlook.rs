@@ -13,7 +13,7 @@ use super::{
     reason::{Reason, Rung},
 };
 use crate::{
-    desired::{ClusterShape, RunNodeGroupSpec},
+    desired::{ClusterShape, ProbeKind, RunNodeGroupSpec},
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName},
     limits,
@@ -217,6 +217,10 @@ impl Group<'_> {
                 Some(WaitsFor::Person)
             }
             Rung::AwaitTurn { .. } if self.observes() => Some(WaitsFor::Itself),
+            // Readiness has no deadline but that of the update, which is over.
+            Rung::AwaitProbe(ProbeKind::Readiness, ..) if self.is_stalled() => {
+                Some(WaitsFor::Person)
+            }
             Rung::Gate(_)
             | Rung::Dependents(_)
             | Rung::Turn { .. }
@@ -254,6 +258,10 @@ impl Group<'_> {
             | Rung::Promote
             | Rung::CameBack(_) => Some(WaitsFor::Itself),
         }
+    }
+
+    fn is_stalled(&self) -> bool {
+        self.seen.and_then(GroupState::hold).is_some_and(|hold| hold.code.is_of_update())
     }
 
     /// True while a node of the wanted revision has not been ready for its observation time.

@@ -3,13 +3,14 @@
 //! A node that rests keeps its lease and has no session. One that begins anew keeps its lease as well; of those that
 //! serve, one at a time does so, and only while every other one of its group serves.
 
-use alloc::{boxed::Box, sync::Arc};
+use alloc::sync::Arc;
 
 use super::{
     decision::{Decision, GroupContext, wait},
     hooks,
     reason::Rung,
     room::occupied,
+    turn,
 };
 use crate::{
     desired::{GroupKind, HookPoint, RunNodeGroupSpec},
@@ -86,9 +87,7 @@ pub(super) fn powered(
     let behind = is_behind(record, wanted);
     if behind && !record.stage.has_workload() {
         // Whatever is started from now on is of the present round.
-        let spec =
-            group.shape.stamp(wanted, record.slot.clone(), record.born, record.attempt.ordinal);
-        return Some(Decision::Move(Transition::Retune(Box::new(spec))));
+        return Some(turn::retune(record, wanted, group));
     }
     if wanted.power.is_off(record.slot.index) {
         return resting(record, group.shape.uuid);

@@ -11,7 +11,7 @@ use super::{
     room::occupied,
 };
 use crate::{
-    desired::{LogicalNodeSpec, RunNodeGroupSpec},
+    desired::{LogicalNodeSpec, Policy, RunNodeGroupSpec},
     fold::Transition,
     observed::{DeleteReason, Freeze, NodeRecord},
 };
@@ -56,7 +56,27 @@ pub(super) fn next(
     if group.freeze.is_none() {
         return spec;
     }
-    LogicalNodeSpec { spec: Arc::clone(&record.spec), revision: record.revision, ..spec }
+    let policy = treatment(record, wanted);
+    LogicalNodeSpec { spec: Arc::clone(&record.spec), revision: record.revision, policy, ..spec }
+}
+
+/// How a node is to be treated: as its group says, but what is asked of another revision says nothing of it (C10).
+pub(super) fn treatment(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Arc<Policy> {
+    if record.revision == wanted.revision {
+        return Arc::clone(&wanted.policy);
+    }
+    wanted.policy.with_probes(&record.policy.probes)
+}
+
+/// Has a node take over its treatment, and the present round.
+pub(super) fn retune(
+    record: &NodeRecord,
+    wanted: &RunNodeGroupSpec,
+    group: &GroupContext<'_>,
+) -> Decision {
+    let spec = group.shape.stamp(wanted, record.slot.clone(), record.born, record.attempt.ordinal);
+    let spec = LogicalNodeSpec { policy: treatment(record, wanted), ..spec };
+    Decision::Move(Transition::Retune(Box::new(spec)))
 }
 
 /// Why nothing follows yet where nothing of the old revision is left.

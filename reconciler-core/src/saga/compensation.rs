@@ -38,12 +38,14 @@ impl Compensation {
             };
             let mut before = RunNodeGroupSpec::clone(declared);
             (before.revision, before.spec) = (prior.revision, Arc::clone(&prior.spec));
+            before.policy = before.policy.with_probes(&prior.probes);
             Arc::new(before)
         });
         Self { before }
     }
 
-    /// The shape in which `group` is what it was before; how nodes are treated stays as it is declared now.
+    /// The shape in which `group` is what it was before; how nodes are treated stays as it is declared now, but
+    /// another revision comes back with its probes.
     ///
     /// # Errors
     /// Refuses to take away what another group waits for, and to bring back what waits for a group that is gone.
@@ -57,7 +59,11 @@ impl Compensation {
         };
         let mut before = RunNodeGroupSpec::clone(before);
         if let Some(present) = live.group(group) {
-            before.policy = Arc::clone(&present.policy);
+            before.policy = if before.revision == present.revision {
+                Arc::clone(&present.policy)
+            } else {
+                present.policy.with_probes(&before.policy.probes)
+            };
         }
         live.with_group(before)
     }

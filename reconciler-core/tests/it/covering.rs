@@ -2,6 +2,7 @@
 
 use reconciler_core::{
     checkpoint::Direction,
+    desired::Probes,
     hold::HoldCode,
     observed::{NoWayBack, Prior, Rollout},
     saga::{Cover, Touched},
@@ -40,7 +41,7 @@ fn there_is_no_way_back_from_a_way_back() {
         target: new,
         prior: prior.map(|image| {
             let spec = node_spec(image);
-            Prior { revision: spec.revision(), spec: spec.into() }
+            Prior { revision: spec.revision(), spec: spec.into(), probes: Probes::default() }
         }),
         reverts,
         since: T0,

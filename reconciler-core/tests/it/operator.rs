@@ -42,7 +42,8 @@ impl World {
     /// Takes note of what becomes of an update; one that failed is taken back by another shape.
     pub(crate) fn update(&mut self, group: GroupId, change: RolloutChange) {
         if let RolloutChange::Revert { to, .. } = &change {
-            let back = self.shape.with_specs([(group, to.spec.clone())]);
+            let back = self.shape.with_specs([(group.clone(), to.spec.clone())]);
+            let back = back.with_probes(&group, &to.probes);
             self.reverts += 1;
             return self.reshape(back);
         }

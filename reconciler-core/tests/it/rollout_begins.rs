@@ -2,7 +2,7 @@
 //! D10).
 
 use reconciler_core::{
-    desired::{ClusterShape, Policy, ProbeKind},
+    desired::{ClusterShape, Policy, ProbeKind, Probes},
     effect::CommandKind,
     fold::{Fact, Transition, Verdict},
     hold::HoldCode,
@@ -27,8 +27,11 @@ fn node(shape: &ClusterShape, n: u32, name: StageName) -> NodeRecord {
 /// An update from `v1` to `v2` under way.
 fn known(target: &ClusterShape) -> Rollout {
     let of = |shape: &ClusterShape| shape.group(&group("web")).expect("the group").revision;
-    let prior =
-        Prior { revision: of(&web(1, 1, "v1", &policy(1, 0))), spec: node_spec("v1").into() };
+    let prior = Prior {
+        revision: of(&web(1, 1, "v1", &policy(1, 0))),
+        spec: node_spec("v1").into(),
+        probes: Probes::default(),
+    };
     Rollout {
         target: of(target),
         prior: Some(prior),

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::{Amount, GroupKind, Hook, HookPoint, Hooks, Policy, Power},
+    desired::{Amount, GroupKind, Hook, HookPoint, Hooks, Policy, Power, Probes},
     durable::Durable,
     effect::{CommandKind, ExitStatus, Listing, Site, WorkloadState},
     fixture::{parse, print},
@@ -242,7 +242,13 @@ fn an_update_is_told_from_its_beginning_to_its_end() {
         shape.group(&group("web")).expect("a group").revision
     };
     let (from, to) = (of("v1").short(), of("v2").short());
-    let prior = || Box::new(Prior { revision: of("v1"), spec: node_spec("v1").into() });
+    let prior = || {
+        Box::new(Prior {
+            revision: of("v1"),
+            spec: node_spec("v1").into(),
+            probes: Probes::default(),
+        })
+    };
     let begin = |prior, reverts| {
         let (target, patience) = (of("v2"), Millis::from_secs(60));
         RolloutChange::Begin { target, prior, reverts, patience }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use reconciler_core::{
     desired::{
         ClusterShape, GateCondition, GroupKind, HookPoint, JoinMode, NodeSpec, Policy, Power,
-        ProbeKind, RunNodeGroupSpec,
+        ProbeKind, Probes, RunNodeGroupSpec,
     },
     effect::{ActionKind, CommandKind, FailureClass, Listing, OwnedLease, Site, WorkloadState},
     fold::{Fact, Verdict},
@@ -368,7 +368,11 @@ impl Dice {
 
     fn rollout(&mut self) -> Rollout {
         let (before, slot) = (self.node(), slot("web-1"));
-        let prior = Prior { revision: before.revision(), spec: Arc::new(before) };
+        let prior = Prior {
+            revision: before.revision(),
+            spec: Arc::new(before),
+            probes: Probes::default(),
+        };
         let hooked = Hooked { slot: slot.clone(), point: self.of(&HookPoint::ALL) };
         Rollout {
             target: self.node().revision(),

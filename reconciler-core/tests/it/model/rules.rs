@@ -107,7 +107,13 @@ impl Sight<'_> {
         match stays.filter(|_| again) {
             Some(rung) => unless_open(wait(rung, None)),
             None if again => go(DeleteReason::Rerun),
-            None => (record.policy != wanted.policy).then(|| act(Rung::Retune)),
+            None => {
+                let mut policy = wanted.policy.as_ref().clone();
+                if record.revision != wanted.revision {
+                    policy.probes = record.policy.probes.clone();
+                }
+                (*record.policy != policy).then(|| act(Rung::Retune))
+            }
         }
     }
 

@@ -89,3 +89,36 @@ fn containers_that_fail_together_are_held_and_not_replaced() {
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
 }
+
+/// C10, R169: nodes that are to give way keep their probes, so that all of them serve until their turn.
+#[test]
+fn old_nodes_are_not_asked_by_the_probes_of_the_new() {
+    let test = "old_nodes_are_not_asked_by_the_probes_of_the_new";
+    let policy = "[group.web.policy.update]\nmax_surge = 1\n";
+    let Some(mut fleet) = Fleet::new(test, &servers(3, "/etc", policy)) else { return };
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    fleet.world.write(&servers(3, "/", policy).replace("\"/image", "\"/etc/image"));
+    until_true("all are anew", || {
+        let view = fleet.world.status();
+        assert_eq!(view["ready"], 3, "{view}");
+        view["generation"] == 2 && view["state"] == "converged"
+    });
+}
+
+/// C19, R131: what served comes back with its probes; where an update is held instead, nobody waits for it (P6).
+#[test]
+fn a_rollback_brings_the_probes_back() {
+    let policy = "[group.web.policy.update]\nprogress_deadline = \"6s\"\n";
+    let good = servers(1, "/etc", policy);
+    let Some(fleet) = Fleet::new("a_rollback_brings_the_probes_back", &good) else { return };
+    fleet.world.expect(0, &["up", "FILE", "--yes"]);
+    for (on_failure, ready, holds) in [("rollback", 1, 0), ("hold", 0, 1)] {
+        let bad = servers(1, "/etc/", &format!("{policy}on_failure = \"{on_failure}\"\n"));
+        fleet.world.write(&bad.replace("http = \"/image\"", "exec = [\"false\"]"));
+        fleet.world.expect(72, &["up", "FILE", "--yes"]);
+        let view = fleet.world.status();
+        assert_eq!(view["ready"], ready, "{view}");
+        assert_eq!(view["holds"].as_array().unwrap().len(), holds, "{view}");
+    }
+}
