@@ -103,7 +103,7 @@ impl Questions {
         let ProbeCheck::Exec { argv } = &check else {
             let endpoint = place.endpoint.clone();
             self.0.spawn(async move {
-                let answer = match timeout(time, over_network(&check, &endpoint)).await {
+                let answer = match timeout(time, over_network(&check, &endpoint, None)).await {
                     Ok(Some(answer)) => told(answer),
                     Ok(None) => Answer::Unknown("there is nothing to ask".to_owned()),
                     Err(_late) => late(time),

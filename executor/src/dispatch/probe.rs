@@ -79,7 +79,8 @@ async fn asked(ground: &Ground, probing: &Probing) -> ProbeAnswer {
     };
     let ProbeCheck::Exec { argv } = &probing.probe.check else {
         let (check, endpoint) = (probing.probe.check.clone(), probing.endpoint.clone());
-        let work = async move { over_network(&check, &endpoint).await };
+        let stays = ground.provider.relay().map(|time| time.min(timeout / 2));
+        let work = async move { over_network(&check, &endpoint, stays).await };
         return match finished(within(timeout, work).await) {
             Some(Ok(answer)) => answer.unwrap_or_else(|| unknown("there is nothing to ask")),
             Some(Err(why)) => ProbeAnswer::Unknown(why),

@@ -1,5 +1,7 @@
 //! Asks workloads over the network: a connection to a port, or a request to it.
 
+use std::time::Duration;
+
 use reconciler_core::{
     desired::ProbeCheck,
     observed::{Endpoint, ProbeAnswer},
@@ -11,8 +13,13 @@ use super::{
     tcp,
 };
 
-/// Asks by the network; `None` for a command, which only a provider can run.
-pub(crate) async fn over_network(check: &ProbeCheck, endpoint: &Endpoint) -> Option<ProbeAnswer> {
+/// Asks by the network; `None` for a command, which only a provider can run. A bare connection has to last for
+/// `stays`, if that is given.
+pub(crate) async fn over_network(
+    check: &ProbeCheck,
+    endpoint: &Endpoint,
+    stays: Option<Duration>,
+) -> Option<ProbeAnswer> {
     let (name, path) = match check {
         ProbeCheck::Exec { .. } => return None,
         ProbeCheck::Http { port, path } => (port, Some(path)),
@@ -24,6 +31,6 @@ pub(crate) async fn over_network(check: &ProbeCheck, endpoint: &Endpoint) -> Opt
     let place = Place { host: &endpoint.host, port: *port };
     Some(match path {
         Some(path) => http::ask(&place, path).await,
-        None => tcp::ask(&place).await,
+        None => tcp::ask(&place, stays).await,
     })
 }

@@ -209,6 +209,11 @@ pub trait Provider: Send + Sync {
         Box::pin(std::future::ready(ProbeAnswer::Unknown(why)))
     }
 
+    /// Where a relay accepts connections in a node's place: how long it may take to hang up if nothing listens there.
+    fn relay(&self) -> Option<Duration> {
+        None
+    }
+
     /// The last lines of what runs on a lease, cleaned; empty where the provider keeps no output.
     fn last_lines<'a>(&'a self, _lease: &'a LeaseFacts) -> Work<'a, Redacted> {
         Box::pin(std::future::ready(Redacted::default()))

@@ -85,6 +85,13 @@ pub(super) struct Options {
     pub(super) agent_source: Option<String>,
 }
 
+impl Options {
+    /// True if nodes share the network of the engine's machine.
+    pub(super) fn is_on_host(&self) -> bool {
+        self.networks.first().is_some_and(|name| name == "host")
+    }
+}
+
 /// Reads `options`; what is wrong is left at its default and told.
 pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     let mut reader = Reader::new(options);

@@ -25,6 +25,8 @@ use crate::seam::{
 
 /// How often an engine is listed without any other reason; its events tell the rest.
 const LISTING_PERIOD: Duration = Duration::from_secs(30);
+/// How long the engine's proxy may take, on a busy machine, to find that nothing listens in a container.
+const RELAY: Duration = Duration::from_millis(250);
 /// Rises when what the provider does with the same spec changes.
 const VERSION: u32 = 1;
 
@@ -152,6 +154,10 @@ impl Provider for DockerProvider {
 
     fn probe<'a>(&'a self, ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
         Box::pin(probe::ask(&self.ground, ask))
+    }
+
+    fn relay(&self) -> Option<Duration> {
+        (!self.ground.options.is_on_host()).then_some(RELAY)
     }
 
     fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> Work<'a, Redacted> {

@@ -122,3 +122,18 @@ fn a_rollback_brings_the_probes_back() {
         assert_eq!(view["holds"].as_array().unwrap().len(), holds, "{view}");
     }
 }
+
+/// R172: that the engine's proxy accepts a connection is not that the node listens.
+#[test]
+fn a_connection_passes_only_where_the_node_listens() {
+    let test = "a_connection_passes_only_where_the_node_listens";
+    let web = group("web", 1, r#"["sleep", "3600"]"#, "");
+    let file = provider("ports.http = 80")
+        + &web.replace("settle", "ports = [\"http\"]\nsettle")
+        + "probes.readiness = { tcp = \"http\", interval = \"1s\", failures = 1 }\n";
+    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    fleet.world.drive();
+    until_true("it fails", || fleet.world.status()["nodes"].to_string().contains("probe fails"));
+    fleet.run_in(&fleet.node("web-0").id, &["httpd", "-f", "-p", "80"]);
+    fleet.world.until_state("converged");
+}
