@@ -4,11 +4,11 @@ use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash};
 
 use crate::{
     answers::{PendingRecovery, PendingRelease},
+    checks::{Checks, Lacking},
     consent::Consent,
     inbox::{Answer, Ask, Checked, Then, Wake},
     looping::Loop,
-    planning::{Confirmed, Confirming, SecretsAre},
-    secrets::Needs,
+    planning::{Confirmed, Confirming},
     source::Source,
     state::Mode,
     view::{AcceptedView, Edit, PlanView, ReleaseView},
@@ -39,7 +39,7 @@ impl Loop {
             Ask::Ping(answer) if self.barrier.is_some() => self.early.push(Ask::Ping(answer)),
             Ask::Ping(answer) => drop(answer.send(Ok(()))),
             Ask::Apply { edit, consent, source, answer } => {
-                self.apply(edit, consent, source, answer, SecretsAre::Unknown);
+                self.apply(edit, consent, source, answer, Checks::default());
             }
             Ask::Release { subject, confirm, answer } => self.release(&subject, confirm, answer),
         }
@@ -50,16 +50,18 @@ impl Loop {
         self.fold_waiting();
         match self.state.planner(edit, self.now()) {
             Err(refusal) => drop(answer.send(Err(refusal))),
-            Ok(planner) => {
+            Ok(mut planner) => {
                 // The answer goes to who asked; nobody here waits for it.
                 let shown = self.state.shown.clone();
-                drop(tokio::task::spawn_blocking(move || {
-                    let view = planner.view();
-                    if let Ok(view) = &view {
-                        shown.keep(view);
-                    }
-                    drop(answer.send(view));
-                }));
+                self.dispatcher.images(planner.images.looks(), move |found| {
+                    drop(tokio::task::spawn_blocking(move || {
+                        let view = planner.images.found(found).and_then(|()| planner.view());
+                        if let Ok(view) = &view {
+                            shown.keep(view);
+                        }
+                        drop(answer.send(view));
+                    }));
+                });
             }
         }
     }
@@ -70,12 +72,12 @@ impl Loop {
         consent: Consent,
         source: Source,
         answer: Answer<AcceptedView>,
-        secrets: SecretsAre,
+        checks: Checks,
     ) {
         self.fold_waiting();
         let now = self.now();
         let used = self.store.is_used(&consent.hash);
-        match self.state.confirm(&edit, consent, &source, (used, secrets), now) {
+        match self.state.confirm(&edit, consent, &source, (used, checks), now) {
             Err(refusal) => drop(answer.send(Err(refusal))),
             Ok(Confirming::Needs(needs)) => {
                 self.ask_for(needs, Then::Apply { edit, consent, source, answer });
@@ -84,28 +86,44 @@ impl Loop {
                 let Confirmed { generation, commit, instead } = *confirmed;
                 let ticket = self.submit(commit);
                 self.answers.defer(ticket, AcceptedView { generation, plan: instead }, answer);
+                // A file that waits for an image does not undo later what a person confirms now.
+                if let Some(follow) = &mut self.follow {
+                    follow.lacks = false;
+                }
                 self.trigger = "shape";
                 self.publish();
             }
         }
     }
 
-    /// Asks for secrets beside the loop: a file of a medium that hangs must not hold it up.
-    pub(crate) fn ask_for(&self, needs: Needs, then: Then) {
+    /// Asks for images and secrets beside the loop: an engine or a medium that hangs must not hold it up.
+    pub(crate) fn ask_for(&self, lacking: Lacking, then: Then) {
         let (secrets, wake) = (self.state.secrets.clone(), self.wake.clone());
-        drop(tokio::task::spawn_blocking(move || {
-            let result = needs.check(&secrets);
-            // A driver that stopped meanwhile confirms nothing.
-            drop(wake.send(Wake::Checked(Box::new(Checked { then, result }))));
-        }));
+        // A driver that stopped meanwhile confirms nothing.
+        let tell = move |result| drop(wake.send(Wake::Checked(Box::new(Checked { then, result }))));
+        match lacking {
+            Lacking::Look(mut images) => self.dispatcher.images(images.looks(), move |found| {
+                tell(images.found(found).map(|()| Checks { images, is_at_hand: false }));
+            }),
+            Lacking::Supply(images, needs) => {
+                self.dispatcher.images(images.locks(), move |locked| {
+                    drop(tokio::task::spawn_blocking(move || {
+                        let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
+                        tell(result.map(|()| Checks { images, is_at_hand: true }));
+                    }));
+                })
+            }
+        }
     }
 
-    /// Goes on with what waited for its secrets; what it was planned from may have moved, and then it is stale.
+    /// Goes on with what waited for them; what it was planned from may have moved, and then it is stale.
     pub(crate) fn take_checked(&mut self, Checked { then, result }: Checked) {
         match (then, result) {
             (Then::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
-            (Then::Apply { edit, consent, source, answer }, Ok(())) => {
-                self.apply(edit, consent, source, answer, SecretsAre::AtHand);
+            // Who gave up during a long pull does not expect the change any more.
+            (Then::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {}
+            (Then::Apply { edit, consent, source, answer }, Ok(checks)) => {
+                self.apply(edit, consent, source, answer, checks);
             }
             (Then::File(edit), result) => self.take_file_checked(&edit, result),
         }

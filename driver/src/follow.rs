@@ -9,7 +9,7 @@ use reconciler_core::{
 
 use crate::{
     config::{self, ProviderDecl},
-    view::FileView,
+    view::{Edit, FileView},
 };
 
 /// The content of a desired-state file, as far as a running driver can take it over.
@@ -48,6 +48,8 @@ pub(crate) struct Follow {
     problem: Option<String>,
     /// True if its valid content waits for an operator.
     waits: bool,
+    /// True if its content lacked an image or a secret: it is tried again with the next listing.
+    pub(crate) lacks: bool,
     /// The digest of its present content, if that is valid.
     digest: Option<String>,
 }
@@ -68,6 +70,7 @@ impl Follow {
             revisions: BTreeMap::new(),
             problem: None,
             waits: false,
+            lacks: false,
             digest: None,
         }
     }
@@ -81,6 +84,11 @@ impl Follow {
         self.digest = Some(content.digest.clone());
         self.waits = news && !content.auto;
         news && content.auto
+    }
+
+    /// True if `edit` is its present content.
+    pub(crate) fn still_says(&self, edit: &Edit) -> bool {
+        matches!(edit, Edit::File { digest, .. } if self.digest.as_ref() == Some(digest))
     }
 
     /// Notes that the present content cannot be taken as it is.

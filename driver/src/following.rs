@@ -3,10 +3,11 @@
 use checkpoint::{event::Subject, store::Commit};
 
 use crate::{
+    checks::Checks,
     follow::{Content, Follow},
     inbox::Then,
     looping::Loop,
-    planning::{Confirming, SecretsAre},
+    planning::Confirming,
     source::{Face, Source},
     view::{Edit, Refusal},
 };
@@ -40,13 +41,18 @@ impl Loop {
             return None;
         }
         let Content { shape, digest, .. } = content;
-        self.apply_file(&Edit::File { shape: Box::new(shape), digest }, SecretsAre::Unknown).err()
+        self.apply_file(&Edit::File { shape: Box::new(shape), digest }, Checks::default()).err()
     }
 
-    /// Goes on with a content that waited for its secrets.
-    pub(crate) fn take_file_checked(&mut self, edit: &Edit, result: Result<(), Refusal>) {
+    /// Goes on with a content that waited for its images or secrets, unless the file has another by now.
+    pub(crate) fn take_file_checked(&mut self, edit: &Edit, result: Result<Checks, Refusal>) {
+        self.state.file_checks = self.state.file_checks.saturating_sub(1);
+        let Some(follow) = self.follow.as_mut().filter(|follow| follow.still_says(edit)) else {
+            return self.publish();
+        };
+        follow.lacks = result.is_err();
         let applied = match result {
-            Ok(()) => self.apply_file(edit, SecretsAre::AtHand),
+            Ok(checks) => self.apply_file(edit, checks),
             Err(refusal) => Err(refusal.message),
         };
         self.note_problem(applied.err().as_deref());
@@ -54,14 +60,15 @@ impl Loop {
     }
 
     /// Plans the file's content, and confirms that plan.
-    fn apply_file(&mut self, edit: &Edit, secrets: SecretsAre) -> Result<(), String> {
+    fn apply_file(&mut self, edit: &Edit, checks: Checks) -> Result<(), String> {
         let source =
             Source { face: Face::File, who: "the desired-state file".to_owned(), typed: None };
         let now = self.now();
-        let confirming = self.state.confirm_file(edit, &source, secrets, now);
+        let confirming = self.state.confirm_file(edit, &source, checks, now);
         let confirmed = match confirming.map_err(|refusal| refusal.message)? {
             Confirming::Done(confirmed) => confirmed,
             Confirming::Needs(needs) => {
+                self.state.file_checks += 1;
                 self.ask_for(needs, Then::File(edit.clone()));
                 return Ok(());
             }
@@ -75,6 +82,10 @@ impl Loop {
 
     /// Keeps what is wrong with the file, and tells it once.
     fn note_problem(&mut self, problem: Option<&str>) {
+        if problem.is_none() && self.state.file_checks > 0 {
+            // That nothing is wrong is not known yet.
+            return;
+        }
         let Some(follow) = &mut self.follow else { return };
         let path = follow.path.display().to_string();
         if !follow.note_problem(problem) {

@@ -6,6 +6,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     api::agents::Heard,
+    checks::Checks,
     consent::Consent,
     source::Source,
     view::{AcceptedView, Edit, OutputView, PlanView, Refusal, ReleaseView},
@@ -35,22 +36,22 @@ pub(crate) enum Wake {
     FileChanged,
     /// A face asks for something.
     Ask(Ask),
-    /// The secrets of what is to be confirmed were asked for.
+    /// Images or secrets of what is to be confirmed were asked for.
     Checked(Box<Checked>),
     /// The driver is to stop.
     Stop(StopReason),
 }
 
-/// What waited for its secrets, and whether they are at hand.
+/// What waited for its images or secrets, and whether they are at hand.
 #[derive(Debug)]
 pub(crate) struct Checked {
     /// What is to be confirmed.
     pub(crate) then: Then,
     /// What lacks, if something does.
-    pub(crate) result: Result<(), Refusal>,
+    pub(crate) result: Result<Checks, Refusal>,
 }
 
-/// What is confirmed once its secrets are at hand.
+/// What is confirmed once its images and secrets are at hand.
 #[derive(Debug)]
 pub(crate) enum Then {
     /// What a face asked for.

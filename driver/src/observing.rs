@@ -138,6 +138,7 @@ impl Loop {
         let grace = limits::ABSENCE_GRACE.max(visibility);
         let fence = self.state.fence;
         self.news.listed = true;
+        self.news.file |= self.follow.as_mut().is_some_and(|file| std::mem::take(&mut file.lacks));
         self.trigger = "listing";
         self.facts.push(Fact::Listed { provider, listing, asked_at, grace, fence });
     }

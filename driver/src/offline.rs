@@ -215,7 +215,16 @@ impl Offline {
         for (slot, attempt) in state.recovery_looks(edit) {
             look_by_id(&mut state, options, &providers, slot, attempt).await;
         }
-        Ok(state.planner(edit, (options.clock)())?.view()?)
+        let mut planner = state.planner(edit, (options.clock)())?;
+        let mut found = Vec::new();
+        for ask in planner.images.looks() {
+            found.push(match providers.get(&ask.provider) {
+                Some(provider) => provider.image(&ask).await,
+                None => Ok(None),
+            });
+        }
+        planner.images.found(found)?;
+        Ok(planner.view()?)
     }
 
     /// Plans `edit` on what the journal says, without any look; such a plan says so, and confirms nothing (R83).

@@ -61,6 +61,7 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> PlanView {
         groups: Vec::new(),
         drift: Vec::new(),
         demand: None,
+        images: BTreeMap::new(),
     };
     for group in groups.values_mut() {
         count(&mut view, group);

@@ -13,15 +13,20 @@ use reconciler_core::{
     drift::{Drift, classify},
     id::{Fence, Generation, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
-    plan::{Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, observation_text, project},
+    plan::{
+        Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
+        project,
+    },
     redact::Redacted,
     time::Timestamp,
 };
 
 use crate::{
     capacity::{self, Declared},
+    checks::{Checks, Lacking},
     consent::Consent,
     guarding,
+    images::Images,
     plan_view::plan_view,
     recovering::{Recovers, closes_only},
     refusing::refuse,
@@ -42,21 +47,12 @@ pub(crate) struct Confirmed {
     pub(crate) instead: Option<Box<PlanView>>,
 }
 
-/// Whether the secrets of what is confirmed were asked for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SecretsAre {
-    /// Not yet.
-    Unknown,
-    /// They were all there a moment ago.
-    AtHand,
-}
-
 /// What became of a confirmation.
 pub(crate) enum Confirming {
     /// It is confirmed.
     Done(Box<Confirmed>),
-    /// These secrets are to be asked for first, away from the loop; then it is confirmed again.
-    Needs(Needs),
+    /// This is to be asked for first, away from the loop; then it is confirmed again.
+    Needs(Lacking),
 }
 
 impl Confirming {
@@ -85,15 +81,19 @@ pub(crate) struct Planner {
     recovers: Option<Recovers>,
     /// True if guardrails judge it.
     is_judged: bool,
+    /// The images that it needs; what is known of them is part of its hash.
+    pub(crate) images: Images,
 }
 
 impl Planner {
     /// Makes the plan; costs the number of nodes.
     pub(crate) fn plan(&self) -> Result<LifecyclePlan, Refusal> {
+        let mut capabilities = self.capabilities.clone();
+        self.images.bind(&mut capabilities);
         let input = PlanInput {
             base: &self.base,
             target: &self.target,
-            capabilities: &self.capabilities,
+            capabilities: &capabilities,
             fence: self.fence,
             serial: self.serial,
             parallelism: self.parallelism,
@@ -108,6 +108,15 @@ impl Planner {
         capacity::refuse_beyond(&plan, &self.target, &self.declared)?;
         plan.hash = self.recovers.as_ref().map_or(plan.hash, |recovers| recovers.hash(plan.hash));
         Ok(plan)
+    }
+
+    /// Takes over the images that were looked up; false if it needs others.
+    fn takes(&mut self, checked: &Checks) -> bool {
+        let same = self.images.is_about(&checked.images);
+        if same {
+            self.images.clone_from(&checked.images);
+        }
+        same
     }
 
     /// The secrets that `plan` needs.
@@ -133,7 +142,7 @@ impl Planner {
     fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
         let drift = classify(&self.cluster, &self.target, None);
         let drift = drift.iter().map(DriftView::from).collect();
-        let mut view = PlanView { drift, ..plan_view(plan) };
+        let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         view.bound.observed = observation_text(&self.cluster);
         // A recovery is worth carrying out also where no step follows.
         view.empty &= self.recovers.is_none();
@@ -157,7 +166,13 @@ impl State {
         for fact in pauses(edit).chain(self.recovery_facts(edit)) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
+        let mut needs = image_needs(&cluster, &self.shape, &target);
+        // An operation goes back to what ran, also where nothing of that is left.
+        for need in &mut needs {
+            need.is_in_use |= matches!(edit, Edit::Recover { .. });
+        }
         Ok(Planner {
+            images: Images::new(needs),
             target,
             base: Arc::clone(&self.shape),
             cluster,
@@ -184,7 +199,7 @@ impl State {
         edit: &Edit,
         consent: Consent,
         source: &Source,
-        (used, checked): (bool, SecretsAre),
+        (used, checked): (bool, Checks),
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         if used {
@@ -194,7 +209,10 @@ impl State {
             }
             return Err(stale("this plan was confirmed before; a plan is good for one use"));
         }
-        let planner = self.planner(edit, now)?;
+        let mut planner = self.planner(edit, now)?;
+        if !planner.takes(&checked) {
+            return Ok(Confirming::Needs(Lacking::Look(planner.images)));
+        }
         let plan = planner.plan()?;
         if !consent.covers(&plan) {
             let present = planner.view_of(&plan);
@@ -207,21 +225,19 @@ impl State {
         Ok(taken.telling(instead))
     }
 
-    /// Takes `plan` unless its secrets are to be asked for first.
+    /// Takes `plan` unless something is to be supplied first.
     fn take_checked(
         &mut self,
         edit: &Edit,
         plan: &LifecyclePlan,
         source: &Source,
-        (needs, checked): (Needs, SecretsAre),
+        (needs, checked): (Needs, Checks),
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
-        match checked {
-            SecretsAre::Unknown if !needs.is_empty() => Ok(Confirming::Needs(needs)),
-            SecretsAre::Unknown | SecretsAre::AtHand => {
-                self.take(edit, plan, source, now).map(|done| Confirming::Done(Box::new(done)))
-            }
+        if checked.is_at_hand || (needs.is_empty() && checked.images.locks().is_empty()) {
+            return self.take(edit, plan, source, now).map(|done| Confirming::Done(Box::new(done)));
         }
+        Ok(Confirming::Needs(Lacking::Supply(checked.images, needs)))
     }
 
     /// Plans `edit` and confirms that very plan, once what it needs is at hand: for a file that applies itself.
@@ -229,10 +245,13 @@ impl State {
         &mut self,
         edit: &Edit,
         source: &Source,
-        checked: SecretsAre,
+        checked: Checks,
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
-        let planner = self.planner(edit, now)?;
+        let mut planner = self.planner(edit, now)?;
+        if !planner.takes(&checked) {
+            return Ok(Confirming::Needs(Lacking::Look(planner.images)));
+        }
         let plan = planner.plan()?;
         guarding::check(planner.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         self.take_checked(edit, &plan, source, (planner.needs(&plan), checked), now)

@@ -153,7 +153,7 @@ impl State {
             parallelism: self.parallelism,
             short: self.shortages(),
             under_way: true,
-            proving: !self.operations.to_be_seen().is_empty(),
+            proving: self.file_checks > 0 || !self.operations.to_be_seen().is_empty(),
             observed: false,
             totals: self.totals.clone(),
             remembered: Vec::new(),

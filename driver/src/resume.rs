@@ -76,6 +76,7 @@ impl State {
             source,
             who,
             file_digest: recovered.file_digest,
+            file_checks: 0,
             fence: recovered.fence,
             plan_fence: given.plan_fence,
             counters: Counters {

@@ -59,6 +59,8 @@ pub(crate) struct State {
     pub(crate) who: Option<Arc<str>>,
     /// The digest of the file as it was last applied.
     pub(crate) file_digest: Option<String>,
+    /// How many contents of the file wait for their images or secrets.
+    pub(crate) file_checks: usize,
     /// This driver's epoch.
     pub(crate) fence: Fence,
     /// The fence that goes into plan hashes: the last one that was durable when a plan could be made.

@@ -15,6 +15,7 @@ impl Loop {
         !self.listings.first_round_over()
             || !self.facts.is_empty()
             || !self.looking.is_empty()
+            || self.state.file_checks > 0
             || self.barrier.is_some()
             || self.news.next_step
             || self.state.cluster.has_dirty()

@@ -57,7 +57,9 @@ impl Basis {
         number("fence", &self.fence, &now.fence);
         number("parallelism", &self.parallelism, &now.parallelism);
         if self.capability != now.capability {
-            lines.push("what the providers can do has changed".to_owned());
+            lines.push(
+                "what the providers can do has changed, or which images they have".to_owned(),
+            );
         }
         let mut single = self.wanted_otherwise(now);
         if self.spec != now.spec && single.is_empty() {

@@ -207,6 +207,9 @@ pub struct PlanView {
     /// What guardrails want said to confirm it; nothing where they want no more than the hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub demand: Option<DemandView>,
+    /// By group, the id of the image that its new nodes run; left out where none is known.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub images: BTreeMap<GroupId, String>,
 }
 
 impl PlanView {

@@ -222,7 +222,7 @@ fn seldom(served: &mut Served, view: RunView) {
         name: "web".to_owned(),
         reasons: vec!["it is asked for".to_owned()],
     };
-    served.note("PlanView", &json!({ "demand": demand }));
+    served.note("PlanView", &json!({ "demand": demand, "images": { "web": "sha256:ab" } }));
     let impact = ImpactView {
         reason: "requested-rolling".to_owned(),
         replaced: 1,

@@ -4,6 +4,7 @@ mod bucket;
 mod deadline;
 mod dedup;
 mod ground;
+mod images;
 mod job;
 mod lane;
 mod look;

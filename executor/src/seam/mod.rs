@@ -3,6 +3,7 @@
 mod context;
 mod factory;
 mod fences;
+mod image;
 mod preflight;
 mod probe;
 mod provider;
@@ -14,6 +15,7 @@ pub use factory::{
     ProviderPlace,
 };
 pub use fences::{FENCE_FILE, highest_fence};
+pub use image::{ImageAnswer, ImageAsk, ImageWant};
 pub use preflight::Preflight;
 pub use probe::ProbeAsk;
 pub use provider::{Capabilities, Exit, Fencing, Leased, Provider, Rate, Work};

@@ -14,6 +14,7 @@ use reconciler_core::{
 
 use super::{
     context::EffectContext,
+    image::{ImageAnswer, ImageAsk},
     probe::ProbeAsk,
     session::{SessionSink, StartRequest},
 };
@@ -127,6 +128,11 @@ pub struct Exit {
 pub trait Provider: Send + Sync {
     /// What it can do.
     fn capabilities(&self) -> &Capabilities;
+
+    /// Finds or locks the image of a revision within a bound of its own; knows none where it keeps no images itself.
+    fn image<'a>(&'a self, _ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
 
     /// Allocates a lease for an attempt without running anything.
     fn create_lease<'a>(

@@ -13,6 +13,7 @@ pub(crate) fn lines(plan: &PlanView) -> Vec<String> {
         if let Some(impact) = &group.impact {
             lines.push(format!("  {}", impact.summary));
         }
+        lines.extend(plan.images.get(&group.group).map(|id| format!("  image {id}")));
         lines.extend(hooks(plan, group));
         for change in &group.changes {
             let (mark, word) = words(change.kind);

@@ -319,6 +319,7 @@ pub(crate) fn plan(groups: &[Planned<'_>]) -> PlanView {
         offline: false,
         drift: Vec::new(),
         demand: None,
+        images: [].into(),
         groups,
     }
 }

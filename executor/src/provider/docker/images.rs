@@ -1,7 +1,7 @@
-//! Which image a revision runs: looked up once by its name, and the same content ever after (D16).
+//! Which image a revision runs: looked up by its name for a plan, and the same content while it is in use (D16).
 //!
-//! A tag can come to mean another image. What the first node of a revision ran is therefore remembered, so that a
-//! replacement a week later runs that too; another content is another revision.
+//! A tag can come to mean another image. What was confirmed is therefore remembered, so that a replacement a week later
+//! runs that too; where nothing is, the next node looks it up.
 
 use std::{
     collections::BTreeMap,
@@ -10,7 +10,7 @@ use std::{
     os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use bollard::query_parameters::CreateImageOptions;
@@ -25,13 +25,16 @@ use super::{
     options::Pull,
     problem::{EngineError, Problem},
 };
+use crate::seam::{ImageAsk, ImageWant};
 
+/// How long a plan waits for an engine to say what an image is.
+const LOOK: Duration = Duration::from_secs(10);
 /// The name of the file in the provider's place.
 const FILE: &str = "images.json";
 /// Revisions whose images are remembered; with another one, that which was locked first is forgotten.
 const LOCKS_MAX: usize = 512;
 
-/// What a revision's image was when its first node was made.
+/// What a revision's image was when it was locked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Lock {
     /// Its name.
@@ -57,6 +60,59 @@ pub(super) struct Images {
 impl Images {
     pub(super) fn new(dir: PathBuf, pull: Pull) -> Self {
         Self { dir, pull, locks: Mutex::default(), turns: Mutex::default() }
+    }
+
+    /// Does what a plan wants of an image.
+    pub(super) async fn answer(
+        &self,
+        engine: &Engine,
+        ask: &ImageAsk,
+    ) -> Result<Option<String>, Problem> {
+        let (revision, image) = (ask.revision.to_string(), ask.image.as_str());
+        match &ask.want {
+            ImageWant::Locked => self.look(engine, image, self.known(&revision, image)?).await,
+            ImageWant::Present => self.look(engine, image, None).await,
+            ImageWant::Lock(id) => {
+                if self.known(&revision, image)?.as_ref() != Some(id) {
+                    self.unlock(&revision)?;
+                }
+                self.lock(&revision, image, id.clone()).map(Some)
+            }
+            ImageWant::Fetch => {
+                self.unlock(&revision)?;
+                let limit = Instant::now() + ask.timeout;
+                self.locked(engine, ask.revision, image, limit).await.map(Some)
+            }
+            ImageWant::Unlock => self.unlock(&revision).map(|()| None),
+        }
+    }
+
+    /// The id of what is locked, or else of `image`, at the engine; `None` if it is yet to be pulled.
+    async fn look(
+        &self,
+        engine: &Engine,
+        image: &str,
+        lock: Option<String>,
+    ) -> Result<Option<String>, Problem> {
+        match id_of(engine, lock.as_deref().unwrap_or(image), Instant::now() + LOOK).await {
+            Err(error) if error.is_absence() => match (lock, self.pull) {
+                (Some(id), _) => Err(Problem::Invalid(format!(
+                    "the engine has lost {id}, which {image} is locked to: load it again, or name another image"
+                ))),
+                (None, Pull::Never) => Err(missing(image)),
+                (None, Pull::Missing) => Ok(None),
+            },
+            found => Ok(found?),
+        }
+    }
+
+    fn unlock(&self, revision: &str) -> Result<(), Problem> {
+        let mut locks = locked(&self.locks);
+        let known = self.all(&mut locks)?;
+        if known.remove(revision).is_some() {
+            write(&self.dir, known).map_err(|error| self.broken(&error))?;
+        }
+        Ok(())
     }
 
     /// The id of the image that nodes of `revision` run; `image` is its name.
@@ -122,11 +178,7 @@ impl Images {
                 pulled(engine, image, limit).await?;
                 id_of(engine, image, limit).await?
             }
-            Err(error) if error.is_absence() => {
-                return Err(Problem::Invalid(format!(
-                    "image {image} is not on the engine: load or pull it, or set pull = \"missing\""
-                )));
-            }
+            Err(error) if error.is_absence() => return Err(missing(image)),
             found => found?,
         };
         id.ok_or_else(|| EngineError::Broken(format!("image {image} has no id")).into())
@@ -139,6 +191,12 @@ impl Images {
             path.display()
         ))
     }
+}
+
+fn missing(image: &str) -> Problem {
+    Problem::Invalid(format!(
+        "image {image} is not on the engine: load or pull it, or set pull = \"missing\""
+    ))
 }
 
 async fn id_of(

@@ -19,8 +19,8 @@ use super::{
     wake::{self},
 };
 use crate::seam::{
-    Capabilities, EffectContext, Exit, Fencing, Leased, ProbeAsk, Provider, SessionSink,
-    StartRequest, Work,
+    Capabilities, EffectContext, Exit, Fencing, ImageAnswer, ImageAsk, Leased, ProbeAsk, Provider,
+    SessionSink, StartRequest, Work,
 };
 
 /// How often an engine is listed without any other reason; its events tell the rest.
@@ -65,6 +65,11 @@ impl DockerProvider {
 impl Provider for DockerProvider {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn image<'a>(&'a self, ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
+        let answer = self.ground.images.answer(&self.ground.engine, ask);
+        Box::pin(async move { answer.await.map_err(|problem| problem.failure()) })
     }
 
     fn create_lease<'a>(

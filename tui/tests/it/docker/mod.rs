@@ -14,6 +14,7 @@ mod interval;
 mod left;
 mod life;
 mod own;
+mod preflight;
 mod restart;
 mod rivals;
 mod tls_door;

@@ -95,16 +95,16 @@ fn no_request_is_lost_while_three_servers_change() {
     fleet.is_bare();
 }
 
-/// R105, D4: an update to an image that is not there is taken back, and what served goes on serving.
+/// R105, D4: an update to an image that lacks the program is taken back, and what served goes on serving.
 #[test]
-fn an_update_to_a_missing_image_is_taken_back() {
+fn an_update_that_cannot_start_is_taken_back() {
     let file = sleepers(3) + "update = { max_surge = 1 }\n";
-    let test = "an_update_to_a_missing_image_is_taken_back";
+    let test = "an_update_that_cannot_start_is_taken_back";
     let Some(mut fleet) = Fleet::new(test, &file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
-    fleet.world.write(&file.replace("levelhead-test/busybox:1", "levelhead-test/never:1"));
+    fleet.world.write(&file.replace("sleep", "never"));
     until("the update is taken back", || {
         let told = fleet.world.events_of("update", "group/web");
         told.iter().any(|event| event["text"].as_str().unwrap().contains("back")).then_some(())

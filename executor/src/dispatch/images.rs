@@ -1,0 +1,30 @@
+//! Asks providers about images, beside the effects: a pull that takes long keeps none of them waiting.
+
+use std::sync::Arc;
+
+use super::run::Dispatcher;
+use crate::seam::{ImageAnswer, ImageAsk};
+
+impl Dispatcher {
+    /// Hands `then` an answer to each of `asks`, in their order; at once if there are none.
+    pub fn images(
+        &self,
+        asks: Vec<ImageAsk>,
+        then: impl FnOnce(Vec<ImageAnswer>) + Send + 'static,
+    ) {
+        if asks.is_empty() {
+            return then(Vec::new());
+        }
+        let shared = Arc::clone(&self.shared);
+        tokio::spawn(async move {
+            let mut answers = Vec::with_capacity(asks.len());
+            for ask in &asks {
+                answers.push(match shared.grounds.get(&ask.provider) {
+                    Some(ground) => ground.provider.image(ask).await,
+                    None => Ok(None),
+                });
+            }
+            then(answers);
+        });
+    }
+}

@@ -1,0 +1,68 @@
+//! What is found out before a container is touched.
+
+use bollard::query_parameters::{RemoveImageOptions, TagImageOptions};
+
+use super::{
+    engine::load,
+    fleet::{Fleet, IMAGE, sleepers},
+};
+use crate::world::until_true;
+
+const UP: [&str; 3] = ["up", "FILE", "--yes"];
+const DOWN: [&str; 3] = ["down", "FILE", "--yes"];
+
+/// D16, R88: an image that is not there, or cannot be pulled, costs no node, whoever confirms.
+#[test]
+fn a_missing_image_is_refused_with_nothing_touched() {
+    let test = "a_missing_image_is_refused_with_nothing_touched";
+    let file = sleepers(2) + "update = { mode = \"recreate\" }\n";
+    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    fleet.world.expect(0, &UP);
+    let before = fleet.ids();
+    let typo = file.replace(IMAGE, "127.0.0.1:1/typo:1");
+    let pulling = typo.replace("init", "pull = \"missing\"\ninit");
+    for (file, words) in [(pulling, "cannot be pulled"), (typo, "not on the engine")] {
+        fleet.world.write(&file);
+        let told = fleet.world.expect(71, &UP).err;
+        assert!(told.contains(words), "{told}");
+    }
+    fleet.world.drive();
+    until_true("it is told", || fleet.world.status()["file"].to_string().contains("cannot be had"));
+    fleet.world.expect(71, &UP);
+    assert_eq!(fleet.ids(), before);
+}
+
+/// D16, C14: a plan is bound to what its tag means, and a revision to that for as long as something is of it.
+#[test]
+fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
+    let test = "an_image_is_locked_from_the_plan_until_nothing_runs_it";
+    let Some(fleet) = Fleet::new(test, "") else { return };
+    let (repo, other) = ("levelhead-test/moving", "levelhead-test/busybox:2");
+    if fleet.ask(fleet.docker.inspect_image(other)).is_err() {
+        fleet.ask(load(&fleet.docker, other)).unwrap();
+    }
+    let image = format!("{repo}:{}", fleet.world.uuid());
+    let point_at = |source: &str| {
+        let to = TagImageOptions { repo: Some(repo.into()), tag: Some(fleet.world.uuid().into()) };
+        fleet.ask(fleet.docker.tag_image(source, Some(to))).unwrap();
+        fleet.ask(fleet.docker.inspect_image(&image)).unwrap().id.unwrap()
+    };
+    fleet.world.write(&sleepers(1).replace(IMAGE, &image));
+    let first = point_at(IMAGE);
+    let plan = fleet.world.json(&["plan", "FILE"]);
+    assert_eq!(plan["images"]["web"], first);
+    let confirm = ["up", "FILE", "--confirm", plan["hash"].as_str().unwrap()];
+    point_at(other);
+    assert!(fleet.world.run(&confirm).err.contains("has changed"));
+    point_at(IMAGE);
+    fleet.world.expect(0, &confirm);
+    let second = point_at(other);
+    fleet.world.write(&sleepers(2).replace(IMAGE, &image));
+    assert!(fleet.world.expect(0, &UP).err.contains(&first));
+    assert_eq!(fleet.node("web-1").image, first);
+    fleet.world.expect(0, &DOWN);
+    fleet.world.expect(0, &UP);
+    assert_eq!(fleet.node("web-0").image, second);
+    fleet.world.expect(0, &DOWN);
+    fleet.ask(fleet.docker.remove_image(&image, None::<RemoveImageOptions>, None)).unwrap();
+}
