@@ -83,6 +83,9 @@ pub trait ProviderFactory: Send + Sync {
     /// Everything that is wrong with `options`, all at once.
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem>;
 
+    /// Fits `options` to the nodes of the battery, and its command `once`, which succeeds once as a hook of a node.
+    fn fit_to_battery(&self, _options: &mut ProviderOptions, _once: &mut Vec<String>) {}
+
     /// Where the output of a slot's attempts stands on this machine, the oldest first; nothing where the provider
     /// keeps it elsewhere.
     fn log_paths(&self, _place: &ProviderPlace, _slot: &LogicalNodeId) -> Vec<PathBuf> {

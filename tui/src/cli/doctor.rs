@@ -78,14 +78,22 @@ async fn battery(context: &Context, name: &str) -> Outcome {
     let scratch = context.paths.dir().join("doctor").join(name.as_str());
     let (base_dir, secrets) = (context.base_dir(), Secrets::default());
     let place = ProviderPlace { state_dir: scratch, base_dir, secrets };
-    let provider = factory
-        .build(&decl.options, &place)
-        .map_err(|error| Failure::new(Exit::Unavailable, super::exit::chain(&error)))?;
     let run = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
     let group: GroupId = "battery".parse().map_err(|error: reconciler_core::id::IdError| {
         Failure::new(Exit::Internal, error.to_string())
     })?;
-    let options = BatteryOptions::new(name, group, run);
+    let mut groups = context.loaded.shape.groups().filter(|group| group.spec.provider == name);
+    let image = groups.find_map(|group| group.spec.shape.image.clone());
+    let (mut options, mut declared) = (BatteryOptions::new(name, group, run), decl.options.clone());
+    if image.is_some() {
+        // Another revision each time, so that no earlier trial has locked its image.
+        options.shape.labels.insert("trial".to_owned(), run.to_string());
+    }
+    options.shape.image = image;
+    factory.fit_to_battery(&mut declared, &mut options.once);
+    let provider = factory
+        .build(&declared, &place)
+        .map_err(|error| Failure::new(Exit::Unavailable, super::exit::chain(&error)))?;
     let report = conformance::run(provider, options).await;
     show(context, &report)
 }

@@ -33,6 +33,12 @@ impl ProviderFactory for DockerFactory {
         options::read(options).1
     }
 
+    fn fit_to_battery(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {
+        options.remove("entrypoint");
+        // A hook shares the node's processes and not its files; through them it reaches a place that anybody may write.
+        *once = ["mkdir", "/proc/1/root/dev/shm/conformance-once"].map(String::from).to_vec();
+    }
+
     fn output<'a>(
         &'a self,
         ask: OutputAsk<'a>,

@@ -66,3 +66,11 @@ fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
     fleet.world.expect(0, &DOWN);
     fleet.ask(fleet.docker.remove_image(&image, None::<RemoveImageOptions>, None)).unwrap();
 }
+
+/// C1 to C5: the battery takes the image of the provider's group, and needs no volume.
+#[test]
+fn an_engine_passes_the_battery_from_the_command_line() {
+    let test = "an_engine_passes_the_battery_from_the_command_line";
+    let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    fleet.world.expect(0, &["doctor", "--file", "FILE", "--provider", "box"]);
+}
