@@ -69,8 +69,25 @@ impl State {
                 live.without(&names).map_err(|error| still_needed(&error))?
             }
         };
+        self.refuse_stranding(&target)?;
         live.may_become(&target).map_err(|error| invalid(&error))?;
         Ok(if live.same_content(&target) { Arc::clone(live) } else { Arc::new(target) })
+    }
+
+    /// Refuses to change a group with nodes at a provider that is not declared: nobody could end them (C4).
+    fn refuse_stranding(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        let changed =
+            self.cluster.groups().filter(|(name, _)| self.shape.group(name) != target.group(name));
+        let records = changed.flat_map(|(_, group)| group.records());
+        let mut owning = records.flat_map(|record| record.attempts()).filter(|one| one.may_own());
+        let Some(one) = owning.find(|one| !self.capabilities.contains_key(&one.spec.provider))
+        else {
+            return Ok(());
+        };
+        let (slot, provider) = (&one.slot, &one.spec.provider);
+        let message = format!("{slot} is at the provider `{provider}`, which is not declared");
+        let hint = format!("keep [provider.{provider}] in the file until its nodes are gone");
+        Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) })
     }
 
     pub(crate) fn all_known<'a>(

@@ -74,3 +74,19 @@ fn an_engine_passes_the_battery_from_the_command_line() {
     let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
     fleet.world.expect(0, &["doctor", "--file", "FILE", "--provider", "box"]);
 }
+
+/// C4, C5: a provider stays declared until its nodes are gone.
+#[test]
+fn a_provider_with_nodes_is_not_renamed() {
+    let test = "a_provider_with_nodes_is_not_renamed";
+    let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    fleet.world.expect(0, &UP);
+    let renamed = sleepers(1).replace(".box]", ".crate]").replace("\"box\"", "\"crate\"");
+    fleet.world.write(&renamed);
+    assert!(fleet.world.expect(71, &UP).err.contains("keep [provider.box]"));
+    fleet.world.write(&(super::fleet::provider("") + &renamed));
+    fleet.world.expect(0, &UP);
+    fleet.world.write(&renamed);
+    fleet.world.expect(0, &DOWN);
+    fleet.is_bare();
+}
