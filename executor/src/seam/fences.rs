@@ -6,7 +6,7 @@ use reconciler_core::id::Fence;
 
 /// The name of the file in a provider's place that holds the highest fence it has seen, as a decimal number.
 ///
-/// A provider that enforces fences keeps it, so that it outlives the journal.
+/// A provider that enforces fences, or writes them on what it makes, keeps it, so that it outlives the journal.
 pub const FENCE_FILE: &str = "fence";
 
 /// The highest fence that any provider with a place in `providers` has seen; zero if none has seen one.

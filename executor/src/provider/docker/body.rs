@@ -88,6 +88,7 @@ impl Blueprint<'_> {
         let shape = &request.spec.shape;
         let mut labels: Labels = options.labels.clone().into_iter().collect();
         labels.extend(shape.labels.clone());
+        self.ground.fence.raise(&self.ground.place.state_dir, self.fence)?;
         labels.extend(labels::of_attempt(request, &self.ground.name, self.fence));
         let ports = serde_json::to_string(self.ports)
             .map_err(|error| Problem::Invalid(format!("its ports cannot be written: {error}")))?;

@@ -5,9 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, DirBuilder, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    fs, io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
     time::{Duration, Instant},
@@ -22,6 +20,7 @@ use tokio::sync::Mutex as Turn;
 use super::{
     engine::Engine,
     ground::locked,
+    kept::replace,
     options::Pull,
     problem::{EngineError, Problem},
 };
@@ -248,15 +247,8 @@ fn read(dir: &Path) -> io::Result<Locks> {
     }
 }
 
-/// Replaces the file as a whole, readable for its user alone.
 fn write(dir: &Path, locks: &Locks) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-    let next = dir.join(format!("{FILE}.next"));
-    let mut file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
-    file.write_all(&serde_json::to_vec(locks)?)?;
-    file.sync_all()?;
-    fs::rename(next, dir.join(FILE))
+    replace(dir, FILE, &serde_json::to_vec(locks)?)
 }
 
 #[cfg(test)]

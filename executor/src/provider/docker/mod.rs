@@ -16,6 +16,7 @@ mod ground;
 mod hook;
 mod host;
 mod images;
+mod kept;
 mod labels;
 mod lease;
 mod look;

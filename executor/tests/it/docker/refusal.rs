@@ -284,3 +284,14 @@ async fn labels_alone_end_no_container() {
     }
     rig.clean().await;
 }
+
+/// C16: whoever puts a journal back finds the fence that stands on containers, without asking the engine.
+#[tokio::test]
+async fn the_fence_of_a_container_outlives_the_journal() {
+    let test = "the_fence_of_a_container_outlives_the_journal";
+    let Some(rig) = Rig::new(test, &[]).await else { return };
+    let lease = rig.create().await.unwrap().lease;
+    let providers = rig.place.state_dir.parent().unwrap();
+    assert_eq!(executor::seam::highest_fence(providers).unwrap(), lease.fence);
+    rig.clean().await;
+}

@@ -1,0 +1,48 @@
+//! Files in the provider's place, and among them the highest fence that stands on a container.
+
+use std::{
+    fs::{self, DirBuilder, OpenOptions},
+    io::{self, Write as _},
+    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    path::Path,
+    sync::{Mutex, PoisonError},
+};
+
+use reconciler_core::id::Fence;
+
+use super::problem::Problem;
+use crate::seam::FENCE_FILE;
+
+/// The highest fence that is known to be on disk: a journal that is put back has to begin above it (C16).
+#[derive(Debug, Default)]
+pub(super) struct KeptFence(Mutex<Fence>);
+
+impl KeptFence {
+    /// Keeps `fence` in `dir`, before it is written on a container.
+    pub(super) fn raise(&self, dir: &Path, fence: Fence) -> Result<(), Problem> {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if fence <= *kept {
+            return Ok(());
+        }
+        let path = dir.join(FENCE_FILE);
+        let is_as_high = |text: String| text.trim().parse().is_ok_and(|n| Fence::new(n) >= fence);
+        if !fs::read_to_string(&path).is_ok_and(is_as_high) {
+            replace(dir, FENCE_FILE, fence.get().to_string().as_bytes()).map_err(|error| {
+                Problem::Away(format!("cannot keep the fence in {}: {error}", path.display()))
+            })?;
+        }
+        *kept = fence;
+        Ok(())
+    }
+}
+
+/// Replaces a file as a whole, readable for its user alone.
+pub(super) fn replace(dir: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+    let next = dir.join(format!("{name}.next"));
+    let mut file =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    fs::rename(next, dir.join(name))
+}
