@@ -18,6 +18,7 @@ mod keys;
 mod lines;
 mod load;
 mod mask;
+mod misfit;
 mod placeholder;
 mod policy;
 mod probe_times;

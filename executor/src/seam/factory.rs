@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use reconciler_core::{
+    desired::RunNodeGroupSpec,
     id::{LogicalNodeId, Uuid},
     redact::Redacted,
 };
@@ -82,6 +83,17 @@ pub trait ProviderFactory: Send + Sync {
 
     /// Everything that is wrong with `options`, all at once.
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem>;
+
+    /// Why `group` cannot work under `options`, each at a key of the group; `loopback` if agents are sent to that
+    /// address of the driver's machine.
+    fn misfits(
+        &self,
+        _options: &ProviderOptions,
+        _group: &RunNodeGroupSpec,
+        _loopback: bool,
+    ) -> Vec<OptionProblem> {
+        Vec::new()
+    }
 
     /// Fits `options` to the nodes of the battery, and its command `once`, which succeeds once as a hook of a node.
     fn fit_to_battery(&self, _options: &mut ProviderOptions, _once: &mut Vec<String>) {}

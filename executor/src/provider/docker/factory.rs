@@ -2,13 +2,13 @@
 
 use std::{ffi::OsStr, sync::Arc};
 
-use reconciler_core::redact::Redacted;
+use reconciler_core::{desired::RunNodeGroupSpec, redact::Redacted};
 
 use super::{
     engine::Engine,
     ground::Ground,
     host::{Host, Surroundings},
-    options, output,
+    misfit, options, output,
     provider::{DockerProvider, capabilities},
 };
 use crate::seam::{
@@ -31,6 +31,17 @@ impl ProviderFactory for DockerFactory {
 
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
         options::read(options).1
+    }
+
+    fn misfits(
+        &self,
+        options: &ProviderOptions,
+        group: &RunNodeGroupSpec,
+        loopback: bool,
+    ) -> Vec<OptionProblem> {
+        let (options, _told_before) = options::read(options);
+        let agent = misfit::agent(&options, group, loopback);
+        agent.into_iter().chain(misfit::fixed_port(&options, group)).collect()
     }
 
     fn fit_to_battery(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {

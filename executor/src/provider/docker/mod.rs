@@ -20,6 +20,7 @@ mod kept;
 mod labels;
 mod lease;
 mod look;
+mod misfit;
 mod mounts;
 mod options;
 mod ours;

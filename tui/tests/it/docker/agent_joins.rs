@@ -37,13 +37,13 @@ fn ends(fleet: &Fleet) {
     fleet.is_bare();
 }
 
-/// P7: an agent that cannot reach its driver, as where that listens on the machine's loopback address alone, says so, and
+/// P7: an agent that cannot reach its driver, as where it is told a wrong address, says so, and
 /// the failure of its node quotes it.
 #[test]
 fn an_agent_that_cannot_reach_its_driver_is_quoted() {
     let test = "an_agent_that_cannot_reach_its_driver_is_quoted";
     let options = format!("networks = [\"none\"]\n{LIBRARIES}");
-    let file = joining(&options, "", r#"["sleep", "3600"]"#);
+    let file = joining(&options, "address = \"127.0.0.1:1\"", r#"["sleep", "3600"]"#);
     let Some(mut fleet) = Fleet::new(test, &file) else { return };
     let why = held(&mut fleet);
     assert!(why.contains("it did not join in time; its last lines: "), "{why}");
@@ -78,8 +78,8 @@ fn what_cannot_be_run_is_quoted() {
     let source = dir.path().join("agent");
     fs::write(&source, "this is no program").unwrap();
     fs::set_permissions(&source, fs::Permissions::from_mode(0o755)).unwrap();
-    let no_program = format!("networks = [\"none\"]\nagent_source = \"{}\"", source.display());
-    let not_there = "networks = [\"none\"]\nagent_path = \"/nowhere\"".to_owned();
+    let no_program = format!("networks = [\"host\"]\nagent_source = \"{}\"", source.display());
+    let not_there = "networks = [\"host\"]\nagent_path = \"/nowhere\"".to_owned();
     let in_reach = format!("networks = [\"host\"]\n{LIBRARIES}");
     let rows = [
         (no_program, r#"["sleep", "3600"]"#, "exec format error"),

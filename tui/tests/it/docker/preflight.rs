@@ -90,3 +90,25 @@ fn a_provider_with_nodes_is_not_renamed() {
     fleet.world.expect(0, &DOWN);
     fleet.is_bare();
 }
+
+/// C10, P7: agents that cannot reach their driver, and nodes that would share a fixed port, are refused in the file.
+#[test]
+fn what_can_never_come_up_is_not_valid() {
+    let agents = sleepers(1).replace("count", "join.mode = \"agent\"\ncount");
+    let fixed = |count| {
+        let file = sleepers(count).replace("networks = [\"none\"]", "ports.http = \"19871:80\"");
+        file.replace("settle", "ports = [\"http\"]\nsettle")
+    };
+    let rows = [
+        (agents.replace("none", "bridge"), Some("loopback address")),
+        (agents.replace("none", "host"), None),
+        (fixed(1), None),
+        (fixed(2), Some("fixed port 19871")),
+        (fixed(1) + "update = { max_surge = 1 }\n", Some("fixed port 19871")),
+    ];
+    for (file, words) in rows {
+        let done = crate::world::World::new(&file).run(&["validate", "FILE"]);
+        assert_eq!(done.code == 0, words.is_none(), "{file}{}", done.err);
+        assert!(done.err.contains(words.unwrap_or_default()), "{}", done.err);
+    }
+}

@@ -1,0 +1,42 @@
+//! Refuses groups of which their provider says that they cannot work as both are declared.
+
+use reconciler_core::desired::RunNodeGroupSpec;
+
+use super::{
+    catalogue::Catalogue,
+    diagnostic::{Diagnostic, Report},
+    provider::Providers,
+    reader::Section,
+};
+use crate::agents::AgentPlace;
+
+/// Asks the factory of each group's provider.
+pub(super) fn check(
+    root: &Section<'_>,
+    groups: &[RunNodeGroupSpec],
+    providers: &Providers,
+    catalogue: &Catalogue,
+    agents: &AgentPlace,
+    out: &mut Report,
+) {
+    let loopback = agents.address.is_none() && agents.listen.ip().is_loopback();
+    for group in groups {
+        let Some(decl) = providers.sound.get(&group.spec.provider) else { continue };
+        let Some(factory) = catalogue.get(&decl.kind) else { continue };
+        for problem in factory.misfits(&decl.options, group, loopback) {
+            // The sections were read before; what is wrong with them was said then.
+            let mut said = Report::default();
+            let all = root.sub_free("group", "groups by name", &mut said);
+            let section =
+                all.raw(group.group.as_str()).map(|at| Section::free(at, "a group", &mut said));
+            let span =
+                section.and_then(|section| section.raw(&problem.key).map(toml::Spanned::span));
+            let message = format!("group `{}`: {}", group.group, problem.message);
+            let found = Diagnostic::new(span.unwrap_or_else(|| root.span.clone()), message);
+            out.push(match problem.hint {
+                Some(hint) => found.hint(hint),
+                None => found,
+            });
+        }
+    }
+}
