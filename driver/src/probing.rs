@@ -23,7 +23,8 @@ impl Loop {
             let record = record.and_then(|record| record.of_attempt(place.attempt));
             // What is not to be asked any more is taken off with the change that made it so.
             let Some(record) = record else { continue };
-            if record.spec.join == JoinMode::Agent {
+            // A node that hangs takes its agent with it, so it is asked as one that has none.
+            if record.spec.join == JoinMode::Agent && !record.misses_agent() {
                 self.ask_agent(place);
             } else if let Some(probing) = self.probing(&place, record) {
                 self.dispatcher.probe(probing);

@@ -310,10 +310,11 @@ fn node(
 
 /// Why a slot is where it is; what a lease waits for at its provider comes before what the decider would do.
 fn why(published: &Published, record: &NodeRecord, reason: Option<&Reason>) -> String {
-    match published.short.get(&record.slot) {
+    let why = match published.short.get(&record.slot) {
         Some(short) => short.clone(),
         None => spoken(published, reason.map_or(&Rung::at_rest(record), |reason| &reason.rung)),
-    }
+    };
+    if record.misses_agent() { format!("suspect: its agent is not heard of; {why}") } else { why }
 }
 
 /// A rung as it is true here: where nobody drives nothing is done, and who drives next looks before it acts.

@@ -64,6 +64,12 @@ impl NodeRecord {
         self.spec.join == JoinMode::Agent && !runs && self.deletion.is_none()
     }
 
+    /// True if the agent of its present workload joined, and is not heard of any more (C9).
+    pub fn misses_agent(&self) -> bool {
+        let lost = self.agent.as_ref().filter(|agent| agent.lost_since.is_some());
+        lost.is_some_and(|agent| Some(agent.session) == self.stage.session())
+    }
+
     /// The session in which its workload is to join, of which no last lines are known yet, and until when it has time to.
     pub fn is_unquoted(&self) -> Option<(SessionId, Timestamp)> {
         let NodeStage::BootstrapRunning { session, .. } = &self.stage else { return None };

@@ -270,7 +270,7 @@ fn an_agent_that_is_killed_is_replaced_with_its_workload() {
     assert_eq!(world.alive()["web-0"].len(), 2, "nothing of the first is left");
 }
 
-/// R172: what an agent asks counts as any answer; where it is not heard, nothing is known and nobody is ended.
+/// R172, C9: what an agent asks counts as any answer; where it is missed, its node is suspect and the driver asks.
 #[test]
 fn an_agent_asks_its_workload() {
     let mut world = World::new("");
@@ -289,9 +289,10 @@ fn an_agent_asks_its_workload() {
     let tell = |signal| kill_process(Pid::from_raw(agent).unwrap(), signal).unwrap();
     tell(Signal::STOP);
     until_true("it is missed", || explained(&world, "web-0").contains("agent not heard since"));
-    let told = explained(&world, "web-0");
-    assert!(told.contains("it cannot be asked: its agent is not heard of"), "{told}");
-    assert_eq!(node(&world.status(), "web-0")["ready"], true, "unknown is not failure");
+    assert!(reason(&world, "web-0").starts_with("suspect"));
+    assert_eq!(node(&world.status(), "web-0")["ready"], true, "silence is not failure");
+    fs::remove_file(format!("{}.web-0", mark.display())).unwrap();
+    until_true("the driver asks", || reason(&world, "web-0").contains(waits));
     tell(Signal::CONT);
     until_true("it is back", || !explained(&world, "web-0").contains("agent not heard since"));
     assert_eq!(pairs(&world, &["web-0"])["web-0"], (agent, workload));

@@ -41,7 +41,7 @@ fn an_agent_asks_over_the_network_of_its_node() {
     until_true("it does not serve", || reason(&world, "web-0").contains(waits));
     tell(workload, Signal::CONT);
     world.until_state("converged");
-    // Whoever asks is the agent: without it nobody does.
+    // Whoever asks is the agent: until it is missed nobody else does.
     tell(agent, Signal::STOP);
     until_true("it cannot be asked", || {
         explained(&world, "web-0").contains("it cannot be asked: its agent is not heard of")

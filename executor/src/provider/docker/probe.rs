@@ -68,7 +68,12 @@ async fn asked(ground: &Ground, ask: &ProbeAsk) -> Result<Option<Ended>, Problem
     };
     let make =
         |client: bollard::Docker| async move { client.create_exec(container, options).await };
-    let exec = ground.engine.ask(limit, make).await?.id;
+    let exec = match ground.engine.ask(limit, make).await {
+        Err(error) if error.is_conflict() && error.words().contains("is paused") => {
+            return Err(Problem::Workload("its container is paused".to_owned()));
+        }
+        made => made?.id,
+    };
     locked(&ground.left_behind).insert(place.clone(), exec.clone());
     let Some(output) = outlived(ground, &exec, limit).await? else { return Ok(None) };
     let look = |client: bollard::Docker| async move { client.inspect_exec(&exec).await };

@@ -226,3 +226,19 @@ fn the_first_process_reaps_and_tells_the_end() {
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
 }
+
+/// C9, R176: a container that is paused with its agent is caught by its liveness probe, which the driver asks then.
+#[test]
+fn a_container_that_hangs_with_its_agent_is_replaced() {
+    let test = "a_container_that_hangs_with_its_agent_is_replaced";
+    let Some((network, gateway)) = Network::new(test) else { return };
+    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let web = group("web", 1, r#"["sleep", "3600"]"#, JOIN)
+        + "probes.liveness = { exec = [\"true\"], interval = \"1s\", failures = 2 }\n";
+    write(&fleet, &network, &gateway, &web);
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    let first = fleet.node("web-0").id;
+    fleet.ask(fleet.docker.pause_container(&first)).unwrap();
+    fleet.until_replaced("web-0", &first);
+}
