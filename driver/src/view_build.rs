@@ -8,7 +8,7 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId, RevisionDigest},
     observed::{Endpoint, GroupState, NodeRecord, NodeStage, Remains, Rollout, Side, StageName},
     reconcile::{
-        Outstanding, Reason, ReconcilePlan, Rung, WaitsFor, held_back, ready_on, reconcile,
+        Outstanding, Reason, ReconcilePlan, Rung, WaitsFor, Why, held_back, ready_on, reconcile,
     },
 };
 
@@ -65,7 +65,7 @@ fn run_view(published: &Published) -> RunView {
         groups: groups(published),
         nodes: nodes(published, &plan, &ribbons),
         holds: holds(published),
-        outstanding: outlook.outstanding.iter().map(outstanding).collect(),
+        outstanding: outlook.outstanding.iter().map(|one| outstanding(published, one)).collect(),
         passes: history.passes().cloned().collect(),
         events: history.events().cloned().collect(),
         orphans: published.orphans(),
@@ -175,11 +175,23 @@ fn update(rollout: &Rollout, group: &GroupState, wanted: Option<RevisionDigest>)
     }
 }
 
-fn outstanding(one: &Outstanding) -> OutstandingView {
+/// What the slot failed of, where it backs off.
+fn cause(published: &Published, one: &Outstanding) -> Option<String> {
+    let slot = one.slot.as_ref().filter(|_| matches!(one.why, Why::Rung(Rung::Backoff { .. })))?;
+    // A creation that failed leaves its words in the events alone.
+    last_error(published.cluster.record(slot)?).or_else(|| {
+        let subject = checkpoint::event::Subject::Slot(slot.clone()).to_string();
+        let mut events = published.history.events();
+        Some(events.find(|told| told.kind == "failure" && told.subject == subject)?.text.clone())
+    })
+}
+
+fn outstanding(published: &Published, one: &Outstanding) -> OutstandingView {
+    let cause = cause(published, one).map(|cause| format!(": {cause}")).unwrap_or_default();
     OutstandingView {
         subject: one.slot.as_ref().map_or_else(|| one.group.to_string(), ToString::to_string),
         count: one.count,
-        why: one.why.to_string(),
+        why: format!("{}{cause}", one.why),
         waits_for: match one.waits_for {
             WaitsFor::Itself => WaitsForView::Itself,
             WaitsFor::Others => WaitsForView::Others,

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use reconciler_core::{id::Uuid, time::Timestamp};
-use rusqlite::{Connection, OpenFlags, backup::Backup};
+use rusqlite::{Connection, OpenFlags, backup::Backup, ffi};
 
 use super::{
     finding::Integrity,
@@ -69,10 +69,11 @@ fn fill(
     part: &Part,
     now: Timestamp,
 ) -> Result<Manifest, OpenError> {
-    let of_journal = |error| OpenError::sql(journal, error);
     let of_part = |error| OpenError::sql(part.path(), error);
     let mut copy = open_part(part.path()).map_err(of_part)?;
-    copy_all(source, &mut copy).map_err(of_journal)?;
+    copy_all(source, &mut copy).map_err(|error| {
+        OpenError::sql(if is_of_writing(&error) { part.path() } else { journal }, error)
+    })?;
     let mut made = || {
         let tx = copy.transaction()?;
         let manifest = Manifest::of(&tx, now)?;
@@ -86,6 +87,12 @@ fn fill(
         path: journal.to_owned(),
         what: "it has no owner".to_owned(),
     })
+}
+
+/// True for what only the side of a copy that is written can fail of.
+fn is_of_writing(error: &rusqlite::Error) -> bool {
+    let codes = [ffi::SQLITE_FULL, ffi::SQLITE_IOERR_WRITE, ffi::SQLITE_IOERR_TRUNCATE];
+    error.sqlite_error().is_some_and(|error| codes.contains(&error.extended_code))
 }
 
 /// Opens the unfinished file `path`, which nobody else knows: what it takes to undo is kept in memory, and the whole

@@ -209,3 +209,15 @@ fn a_read_only_state_directory_lets_no_effect_out() {
     mount.read_only(false);
     world.expect(0, &["up", "--yes", "FILE"]);
 }
+
+/// C15, C18: a backup that finds no room names where it was to go, and not the journal.
+#[test]
+fn a_backup_without_room_names_its_own_file() {
+    let Some((_other, mount)) = mounted("a_backup_without_room_names_its_own_file") else { return };
+    let world = World::new(&servers("web", 1));
+    world.expect(0, &["up", "FILE", "--yes"]);
+    mount.fill();
+    let done = world.run(&["journal", "backup", mount.at.join("copy.db").to_str().unwrap()]);
+    refused_clearly(&done, "copy.db");
+    assert!(!done.err.contains("journal.db"), "{done:?}");
+}

@@ -59,6 +59,7 @@ fn a_check_tells_three_classes_apart() {
     fs::write(&journal, &bytes[..bytes.len() / 2]).unwrap();
     let lost = world.expect(66, &["journal", "verify"]);
     assert!(lost.out.contains("unrecoverable") && lost.err.contains("journal restore"), "{lost:?}");
+    assert!(!lost.err.contains("journal verify"), "it does not lead to itself: {lost:?}");
     fs::write(&journal, whole).unwrap();
     world.expect(0, &["down", "--yes", "FILE"]);
 }

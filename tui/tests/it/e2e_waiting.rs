@@ -126,3 +126,15 @@ fn what_cannot_be_done_says_what_can() {
     assert!(off.err.contains("`setup` is switched off"), "{off:?}");
     assert!(off.err.contains("`levelhead start setup --file "), "{off:?}");
 }
+
+/// C18, P7: who waited in vain for a node that backs off is told what it failed of.
+#[test]
+fn a_timeout_names_what_a_node_failed_of() {
+    let world = World::new(
+        "[group.web]\ncount = 1\nboot.command = [\"sh\", \"-c\", \"echo no-luck; exit 3\"]\n\
+         policy.restart.initial = \"1m\"\n",
+    );
+    let told = world.run(&["up", "FILE", "--yes", "--timeout", "4s"]).err;
+    let (_, cause) = told.rsplit_once("backs off after failure 1 of 5: ").expect(&told);
+    assert!(cause.contains("no-luck"), "{told}");
+}

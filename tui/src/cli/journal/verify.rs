@@ -15,8 +15,26 @@ use super::{
     place::{Place, of_file, unsound, ways_on},
 };
 
+/// This verb, which is no way on from its own failure.
+const ITSELF: &str = "levelhead journal verify";
+
 /// Checks the journal.
 pub(super) fn journal(place: &Place) -> Outcome {
+    let hint = "`levelhead journal restore BACKUP` puts a backup in its place";
+    check_journal(place).map_err(|failure| leading_on(failure, hint))
+}
+
+/// Checks a backup.
+pub(super) fn backup(file: &Path, json: bool) -> Outcome {
+    check_backup(file, json).map_err(|failure| leading_on(failure, "take another backup"))
+}
+
+fn leading_on(failure: Failure, hint: &str) -> Failure {
+    let circles = failure.hint.as_ref().is_none_or(|hint| hint.contains(ITSELF));
+    if failure.exit == Exit::Journal && circles { failure.hint(hint) } else { failure }
+}
+
+fn check_journal(place: &Place) -> Outcome {
     let report = verify::journal(place.paths.dir()).map_err(of_file)?;
     show(&report, place.global.json)?;
     match report.integrity {
@@ -26,14 +44,14 @@ pub(super) fn journal(place: &Place) -> Outcome {
             Ok(Exit::NotConverged)
         }
         Integrity::Unrecoverable => {
-            let details = ways_on(&place.paths.journal());
+            let mut details = ways_on(&place.paths.journal());
+            details.retain(|way| !way.contains(ITSELF));
             Err(Failure { details, ..unsound(&report) })
         }
     }
 }
 
-/// Checks a backup.
-pub(super) fn backup(file: &Path, json: bool) -> Outcome {
+fn check_backup(file: &Path, json: bool) -> Outcome {
     let report = verify::backup(file).map_err(of_file)?;
     show(&report, json)?;
     match report.integrity {
