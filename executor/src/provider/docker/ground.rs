@@ -22,6 +22,7 @@ use super::{
     images::Images,
     kept::KeptFence,
     labels::{self, Labels, Mark},
+    lone::{Lone, Made},
     options::Options,
     ports::{PortPair, Ports},
     problem::{EngineError, Problem},
@@ -43,6 +44,7 @@ pub(super) struct Ground {
     pub(super) place: ProviderPlace,
     pub(super) images: Images,
     pub(super) fence: KeptFence,
+    pub(super) lone: Lone,
     pub(super) ports: Ports,
     pub(super) wakes: Wakes,
     pub(super) gathering: Gathering,
@@ -93,6 +95,7 @@ impl Ground {
             fence: KeptFence::default(),
             ports,
             wakes,
+            lone: Lone::default(),
             gathering: Gathering::default(),
             begun: Mutex::default(),
             left_behind: Mutex::default(),
@@ -199,6 +202,12 @@ pub(super) fn lease(id: &str, fence: Fence) -> LeaseFacts {
 }
 
 impl Container {
+    /// One that was just made; its environment and networks are not kept.
+    pub(super) fn fresh(id: &str, Made { name, labels, .. }: Made) -> Self {
+        let (env, networks) = (Vec::new(), Vec::new());
+        Self { id: id.to_owned(), name, labels, run: Run::Never, env, networks }
+    }
+
     fn of(found: ContainerInspectResponse) -> Result<Self, EngineError> {
         let run = Run::of(&found);
         let lacks = |what: &str| EngineError::Broken(format!("a container has no {what}"));
@@ -231,6 +240,11 @@ impl Container {
 }
 
 impl Listed {
+    /// One that is taken to run: an engine stops what has ended or is paused as well.
+    pub(super) fn unseen(id: &str, Made { name, labels, .. }: Made) -> Self {
+        Self { id: id.to_owned(), name, created: 0, labels, runs: true, paused: false }
+    }
+
     pub(super) fn of(found: ContainerSummary) -> Result<Self, EngineError> {
         use bollard::models::ContainerSummaryStateEnum as State;
         // Beside its own name it has one below each container that is linked to it.

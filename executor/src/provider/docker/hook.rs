@@ -28,6 +28,7 @@ pub(super) async fn run(
     hook: &HookRun,
 ) -> Result<(), EffectFailure> {
     let failed = |problem: Problem| problem.failure();
+    ground.lone.forget(hook.lease.id.as_str());
     let node = ground.inspect(hook.lease.id.as_str(), ctx.deadline).await;
     let Some(node) = node.map_err(|error| failed(error.into()))? else {
         return Err(failed(Problem::NoLease(hook.lease.id.to_string())));

@@ -40,6 +40,7 @@ pub(super) async fn create(
     let blueprint = Blueprint { ground, request, fence: ctx.fence, ports: &ports, image: &image };
     let name = labels::node_name(&request.slot, request.attempt.uuid);
     let body = blueprint.node(ctx.key).map_err(|problem| problem.failure())?;
+    let lone = body.labels.clone().filter(|_| request.spec.boot.verify.is_empty());
     let options = CreateContainerOptions { name: Some(name.clone()), ..Default::default() };
     let ask =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
@@ -47,6 +48,9 @@ pub(super) async fn create(
         Ok(made) => {
             // From here on there is something, so whatever fails is for a look to judge.
             join(ground, ctx, &blueprint, &made.id, &[]).await.map_err(|p| p.half_done())?;
+            if let Some(labels) = lone {
+                ground.lone.note(&made.id, name, labels);
+            }
             let (lease, endpoint) = (lease(&made.id, ctx.fence), ground.endpoint(&ports));
             Ok(Leased { lease, endpoint: Some(endpoint) })
         }
@@ -195,6 +199,7 @@ pub(super) async fn remove(ground: &Ground, ctx: &EffectContext, id: &str) -> Re
         Err(error) if !error.is_absence() => return Err(error.into()),
         Ok(()) | Err(_) => {}
     }
+    ground.lone.forget(id);
     ground.wakes.removed(id);
     Ok(())
 }

@@ -42,7 +42,9 @@ pub(super) async fn inspect(
             },
             None => None,
         };
-        let all = ground.of_attempt(run, attempt.uuid, limit).await?;
+        let is_lone = known.as_ref().is_some_and(|node| ground.lone.get(&node.id).is_some());
+        let all =
+            if is_lone { Vec::new() } else { ground.of_attempt(run, attempt.uuid, limit).await? };
         let container = if let Some(container) = known {
             container
         } else {
@@ -99,6 +101,7 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
     };
     let running: BTreeSet<&str> =
         all.iter().filter(|one| one.runs).map(|one| one.id.as_str()).collect();
+    ground.lone.keep(&all.iter().map(|one| one.id.as_str()).collect());
     ground.wakes.wake_others(&running);
     let (mut owned, mut bad) = (Vec::with_capacity(all.len()), Vec::new());
     for one in all.iter().filter(|one| !one.is(Role::Verify) && !one.is(Role::Hook)) {

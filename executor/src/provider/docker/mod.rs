@@ -19,6 +19,7 @@ mod images;
 mod kept;
 mod labels;
 mod lease;
+mod lone;
 mod look;
 mod misfit;
 mod mounts;

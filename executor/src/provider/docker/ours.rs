@@ -15,7 +15,10 @@ pub(super) async fn ours(
     ctx: &EffectContext,
     lease: &LeaseFacts,
 ) -> Result<Vec<Listed>, Problem> {
-    let mut all = ground.of_attempt(ctx.run, ctx.attempt.uuid, ctx.deadline).await?;
+    let mut all = match ground.lone.get(lease.id.as_str()) {
+        Some(made) => vec![Listed::unseen(lease.id.as_str(), made)],
+        None => ground.of_attempt(ctx.run, ctx.attempt.uuid, ctx.deadline).await?,
+    };
     all.retain(|one| one.id == lease.id.as_str() || one.is_named_by_us());
     for one in &all {
         let foreign = |why| Problem::Foreign { name: one.name.clone(), why };

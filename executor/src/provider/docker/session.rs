@@ -50,7 +50,7 @@ pub(super) async fn start(
     sink: SessionSink,
 ) -> Result<Handle, EffectFailure> {
     let failed = |problem: Problem| problem.failure();
-    let node = find(ground, ctx, start.lease.id.as_str()).await.map_err(failed)?;
+    let node = find(ground, ctx, start).await.map_err(failed)?;
     let mark = Ground::owned(ctx, &node).map_err(failed)?;
     ground.wakes.listen_to(&node.id);
     if let Some(started) = adopted(ground, ctx, start, &node) {
@@ -79,7 +79,17 @@ pub(super) async fn start(
     result
 }
 
-async fn find(ground: &Ground, ctx: &EffectContext, id: &str) -> Result<Container, Problem> {
+async fn find(
+    ground: &Ground,
+    ctx: &EffectContext,
+    start: &StartRequest,
+) -> Result<Container, Problem> {
+    let id = start.lease.id.as_str();
+    // With which secrets it was made only the engine knows.
+    let plain = start.request.spec.boot.secret_env.is_empty();
+    if let Some(made) = ground.lone.take_fresh(id).filter(|_| plain) {
+        return Ok(Container::fresh(id, made));
+    }
     let found = ground.inspect(id, ctx.deadline).await?;
     found.ok_or_else(|| Problem::NoLease(id.to_owned()))
 }

@@ -92,7 +92,9 @@ async fn a_renamed_container_is_still_the_node() {
 /// C5: what is paused has not ended, and can be ended all the same.
 #[tokio::test]
 async fn a_paused_container_runs_and_can_be_stopped() {
-    let Some(rig) = Rig::new("a_paused_container_runs_and_can_be_stopped", &[]).await else {
+    let Some(rig) =
+        Rig::new("a_paused_container_runs_and_can_be_stopped", &[("init", json!(true))]).await
+    else {
         return;
     };
     let (leased, workload) = up(&rig).await;
@@ -101,7 +103,8 @@ async fn a_paused_container_runs_and_can_be_stopped() {
     assert_eq!(seen, WorkloadState::Running { workload });
     rig.cancel(&leased.lease).await.unwrap();
     let seen = rig.workload(&leased.lease).await;
-    assert!(matches!(seen, WorkloadState::Exited { .. }), "{seen:?}");
+    let asked = matches!(seen, WorkloadState::Exited { status: ExitStatus::Signal(15), .. });
+    assert!(asked, "it is asked before it is killed: {seen:?}");
     rig.clean().await;
 }
 

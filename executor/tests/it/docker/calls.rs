@@ -42,7 +42,7 @@ async fn one_stream_of_events_tells_of_an_end() {
     rig.clean().await;
 }
 
-/// D6, D8: an end that is asked for takes a listing for whose it is, the stop, another such listing, the removal, and the look
+/// D6, D8: the end of what this provider made takes the stop, the removal, and the look
 /// that proves it; nobody asks besides how it ended, or for its last lines.
 #[tokio::test]
 async fn an_end_takes_no_more_calls_than_prove_it() {
@@ -61,9 +61,7 @@ async fn an_end_takes_no_more_calls_than_prove_it() {
     let exit = tokio::time::timeout(PATIENCE, end).await.unwrap().unwrap();
     assert_eq!(exit.status, ExitStatus::Unknown, "nobody looked");
     let wanted = [
-        "GET /containers/json 200",
         "POST /containers/ID/stop 204",
-        "GET /containers/json 200",
         "DELETE /containers/ID 204",
         "GET /containers/ID/json 404",
     ];
