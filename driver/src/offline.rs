@@ -26,6 +26,7 @@ use reconciler_core::{
 
 use crate::{
     capacity::{self, Declared},
+    listings::FIRST_ROUND_BOUND,
     observing::unsaid,
     orphans,
     publish::Published,
@@ -221,13 +222,25 @@ impl Offline {
         open.extend(state.cluster.missing());
         open.extend(state.recovery_looks(edit));
         let open: Vec<_> = open.into_iter().collect();
-        for some in open.chunks(LOOKS_AT_ONCE) {
-            let looks = some.iter().map(|one| look_by_id(&state, options, &providers, one));
-            for fact in join_all(looks).await.into_iter().flatten() {
-                state.fold(fact, (options.clock)());
+        let looking = async {
+            for some in open.chunks(LOOKS_AT_ONCE) {
+                let looks = some.iter().map(|one| look_by_id(&state, options, &providers, one));
+                for fact in join_all(looks).await.into_iter().flatten() {
+                    state.fold(fact, (options.clock)());
+                }
             }
+        };
+        let _as_unknown_as_it_was = tokio::time::timeout(FIRST_ROUND_BOUND, looking).await;
+        let mut planner = state.planner(edit, (options.clock)())?;
+        let mut found = Vec::new();
+        for ask in planner.images.looks() {
+            found.push(match providers.get(&ask.provider) {
+                Some(provider) => provider.image(&ask).await,
+                None => Ok(None),
+            });
         }
-        Ok(state.planner(edit, (options.clock)())?.view()?)
+        planner.images.found(found)?;
+        Ok(planner.view()?)
     }
 
     /// Plans `edit` on what the journal says, without any look; such a plan says so, and confirms nothing (R83).
@@ -261,7 +274,7 @@ impl Offline {
         self.state(given, doubt, (options.clock)())
     }
 
-    /// Lists one provider; gives back the attempts of whose workload that says nothing.
+    /// Folds a listing, and says what it leaves open.
     async fn look(
         &self,
         state: &mut State,
@@ -273,7 +286,8 @@ impl Offline {
         let listing = options.secrets.listing(provider.list_owned(options.uuid).await);
         let grace = limits::ABSENCE_GRACE.max(millis(provider.capabilities().visibility));
         let (provider, fence) = (name.clone(), state.fence);
-        let open = unsaid(&state.cluster, &listing);
+        let open =
+            [state.cluster.unvouched(name, &listing), unsaid(&state.cluster, &listing)].concat();
         let fact = Fact::Listed { provider, listing, asked_at, grace, fence };
         state.fold(fact, (options.clock)());
         open

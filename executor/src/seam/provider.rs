@@ -14,6 +14,7 @@ use reconciler_core::{
 
 use super::{
     context::EffectContext,
+    image::{ImageAnswer, ImageAsk},
     probe::ProbeAsk,
     session::{SessionSink, StartRequest},
 };
@@ -128,6 +129,11 @@ pub trait Provider: Send + Sync {
     /// What it can do.
     fn capabilities(&self) -> &Capabilities;
 
+    /// Finds or locks the image of a revision within a bound of its own; knows none where it keeps no images itself.
+    fn image<'a>(&'a self, _ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+
     /// Allocates a lease for an attempt without running anything.
     fn create_lease<'a>(
         &'a self,
@@ -207,6 +213,11 @@ pub trait Provider: Send + Sync {
     fn probe<'a>(&'a self, _ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
         let why = Redacted::new("this provider asks by no command");
         Box::pin(std::future::ready(ProbeAnswer::Unknown(why)))
+    }
+
+    /// Where a relay accepts connections in a node's place: how long it may take to hang up if nothing listens there.
+    fn relay(&self) -> Option<Duration> {
+        None
     }
 
     /// The last lines of what runs on a lease, cleaned; empty where the provider keeps no output.

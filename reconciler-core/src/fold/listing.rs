@@ -51,7 +51,8 @@ impl ClusterState {
             Listing::Partial(owned, why) => (owned, false, Some(why)),
             Listing::Complete(owned) => (owned, true, None),
         };
-        let seen: BTreeSet<Uuid> = owned.iter().map(|o| o.attempt).collect();
+        let seen: BTreeSet<Uuid> =
+            owned.iter().filter(|o| self.shows_attempt(o)).map(|o| o.attempt).collect();
         self.note_presence(round, owned, complete, now);
         if complete {
             self.note_absence(round, &seen, now);
@@ -164,6 +165,15 @@ impl ClusterState {
             }
             None if held_so => self.release_group(group),
             Some(_) | None => {}
+        }
+    }
+
+    /// Ends that hold once looks by id have left nothing unproven: proven losses never count towards it (D6).
+    pub(super) fn heal_implausible(&mut self, group: &GroupId) {
+        let Some(state) = self.group(group) else { return };
+        let held_so = state.hold().is_some_and(|hold| hold.code == HoldCode::Implausible);
+        if held_so && state.doubted() == 0 {
+            self.release_group(group);
         }
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::{Amount, GroupKind, Hook, HookPoint, Hooks, Policy, Power},
+    desired::{Amount, GroupKind, Hook, HookPoint, Hooks, Policy, Power, Probes},
     durable::Durable,
     effect::{CommandKind, ExitStatus, Listing, Site, WorkloadState},
     fixture::{parse, print},
@@ -188,7 +188,7 @@ fn an_orphan_reads_back() {
         stray.attempt = Uuid::from_bytes([n; 16]);
         stray.workload = WorkloadState::Exited { status, tail: Redacted::new("bye") };
         let place = Redacted::new("process 17, directory /a b");
-        stray.site = Site { place, spent: n > 1 };
+        stray.site = Site { place, spent: n > 1, unproven: false };
         let listing = Listing::Complete(vec![stray]);
         let (provider, grace, now) = (provider(), Millis::from_secs(60), at(600_000));
         let _listed =
@@ -242,7 +242,13 @@ fn an_update_is_told_from_its_beginning_to_its_end() {
         shape.group(&group("web")).expect("a group").revision
     };
     let (from, to) = (of("v1").short(), of("v2").short());
-    let prior = || Box::new(Prior { revision: of("v1"), spec: node_spec("v1").into() });
+    let prior = || {
+        Box::new(Prior {
+            revision: of("v1"),
+            spec: node_spec("v1").into(),
+            probes: Probes::default(),
+        })
+    };
     let begin = |prior, reverts| {
         let (target, patience) = (of("v2"), Millis::from_secs(60));
         RolloutChange::Begin { target, prior, reverts, patience }

@@ -142,3 +142,15 @@ fn resume_and_rollback_are_verbs() {
     let over = world.expect(65, &["rollback", "web", "--yes", "--file", "FILE"]);
     assert!(over.err.contains("put the old file back"), "{over:?}");
 }
+
+/// C18, P7: who waited in vain for a node that backs off is told what it failed of.
+#[test]
+fn a_timeout_names_what_a_node_failed_of() {
+    let world = World::new(
+        "[group.web]\ncount = 1\nboot.command = [\"sh\", \"-c\", \"echo no-luck; exit 3\"]\n\
+         policy.restart.initial = \"1m\"\n",
+    );
+    let told = world.run(&["up", "FILE", "--yes", "--timeout", "4s"]).err;
+    let (_, cause) = told.rsplit_once("backs off after failure 1 of 5: ").expect(&told);
+    assert!(cause.contains("no-luck"), "{told}");
+}

@@ -20,7 +20,9 @@ use super::{
     engine::Engine,
     gather::Gathering,
     images::Images,
+    kept::KeptFence,
     labels::{self, Labels, Mark},
+    lone::{Lone, Made},
     options::Options,
     ports::{PortPair, Ports},
     problem::{EngineError, Problem},
@@ -41,6 +43,8 @@ pub(super) struct Ground {
     pub(super) name: String,
     pub(super) place: ProviderPlace,
     pub(super) images: Images,
+    pub(super) fence: KeptFence,
+    pub(super) lone: Lone,
     pub(super) ports: Ports,
     pub(super) wakes: Wakes,
     pub(super) gathering: Gathering,
@@ -88,8 +92,10 @@ impl Ground {
             name,
             place,
             images,
+            fence: KeptFence::default(),
             ports,
             wakes,
+            lone: Lone::default(),
             gathering: Gathering::default(),
             begun: Mutex::default(),
             left_behind: Mutex::default(),
@@ -196,6 +202,12 @@ pub(super) fn lease(id: &str, fence: Fence) -> LeaseFacts {
 }
 
 impl Container {
+    /// One that was just made; its environment and networks are not kept.
+    pub(super) fn fresh(id: &str, Made { name, labels, .. }: Made) -> Self {
+        let (env, networks) = (Vec::new(), Vec::new());
+        Self { id: id.to_owned(), name, labels, run: Run::Never, env, networks }
+    }
+
     fn of(found: ContainerInspectResponse) -> Result<Self, EngineError> {
         let run = Run::of(&found);
         let lacks = |what: &str| EngineError::Broken(format!("a container has no {what}"));
@@ -228,9 +240,16 @@ impl Container {
 }
 
 impl Listed {
+    /// One that is taken to run: an engine stops what has ended or is paused as well.
+    pub(super) fn unseen(id: &str, Made { name, labels, .. }: Made) -> Self {
+        Self { id: id.to_owned(), name, created: 0, labels, runs: true, paused: false }
+    }
+
     pub(super) fn of(found: ContainerSummary) -> Result<Self, EngineError> {
         use bollard::models::ContainerSummaryStateEnum as State;
-        let name = found.names.and_then(|names| names.into_iter().next()).unwrap_or_default();
+        // Beside its own name it has one below each container that is linked to it.
+        let mut names = found.names.into_iter().flatten();
+        let name = names.find(|name| !plain_name(name).contains('/')).unwrap_or_default();
         let runs = matches!(
             found.state,
             Some(State::RUNNING | State::PAUSED | State::RESTARTING | State::STOPPING)
@@ -245,6 +264,11 @@ impl Listed {
             runs,
             paused: matches!(found.state, Some(State::PAUSED)),
         })
+    }
+
+    /// True if it has the name that follows from its labels.
+    pub(super) fn is_named_by_us(&self) -> bool {
+        Mark::read(&self.labels).is_ok_and(|mark| mark.derives(&self.name))
     }
 
     pub(super) fn is(&self, role: labels::Role) -> bool {

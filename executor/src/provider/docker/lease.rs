@@ -14,8 +14,9 @@ use reconciler_core::{
 
 use super::{
     blueprint::Blueprint,
-    ground::{Container, Ground, admit, lease},
+    ground::{Container, Ground, lease},
     labels::{self, Mark, Role},
+    ours::ours,
     ports::PortPair,
     problem::{EngineError, Problem},
     sweep,
@@ -39,6 +40,7 @@ pub(super) async fn create(
     let blueprint = Blueprint { ground, request, fence: ctx.fence, ports: &ports, image: &image };
     let name = labels::node_name(&request.slot, request.attempt.uuid);
     let body = blueprint.node(ctx.key).map_err(|problem| problem.failure())?;
+    let lone = body.labels.clone().filter(|_| request.spec.boot.verify.is_empty());
     let options = CreateContainerOptions { name: Some(name.clone()), ..Default::default() };
     let ask =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
@@ -46,6 +48,9 @@ pub(super) async fn create(
         Ok(made) => {
             // From here on there is something, so whatever fails is for a look to judge.
             join(ground, ctx, &blueprint, &made.id, &[]).await.map_err(|p| p.half_done())?;
+            if let Some(labels) = lone {
+                ground.lone.note(&made.id, name, labels);
+            }
             let (lease, endpoint) = (lease(&made.id, ctx.fence), ground.endpoint(&ports));
             Ok(Leased { lease, endpoint: Some(endpoint) })
         }
@@ -165,20 +170,10 @@ pub(super) async fn destroy(
     ctx: &EffectContext,
     lease: &LeaseFacts,
 ) -> Result<(), EffectFailure> {
-    let failed = |problem: Problem| problem.failure();
-    let found = ground.of_attempt(ctx.run, ctx.attempt.uuid, ctx.deadline).await;
-    let mut found = found.map_err(|error| failed(error.into()))?;
-    for one in &found {
-        let foreign = |why| failed(Problem::Foreign { name: one.name.clone(), why });
-        let mark = Mark::read(&one.labels).map_err(foreign)?;
-        if !mark.is_of(ctx.run, &ctx.slot, ctx.attempt.uuid) {
-            return Err(foreign(format!("it is of slot {}", mark.slot)));
-        }
-        admit(ctx.fence, mark.fence).map_err(failed)?;
+    let found = ours(ground, ctx, lease).await.map_err(|problem| problem.failure())?;
+    for mark in found.iter().filter_map(|one| Mark::read(&one.labels).ok()) {
         ground.ports.free(&mark.ports);
     }
-    // The node goes last, so that what is left half way is found by it.
-    found.sort_by_key(|one| one.is(Role::Node));
     for one in &found {
         remove(ground, ctx, &one.id).await.map_err(|problem| problem.half_done())?;
     }
@@ -204,6 +199,7 @@ pub(super) async fn remove(ground: &Ground, ctx: &EffectContext, id: &str) -> Re
         Err(error) if !error.is_absence() => return Err(error.into()),
         Ok(()) | Err(_) => {}
     }
+    ground.lone.forget(id);
     ground.wakes.removed(id);
     Ok(())
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use reconciler_core::{
     effect::{Listing, Look, OwnedLease, Site, WorkloadState},
     id::{AttemptId, LogicalNodeId, Uuid},
-    observed::LeaseFacts,
+    observed::{Handle, LeaseFacts},
     redact::Redacted,
 };
 
@@ -42,11 +42,14 @@ pub(super) async fn inspect(
             },
             None => None,
         };
-        let all = ground.of_attempt(run, attempt.uuid, limit).await?;
+        let is_lone = known.as_ref().is_some_and(|node| ground.lone.get(&node.id).is_some());
+        let all =
+            if is_lone { Vec::new() } else { ground.of_attempt(run, attempt.uuid, limit).await? };
         let container = if let Some(container) = known {
             container
         } else {
-            let Some(node) = first_node(&all) else { return Ok(Look::Absent) };
+            let node = all.iter().find(|one| one.is(Role::Node) && one.is_named_by_us());
+            let Some(node) = node else { return Ok(Look::Absent) };
             let Some(found) = ground.inspect(&node.id, limit).await? else {
                 return Ok(Look::Absent);
             };
@@ -62,11 +65,13 @@ pub(super) async fn inspect(
     look.unwrap_or_else(|problem| Look::Unknown { why: problem.told() })
 }
 
-/// The node among what belongs to an attempt; of two, the one that was made first.
-fn first_node(all: &[Listed]) -> Option<&Listed> {
-    all.iter()
-        .filter(|one| one.is(Role::Node))
-        .min_by(|a, b| a.created.cmp(&b.created).then_with(|| a.id.cmp(&b.id)))
+/// Where a container is that has our labels; one that was called otherwise is told by its name.
+fn site(one: &Listed, mark: &Mark) -> Site {
+    if mark.derives(&one.name) {
+        return Site::default();
+    }
+    let place = Redacted::new(&format!("container {}", one.name));
+    Site { place, spent: false, unproven: true }
 }
 
 async fn workload(ground: &Ground, container: &Container) -> WorkloadState {
@@ -96,6 +101,7 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
     };
     let running: BTreeSet<&str> =
         all.iter().filter(|one| one.runs).map(|one| one.id.as_str()).collect();
+    ground.lone.keep(&all.iter().map(|one| one.id.as_str()).collect());
     ground.wakes.wake_others(&running);
     let (mut owned, mut bad) = (Vec::with_capacity(all.len()), Vec::new());
     for one in all.iter().filter(|one| !one.is(Role::Verify) && !one.is(Role::Hook)) {
@@ -103,11 +109,16 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
             Ok(mark) => owned.push(OwnedLease {
                 lease: lease(&one.id, mark.fence),
                 endpoint: Some(ground.endpoint(&mark.ports)),
-                workload: WorkloadState::Unknown,
+                // Since when it runs, or how it ended, only a look by id tells.
+                workload: if one.runs {
+                    WorkloadState::Running { workload: Handle::default() }
+                } else {
+                    WorkloadState::Unknown
+                },
+                site: site(one, &mark),
                 slot: mark.slot,
                 attempt: mark.attempt.uuid,
                 fence: mark.fence,
-                site: Site::default(),
             }),
             Err(why) => bad.push(format!("container {}: {why}", one.name)),
         }

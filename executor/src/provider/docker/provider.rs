@@ -19,12 +19,14 @@ use super::{
     wake::{self},
 };
 use crate::seam::{
-    Capabilities, EffectContext, Exit, Fencing, Leased, ProbeAsk, Provider, SessionSink,
-    StartRequest, Work,
+    Capabilities, EffectContext, Exit, Fencing, ImageAnswer, ImageAsk, Leased, ProbeAsk, Provider,
+    SessionSink, StartRequest, Work,
 };
 
 /// How often an engine is listed without any other reason; its events tell the rest.
 const LISTING_PERIOD: Duration = Duration::from_secs(30);
+/// How long the engine's proxy may take, on a busy machine, to find that nothing listens in a container.
+const RELAY: Duration = Duration::from_millis(250);
 /// Rises when what the provider does with the same spec changes.
 const VERSION: u32 = 1;
 
@@ -63,6 +65,11 @@ impl DockerProvider {
 impl Provider for DockerProvider {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn image<'a>(&'a self, ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
+        let answer = self.ground.images.answer(&self.ground.engine, ask);
+        Box::pin(async move { answer.await.map_err(|problem| problem.failure()) })
     }
 
     fn create_lease<'a>(
@@ -125,11 +132,11 @@ impl Provider for DockerProvider {
     fn cancel_bootstrap<'a>(
         &'a self,
         ctx: &'a EffectContext,
-        _lease: &'a LeaseFacts,
+        lease: &'a LeaseFacts,
         _workload: &'a Handle,
         grace: Duration,
     ) -> Work<'a, Result<(), EffectFailure>> {
-        Box::pin(session::cancel(&self.ground, ctx, grace))
+        Box::pin(session::cancel(&self.ground, ctx, lease, grace))
     }
 
     /// There is no session to close: a container needs nobody who watches its start.
@@ -152,6 +159,10 @@ impl Provider for DockerProvider {
 
     fn probe<'a>(&'a self, ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
         Box::pin(probe::ask(&self.ground, ask))
+    }
+
+    fn relay(&self) -> Option<Duration> {
+        (!self.ground.options.is_on_host()).then_some(RELAY)
     }
 
     fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> Work<'a, Redacted> {

@@ -1,0 +1,114 @@
+//! What is found out before a container is touched.
+
+use bollard::query_parameters::{RemoveImageOptions, TagImageOptions};
+
+use super::{
+    engine::load,
+    fleet::{Fleet, IMAGE, sleepers},
+};
+use crate::world::until_true;
+
+const UP: [&str; 3] = ["up", "FILE", "--yes"];
+const DOWN: [&str; 3] = ["down", "FILE", "--yes"];
+
+/// D16, R88: an image that is not there, or cannot be pulled, costs no node, whoever confirms.
+#[test]
+fn a_missing_image_is_refused_with_nothing_touched() {
+    let test = "a_missing_image_is_refused_with_nothing_touched";
+    let file = sleepers(2) + "update = { mode = \"recreate\" }\n";
+    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    fleet.world.expect(0, &UP);
+    let before = fleet.ids();
+    let typo = file.replace(IMAGE, "127.0.0.1:1/typo:1");
+    let pulling = typo.replace("init", "pull = \"missing\"\ninit");
+    for (file, words) in [(pulling, "cannot be pulled"), (typo, "not on the engine")] {
+        fleet.world.write(&file);
+        let told = fleet.world.expect(71, &UP).err;
+        assert!(told.contains(words), "{told}");
+    }
+    fleet.world.drive();
+    until_true("it is told", || fleet.world.status()["file"].to_string().contains("cannot be had"));
+    fleet.world.expect(71, &UP);
+    assert_eq!(fleet.ids(), before);
+}
+
+/// D16, C14: a plan is bound to what its tag means, and a revision to that for as long as something is of it.
+#[test]
+fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
+    let test = "an_image_is_locked_from_the_plan_until_nothing_runs_it";
+    let Some(fleet) = Fleet::new(test, "") else { return };
+    let (repo, other) = ("levelhead-test/moving", "levelhead-test/busybox:2");
+    if fleet.ask(fleet.docker.inspect_image(other)).is_err() {
+        fleet.ask(load(&fleet.docker, other)).unwrap();
+    }
+    let image = format!("{repo}:{}", fleet.world.uuid());
+    let point_at = |source: &str| {
+        let to = TagImageOptions { repo: Some(repo.into()), tag: Some(fleet.world.uuid().into()) };
+        fleet.ask(fleet.docker.tag_image(source, Some(to))).unwrap();
+        fleet.ask(fleet.docker.inspect_image(&image)).unwrap().id.unwrap()
+    };
+    fleet.world.write(&sleepers(1).replace(IMAGE, &image));
+    let first = point_at(IMAGE);
+    let plan = fleet.world.json(&["plan", "FILE"]);
+    assert_eq!(plan["images"]["web"], first);
+    let confirm = ["up", "FILE", "--confirm", plan["hash"].as_str().unwrap()];
+    point_at(other);
+    assert!(fleet.world.run(&confirm).err.contains("has changed"));
+    point_at(IMAGE);
+    fleet.world.expect(0, &confirm);
+    let second = point_at(other);
+    fleet.world.write(&sleepers(2).replace(IMAGE, &image));
+    assert!(fleet.world.expect(0, &UP).err.contains(&first));
+    assert_eq!(fleet.node("web-1").image, first);
+    fleet.world.expect(0, &DOWN);
+    fleet.world.expect(0, &UP);
+    assert_eq!(fleet.node("web-0").image, second);
+    fleet.world.expect(0, &DOWN);
+    fleet.ask(fleet.docker.remove_image(&image, None::<RemoveImageOptions>, None)).unwrap();
+}
+
+/// C1 to C5: the battery takes the image of the provider's group, and needs no volume.
+#[test]
+fn an_engine_passes_the_battery_from_the_command_line() {
+    let test = "an_engine_passes_the_battery_from_the_command_line";
+    let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    fleet.world.expect(0, &["doctor", "--file", "FILE", "--provider", "box"]);
+}
+
+/// C4, C5: a provider stays declared until its nodes are gone.
+#[test]
+fn a_provider_with_nodes_is_not_renamed() {
+    let test = "a_provider_with_nodes_is_not_renamed";
+    let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    fleet.world.expect(0, &UP);
+    let renamed = sleepers(1).replace(".box]", ".crate]").replace("\"box\"", "\"crate\"");
+    fleet.world.write(&renamed);
+    assert!(fleet.world.expect(71, &UP).err.contains("keep [provider.box]"));
+    fleet.world.write(&(super::fleet::provider("") + &renamed));
+    fleet.world.expect(0, &UP);
+    fleet.world.write(&renamed);
+    fleet.world.expect(0, &DOWN);
+    fleet.is_bare();
+}
+
+/// C10, P7: agents that cannot reach their driver, and nodes that would share a fixed port, are refused in the file.
+#[test]
+fn what_can_never_come_up_is_not_valid() {
+    let agents = sleepers(1).replace("count", "join.mode = \"agent\"\ncount");
+    let fixed = |count| {
+        let file = sleepers(count).replace("networks = [\"none\"]", "ports.http = \"19871:80\"");
+        file.replace("settle", "ports = [\"http\"]\nsettle")
+    };
+    let rows = [
+        (agents.replace("none", "bridge"), Some("loopback address")),
+        (agents.replace("none", "host"), None),
+        (fixed(1), None),
+        (fixed(2), Some("fixed port 19871")),
+        (fixed(1) + "update = { max_surge = 1 }\n", Some("fixed port 19871")),
+    ];
+    for (file, words) in rows {
+        let done = crate::world::World::new(&file).run(&["validate", "FILE"]);
+        assert_eq!(done.code == 0, words.is_none(), "{file}{}", done.err);
+        assert!(done.err.contains(words.unwrap_or_default()), "{}", done.err);
+    }
+}
