@@ -12,7 +12,10 @@ use std::{
     time::Instant,
 };
 
-use reconciler_core::id::{AttemptId, LogicalNodeId, Uuid};
+use reconciler_core::{
+    id::{AttemptId, LogicalNodeId, Uuid},
+    observed::Handle,
+};
 use rustix::{
     io::Errno,
     process::{Pid, Resource, Rlimit, Signal, kill_process_group, prlimit},
@@ -59,7 +62,7 @@ pub(super) struct Ground {
     begun: AtomicBool,
     lanes: Mutex<BTreeMap<Uuid, Arc<Lane>>>,
     released: Mutex<BTreeSet<Uuid>>,
-    watched: Mutex<BTreeMap<Uuid, (Process, Arc<OwnedFd>)>>,
+    watched: Mutex<BTreeMap<Uuid, (Handle, Arc<OwnedFd>)>>,
     ended: Mutex<BTreeMap<Uuid, Process>>,
 }
 
@@ -140,22 +143,22 @@ impl Ground {
         locked(&self.released).remove(&attempt);
     }
 
-    /// Notes that `fd` is proven to refer to `process`: it tells at a small part of what `/proc` costs.
-    pub(super) fn note_watched(&self, attempt: Uuid, process: &Process, fd: &Arc<OwnedFd>) {
+    /// Notes that `fd` is proven to refer to `workload`: it tells at a small part of what files and `/proc` cost.
+    pub(super) fn note_watched(&self, attempt: Uuid, workload: &Handle, fd: &Arc<OwnedFd>) {
         descriptors::make_room(fd);
-        locked(&self.watched).insert(attempt, (process.clone(), Arc::clone(fd)));
+        locked(&self.watched).insert(attempt, (workload.clone(), Arc::clone(fd)));
     }
 
-    /// The descriptor of `process`, if one was noted.
-    pub(super) fn watched(&self, attempt: Uuid, process: &Process) -> Option<Arc<OwnedFd>> {
+    /// The descriptor of `workload`, if one was noted.
+    pub(super) fn watched(&self, attempt: Uuid, workload: &Handle) -> Option<Arc<OwnedFd>> {
         let watched = locked(&self.watched);
-        watched.get(&attempt).filter(|(known, _)| known == process).map(|(_, fd)| Arc::clone(fd))
+        watched.get(&attempt).filter(|(known, _)| known == workload).map(|(_, fd)| Arc::clone(fd))
     }
 
-    /// True if `process` is watched and runs.
-    pub(super) fn is_watched_running(&self, attempt: Uuid, process: &Process) -> bool {
-        let fd = self.watched(attempt, process);
-        fd.is_some_and(|fd| matches!(wait(&fd, Instant::now()), Ok(false)))
+    /// The workload of an attempt, if it is watched and runs.
+    pub(super) fn running(&self, attempt: Uuid) -> Option<Handle> {
+        let (workload, fd) = locked(&self.watched).get(&attempt).cloned()?;
+        matches!(wait(&fd, Instant::now()), Ok(false)).then_some(workload)
     }
 
     /// Notes that `process` ends because it was asked to.

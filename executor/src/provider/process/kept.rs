@@ -25,7 +25,7 @@ pub(super) fn has_failed(
 ) -> Result<bool, Problem> {
     let Some(started) = started else { return Ok(true) };
     let (attempt, process) = (owner.attempt, &started.process);
-    if ground.was_ended(attempt, process) || ground.is_watched_running(attempt, process) {
+    if ground.was_ended(attempt, process) || ground.running(attempt).is_some() {
         return Ok(false);
     }
     Ok(!matches!(standing(process, attempt)?, Standing::Running(_)))

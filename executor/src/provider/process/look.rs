@@ -66,6 +66,9 @@ fn present(ground: &Ground, dir: &LeaseDir, owner: &Owner) -> Result<Look, Probl
 }
 
 fn workload(ground: &Ground, dir: &LeaseDir, owner: &Owner) -> Result<WorkloadState, Problem> {
+    if let Some(workload) = ground.running(owner.attempt) {
+        return Ok(WorkloadState::Running { workload });
+    }
     if dir.is_starting()? {
         return unrecorded(ground, dir, owner);
     }
@@ -76,9 +79,6 @@ fn workload(ground: &Ground, dir: &LeaseDir, owner: &Owner) -> Result<WorkloadSt
             workload: process.handle(),
         }));
     };
-    if ground.is_watched_running(owner.attempt, &started.process) {
-        return Ok(WorkloadState::Running { workload: started.handle() });
-    }
     let fd = match standing(&started.process, owner.attempt)? {
         Standing::Running(_) => {
             return Ok(WorkloadState::Running { workload: started.handle() });

@@ -195,10 +195,10 @@ impl Provider for ProcessProvider {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        workload: &'a Handle,
+        _workload: &'a Handle,
     ) -> Work<'a, Result<(), EffectFailure>> {
-        let (ctx, known) = (ctx.clone(), Process::from_handle(workload));
-        self.brief(move |ground| session::complete(ground, &ctx, known.as_ref()))
+        let ctx = ctx.clone();
+        self.brief(move |ground| session::complete(ground, &ctx))
     }
 
     fn run_hook<'a>(

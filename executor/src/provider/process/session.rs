@@ -99,9 +99,9 @@ pub(super) fn start(
     let mut session = Session { ground, ctx, start, dir, owner, lane, reports };
     session.reports.pass(SessionStage::Created);
     match session.adopt_or_bring_up() {
-        Ok(started) => {
+        Ok(workload) => {
             session.reports.say(SessionStage::WaitingForSwactorJoin, None);
-            Ok(started.handle())
+            Ok(workload)
         }
         Err(Failed { stage, problem }) => {
             session.reports.say(stage, Some(problem.told()));
@@ -111,14 +111,10 @@ pub(super) fn start(
 }
 
 /// Checks that the workload of a session that is to be closed still runs.
-pub(super) fn complete(
-    ground: &Ground,
-    ctx: &EffectContext,
-    known: Option<&Process>,
-) -> Result<(), EffectFailure> {
+pub(super) fn complete(ground: &Ground, ctx: &EffectContext) -> Result<(), EffectFailure> {
     let definite = |problem: Problem| problem.definite();
     ground.fence.admit(ctx.fence, false).map_err(definite)?;
-    if !known.is_some_and(|process| ground.is_watched_running(ctx.attempt.uuid, process)) {
+    if ground.running(ctx.attempt.uuid).is_none() {
         let (dir, Some(owner)) = ground.owned(ctx).map_err(definite)? else { return Ok(()) };
         if !runs(&dir, owner.attempt).map_err(definite)? {
             let text = "the workload ended before its session was closed";
@@ -145,9 +141,9 @@ fn runs(dir: &LeaseDir, attempt: Uuid) -> Result<bool, Problem> {
 }
 
 impl Session<'_> {
-    fn adopt_or_bring_up(&mut self) -> Result<Started, Failed> {
+    fn adopt_or_bring_up(&mut self) -> Result<Handle, Failed> {
         if let Some(started) = self.adopt()? {
-            return Ok(started);
+            return Ok(started.handle());
         }
         self.reports.pass(SessionStage::StdoutStreaming);
         let boot = &self.start.request.spec.boot;
@@ -216,16 +212,18 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn launch(&self, launch: Launch, mark: File) -> Result<Started, Failed> {
+    fn launch(&self, launch: Launch, mark: File) -> Result<Handle, Failed> {
         let pid = spawned(&self.ground.spawners, launch)?;
         self.ground.restore_open_files(pid);
         let recorded = identify(pid).and_then(|process| {
-            // Nobody reaps a child before it is recorded, so its id is its own. Without a descriptor it is looked at.
-            if let Ok(Some(fd)) = open(pid) {
-                self.ground.note_watched(self.owner.attempt, &process, &Arc::new(fd));
+            // Nobody reaps a child before it is recorded, so its id is its own. A watch asks anew for what fails here.
+            let (fd, started) = (open(pid), self.started(process));
+            self.dir.record_started(mark, &started)?;
+            let workload = started.handle();
+            if let Ok(Some(fd)) = fd {
+                self.ground.note_watched(self.owner.attempt, &workload, &Arc::new(fd));
             }
-            let started = self.started(process);
-            self.dir.record_started(mark, &started).map(|()| started)
+            Ok(workload)
         });
         self.ground.rotation.begin(self.dir);
         recorded.map_err(|problem| {

@@ -41,7 +41,7 @@ pub(super) fn watch(
     let process = Process::from_handle(workload)?;
     let attempt: Uuid = lease.handle.get("attempt")?.parse().ok()?;
     let dir = ground.leased(lease.id.as_str())?;
-    let fd = match descriptor(ground, attempt, &process) {
+    let fd = match descriptor(ground, attempt, workload, &process) {
         Ok(fd) => fd,
         Err(problem) => {
             tracing::warn!(problem = %problem.told(), lease = %lease.id, "cannot watch a node");
@@ -77,20 +77,21 @@ pub(super) fn watch(
     })
 }
 
-/// A descriptor that is proven to refer to `process`; `None` if that is gone.
+/// A descriptor that is proven to refer to the `process` of `workload`; `None` if that is gone.
 fn descriptor(
     ground: &Ground,
     attempt: Uuid,
+    workload: &Handle,
     process: &Process,
 ) -> Result<Option<Arc<OwnedFd>>, Problem> {
-    if let Some(known) = ground.watched(attempt, process) {
+    if let Some(known) = ground.watched(attempt, workload) {
         return Ok(Some(known));
     }
     let (Standing::Running(fd) | Standing::Zombie(fd)) = standing(process, attempt)? else {
         return Ok(None);
     };
     let fd = Arc::new(fd);
-    ground.note_watched(attempt, process, &fd);
+    ground.note_watched(attempt, workload, &fd);
     Ok(Some(fd))
 }
 
