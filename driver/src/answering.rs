@@ -128,7 +128,7 @@ impl Loop {
                         let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
                         tell(result.map(|()| Checks { images, is_at_hand: true }));
                     }));
-                })
+                });
             }
         }
     }

@@ -105,7 +105,7 @@ pub(crate) fn as_listed(orphan: &OrphanView) -> (ProviderName, OwnedLease) {
         lease: LeaseFacts { id, fence, handle: Handle::default() },
         endpoint: None,
         workload: WorkloadState::Unknown,
-        site: Site { place, spent: orphan.ended },
+        site: Site { place, spent: orphan.ended, unproven: true },
     };
     (orphan.provider.clone(), owned)
 }

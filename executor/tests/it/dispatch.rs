@@ -156,13 +156,13 @@ async fn a_changed_fence_refuses_the_effect() {
 /// R98: whoever hears of an effect finds its place free, so that the next one does not wait for other news.
 #[tokio::test(start_paused = true)]
 async fn a_place_is_free_when_its_report_is_heard() {
-    let (own, (free, mut heard)) = (Arc::new(OnceLock::<Rig>::new()), mpsc::unbounded_channel());
+    let (own, (free, mut places)) = (Arc::new(OnceLock::<Rig>::new()), mpsc::unbounded_channel());
     let rig = Arc::clone(&own);
     let hears = move || free.send(rig.wait().dispatcher.room().left(&name("fake"))).unwrap();
     let fake: Arc<dyn Provider> = Fake::new(Behaviour::Succeed, None);
     let rig = own.get_or_init(|| Rig::hearing(BTreeMap::from([(name("fake"), fake)]), 1, hears));
     rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    assert_eq!(heard.recv().await, Some(1));
+    assert_eq!(places.recv().await, Some(1));
 }
 
 /// P2: a proof for one step starts no other.

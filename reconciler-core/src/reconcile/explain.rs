@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     desired::{ClusterShape, ProbeKind},
-    effect::CommandKind,
+    effect::{ActionKind, CommandKind},
     hold::{Hold, HoldCode},
     id::LogicalNodeId,
     observed::{
@@ -140,13 +140,7 @@ impl Sight<'_> {
             Rung::Insert | Rung::BeginDelete(DeleteReason::Undesired) => {
                 facts.push(("count", count(self.group.map_or(0, |group| group.count))));
             }
-            Rung::Step(command) => {
-                facts.push(("step", text(command.as_str())));
-                if *command == CommandKind::CreateLease {
-                    self.room(facts);
-                }
-                self.times(facts);
-            }
+            Rung::Step(kind) => self.step(*kind, facts),
             Rung::BeginDelete(DeleteReason::Failed) => self.failure(facts),
             Rung::Restart | Rung::Backoff { .. } => self.backoff(facts),
             Rung::Settle
@@ -187,6 +181,14 @@ impl Sight<'_> {
             | Rung::BeginDelete(DeleteReason::Superseded)
             | Rung::CameBack(_) => self.update(facts),
         }
+    }
+
+    fn step(&self, kind: ActionKind, facts: &mut Facts) {
+        facts.push(("step", text(kind.as_str())));
+        if kind == CommandKind::CreateLease {
+            self.room(facts);
+        }
+        self.times(facts);
     }
 
     /// The hold of the record; one that contradicts itself is held with this very decision.

@@ -184,10 +184,7 @@ impl fmt::Display for Rung {
             Self::Retry { tries, message } => write!(f, "tries again after {tries}: {message}"),
             Self::ProviderPaused => f.write_str("its provider asked for a pause"),
             Self::Parallelism => f.write_str("waits for a free place among the effects in flight"),
-            Self::Overshoot { owning, orphans, count } => write!(
-                f,
-                "would be one too many: {owning} with a record and {orphans} without one exist, {count} are wanted"
-            ),
+            Self::Overshoot { owning, orphans, count } => too_many(f, *owning, *orphans, *count),
             Self::Occupied(provider, held) => taken(f, provider, held),
             Self::Gate(lacks) => listed(f, "waits for ", lacks),
             Self::Dependents(groups) => listed(f, "ends after what depends on it: ", groups),
@@ -223,6 +220,11 @@ impl fmt::Display for Rung {
             Self::CameBack(ordinal) => came_back(f, *ordinal),
         }
     }
+}
+
+fn too_many(f: &mut fmt::Formatter<'_>, owning: u32, orphans: u32, count: u32) -> fmt::Result {
+    f.write_str("would be one too many: ")?;
+    write!(f, "{owning} with a record and {orphans} without one exist, {count} are wanted")
 }
 
 fn taken(f: &mut fmt::Formatter<'_>, provider: &ProviderName, held: &str) -> fmt::Result {

@@ -35,15 +35,11 @@ fn read(rung: &Rung, record: &NodeRecord) -> Vec<String> {
         record.pending.iter().flat_map(|p| [p.command.as_str().to_owned(), ms(p.deadline)]);
     let open = record.ambiguity.iter();
     let open = open.flat_map(|a| [a.command.as_str().to_owned(), ms(a.since), ms(a.look_at)]);
-    let held = record
-        .hold
-        .iter()
-        .flat_map(|h| [h.code.as_str().to_owned(), h.text.to_string(), ms(h.since)]);
     match rung {
         Rung::Expire | Rung::EffectPending(_) => facts.extend(pending),
         Rung::Ambiguous(_) => facts.extend(open),
         Rung::Held(HoldCode::Unrecognised, why) => facts.push(why.to_string()),
-        Rung::Held(..) => facts.extend(held),
+        Rung::Held(..) => facts.extend(held(record)),
         Rung::Retry { tries, message } => {
             let retry = record.retry.as_ref().expect("a retry");
             facts.extend([tries.to_string(), message.to_string(), ms(retry.at)]);
@@ -92,6 +88,10 @@ fn read(rung: &Rung, record: &NodeRecord) -> Vec<String> {
         | Rung::GiveUp(_) => panic!("these need more than one record: {rung:?}"),
     }
     facts
+}
+
+fn held(record: &NodeRecord) -> impl Iterator<Item = String> {
+    record.hold.iter().flat_map(|h| [h.code.as_str().to_owned(), h.text.to_string(), ms(h.since)])
 }
 
 fn failed(record: &NodeRecord) -> String {

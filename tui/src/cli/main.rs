@@ -281,9 +281,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
         RunVerb::Resume(of) => updated(UpdateWhat::RESUME, of).await,
         RunVerb::Rollback(of) => updated(UpdateWhat::ROLLBACK, of).await,
         RunVerb::Watch { file } => watch::run(&look(&file.file)?).await,
-        RunVerb::Wait { file, what, timeout } => {
-            wait::run(&look(&file.file)?, &what, timeout).await
-        }
+        RunVerb::Wait { file, what, timeout: by } => wait::run(&look(&file.file)?, &what, by).await,
         RunVerb::Token(verb) => token::run(&look(verb.file())?, &verb),
         RunVerb::Events { file, after, limit, follow } => {
             events::run(&look(&file.file)?, after, limit, follow).await

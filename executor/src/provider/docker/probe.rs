@@ -72,7 +72,7 @@ async fn asked(ground: &Ground, ask: &ProbeAsk) -> Result<Option<Ended>, Problem
         Err(error) if error.is_conflict() && error.words().contains("is paused") => {
             return Err(Problem::Workload("its container is paused".to_owned()));
         }
-        made => made?.id,
+        answer => answer?.id,
     };
     locked(&ground.left_behind).insert(place.clone(), exec.clone());
     let Some(output) = outlived(ground, &exec, limit).await? else { return Ok(None) };
