@@ -5,9 +5,8 @@ use alloc::{boxed::Box, collections::BTreeMap, sync::Arc};
 use super::{
     budget::Budget,
     gates::{self, Lack, Passage},
-    power,
     reason::{Reason, Rung, rung_of},
-    returned,
+    returned, serving,
 };
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
@@ -100,7 +99,7 @@ impl<'a> GroupContext<'a> {
                 .saturating_sub(owning.saturating_sub(seconds))
                 .min(count.saturating_add(surge).saturating_sub(owning))
                 .saturating_sub(orphans),
-            turns: power::turns(state.map(AsRef::as_ref), spec.map(AsRef::as_ref), freeze),
+            turns: serving::turns(state.map(AsRef::as_ref), spec.map(AsRef::as_ref), freeze),
             passage: spec.map_or(Passage::Open, |spec| Passage::of(observed, desired, spec)),
             lacks: None,
             lacks_of_any: None,

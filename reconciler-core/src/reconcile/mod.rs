@@ -24,6 +24,7 @@ mod returned;
 mod rollout;
 mod room;
 mod second;
+mod serving;
 mod sight;
 mod trials;
 mod turn;

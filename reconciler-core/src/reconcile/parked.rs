@@ -12,6 +12,7 @@ use super::{
     gates::{self, Passage},
     power,
     reason::Rung,
+    serving,
 };
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
@@ -93,7 +94,7 @@ impl Parked {
                 Parking::Turn => {
                     let seen = observed.group(group).map(AsRef::as_ref);
                     let freeze = spec.and_then(|spec| observed.freeze(group, spec.revision));
-                    if power::turns(seen, spec.map(AsRef::as_ref), freeze) > 0 {
+                    if serving::turns(seen, spec.map(AsRef::as_ref), freeze) > 0 {
                         slots.extend(next_in_turn(parked, seen, spec).into_iter().map(slot));
                     }
                     spec.is_none()
