@@ -9,13 +9,10 @@ use std::{
 use reconciler_core::id::Uuid;
 use rusqlite::ErrorCode;
 
-use super::void::Void;
 use crate::{
     codec::{is_of_row, why},
     lease::LeaseRow,
     owner::OwnerRecord,
-    paths::StatePaths,
-    schema::SchemaError,
 };
 
 /// Why a journal cannot be opened.
@@ -123,20 +120,6 @@ impl OpenError {
     pub(crate) fn sql(path: &Path, error: rusqlite::Error) -> Self {
         damage(path, &error)
             .unwrap_or_else(|| Self::Io { path: path.to_owned(), source: Box::new(error) })
-    }
-
-    /// Names a schema that does not fit.
-    pub(crate) fn schema(path: &Path, error: SchemaError) -> Self {
-        let path = path.to_owned();
-        match error {
-            SchemaError::Newer { found, known } => Self::NewerSchema { path, found, known },
-            SchemaError::Older { found, known } => Self::OlderSchema { path, found, known },
-            SchemaError::Empty => {
-                Void::Empty.named(&StatePaths::new(path.parent().unwrap_or(&path)))
-            }
-            SchemaError::Foreign(what) => Self::Damaged { path, what: what.to_owned() },
-            SchemaError::Sql(error) => Self::sql(&path, error),
-        }
     }
 }
 

@@ -8,6 +8,7 @@ mod current;
 mod error;
 mod memory;
 mod memory_operation;
+mod misfit;
 mod names;
 mod open;
 mod prune;
