@@ -4,5 +4,6 @@
 pub mod docker;
 pub mod exec;
 pub(crate) mod last_lines;
+mod lock;
 pub mod process;
 pub(crate) mod template;

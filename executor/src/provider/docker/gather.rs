@@ -4,62 +4,21 @@
 //! the square of its size. Who asks while a listing is under way waits for the next one, together with everybody else
 //! who does: what one is shown was so after it asked.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, OnceLock},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use bollard::models::ContainerSummary;
 use reconciler_core::id::Uuid;
 
 use super::{
-    ground::{Ground, Listed, locked},
+    ground::{Ground, Listed},
     labels,
     problem::EngineError,
 };
+use crate::provider::lock::locked;
 
 /// An engine is left alone for as long as a listing took it, so that it is busy with them for half of its time at most,
 /// however many ask; and no longer than this: what waits for a listing is to be ended.
 const REST_MAX: Duration = Duration::from_millis(500);
-
-/// Who asks, and whose turn it is.
-#[derive(Debug, Default)]
-pub(super) struct Gathering {
-    next: Mutex<Option<Arc<Batch>>>,
-    /// Until when the engine is left alone.
-    turn: tokio::sync::Mutex<Option<tokio::time::Instant>>,
-}
-
-/// Those who are served by one listing.
-#[derive(Debug)]
-struct Batch {
-    run: Uuid,
-    attempts: Mutex<BTreeSet<Uuid>>,
-    found: OnceLock<Result<Vec<ContainerSummary>, EngineError>>,
-}
-
-impl Gathering {
-    /// Joins those who wait for the next listing of `run`.
-    fn join(&self, run: Uuid, attempt: Uuid) -> Arc<Batch> {
-        let mut next = locked(&self.next);
-        let batch = next.take().filter(|batch| batch.run == run).unwrap_or_else(|| {
-            let (attempts, found) = (Mutex::default(), OnceLock::new());
-            Arc::new(Batch { run, attempts, found })
-        });
-        locked(&batch.attempts).insert(attempt);
-        *next = Some(Arc::clone(&batch));
-        batch
-    }
-
-    /// Nobody joins it any more: its listing begins.
-    fn close(&self, batch: &Arc<Batch>) {
-        let mut next = locked(&self.next);
-        if next.as_ref().is_some_and(|next| Arc::ptr_eq(next, batch)) {
-            *next = None;
-        }
-    }
-}
 
 impl Ground {
     /// Lists what belongs to an attempt: its node, and what ran beside it.
@@ -123,25 +82,6 @@ mod tests {
     use std::collections::HashMap;
 
     use super::*;
-
-    /// Who asks before a listing begins shares it, and who asks afterwards does not.
-    #[test]
-    fn who_asks_later_waits_for_the_next_listing() {
-        let [run, other, one, two] = [1, 2, 3, 4].map(|n| Uuid::from_bytes([n; 16]));
-        let gathering = Gathering::default();
-        let first = gathering.join(run, one);
-        assert!(Arc::ptr_eq(&first, &gathering.join(run, two)));
-        assert_eq!(*locked(&first.attempts), BTreeSet::from([one, two]));
-        gathering.close(&first);
-        let second = gathering.join(run, one);
-        assert!(!Arc::ptr_eq(&first, &second));
-        gathering.close(&first);
-        assert!(Arc::ptr_eq(&second, &gathering.join(run, two)), "another's end is not its own");
-        assert!(
-            !Arc::ptr_eq(&second, &gathering.join(other, one)),
-            "another run is another listing"
-        );
-    }
 
     /// C17: one garbled container hides no other one's.
     #[test]

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
     time::{Duration, Instant},
 };
 
@@ -17,8 +17,8 @@ use reconciler_core::{
 };
 
 use super::{
+    batch::Gathering,
     engine::Engine,
-    gather::Gathering,
     images::Images,
     kept::KeptFence,
     labels::{self, Labels, Mark},
@@ -29,7 +29,10 @@ use super::{
     state::Run,
     wakes::Wakes,
 };
-use crate::seam::{EffectContext, ProviderPlace};
+use crate::{
+    provider::lock::locked,
+    seam::{EffectContext, ProviderPlace},
+};
 
 /// How long a look may take; the dispatcher gives up on it a little later.
 const LOOK: Duration = Duration::from_secs(25);
@@ -182,11 +185,6 @@ impl Ground {
     fn begun(&self) -> MutexGuard<'_, BTreeMap<Uuid, (IdempotencyKey, String)>> {
         locked(&self.begun)
     }
-}
-
-/// What a lock holds, also where somebody panicked with it.
-pub(super) fn locked<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
-    lock.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Refuses a controller that is older than the one that made a container.

@@ -19,12 +19,14 @@ use tokio::sync::Mutex as Turn;
 
 use super::{
     engine::Engine,
-    ground::locked,
     kept::replace,
     options::Pull,
     problem::{EngineError, Problem},
 };
-use crate::seam::{ImageAsk, ImageWant};
+use crate::{
+    provider::lock::locked,
+    seam::{ImageAsk, ImageWant},
+};
 
 /// How long a plan waits for an engine to say what an image is.
 const LOOK: Duration = Duration::from_secs(10);

@@ -10,10 +10,11 @@ use futures_util::StreamExt as _;
 use reconciler_core::{observed::ProbeAnswer, redact::Redacted};
 
 use super::{
-    ground::{Ground, locked},
+    ground::Ground,
     problem::{EngineError, Problem},
 };
 use crate::{
+    provider::lock::locked,
     provider::{last_lines::clean, template::Values},
     seam::ProbeAsk,
 };

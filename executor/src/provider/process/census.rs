@@ -14,9 +14,9 @@ use rustix::process::Pid;
 
 use super::{
     identity::{processes, stat},
-    lock::locked,
     problem::Problem,
 };
+use crate::provider::lock::locked;
 
 /// The live processes of each session at one moment.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use super::lock::locked;
+use crate::provider::lock::locked;
 
 type Errand = Box<dyn FnOnce() + Send>;
 

@@ -28,7 +28,6 @@ use super::{
     errands::Errands,
     fence::FenceFile,
     files::{LeaseDir, Owner, Process, lease_name, parse_lease_name},
-    lock::locked,
     ports::Ports,
     prepare::Inherited,
     problem::Problem,
@@ -36,7 +35,10 @@ use super::{
     spawners::Spawners,
     sweep::Sweeper,
 };
-use crate::seam::{EffectContext, FENCE_FILE, ProviderPlace};
+use crate::{
+    provider::lock::locked,
+    seam::{EffectContext, FENCE_FILE, ProviderPlace},
+};
 
 /// Released attempts that are remembered; enough for every attempt that is under way at once.
 const RELEASED_MAX: usize = 65_536;

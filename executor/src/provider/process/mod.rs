@@ -19,7 +19,6 @@ mod hook;
 mod identity;
 mod kept;
 mod lease;
-mod lock;
 mod logs;
 mod look;
 mod owners;

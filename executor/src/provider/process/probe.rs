@@ -13,13 +13,12 @@ use super::{
     ending::{peek, reap, wait},
     ground::{Ground, kill_group, owned_by},
     identity::open,
-    lock::locked,
     prepare::Preparation,
     problem::Problem,
     spawn::Launch,
     stop::end_probes,
 };
-use crate::seam::ProbeAsk;
+use crate::{provider::lock::locked, seam::ProbeAsk};
 
 /// Runs the command of `ask` to its end.
 pub(super) fn ask(ground: &Ground, ask: &ProbeAsk) -> ProbeAnswer {

@@ -17,9 +17,9 @@ use std::{
 
 use super::{
     files::{LeaseDir, STREAMS},
-    lock::locked,
     problem::Problem,
 };
+use crate::provider::lock::locked;
 
 /// How often a busy file is looked at.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -14,10 +14,8 @@ use std::{
 
 use rustix::process::Pid;
 
-use super::{
-    lock::locked,
-    spawn::{Launch, leave_descriptors, spawn},
-};
+use super::spawn::{Launch, leave_descriptors, spawn};
+use crate::provider::lock::locked;
 
 /// A process that is wanted, and who waits for its id.
 struct Order {

@@ -11,7 +11,8 @@ use std::{
     time::Duration,
 };
 
-use super::{lock::locked, problem::Problem};
+use super::problem::Problem;
+use crate::provider::lock::locked;
 
 /// How long what was given back may wait: whoever replaces a node needs the processors first.
 const PAUSE: Duration = Duration::from_millis(200);
