@@ -4,19 +4,13 @@
 
 use std::time::Duration;
 
-use reconciler_core::{
-    id::{AttemptId, LogicalNodeId, SessionId},
-    observed::Side,
-};
+use reconciler_core::{id::LogicalNodeId, observed::Side};
 use tokio::time::Instant;
 
-use crate::{looping::Loop, timed::Timed};
+use crate::looping::Loop;
 
 /// How long before that time it is asked; half of it where it is shorter than twice that.
 const BEFORE: Duration = Duration::from_secs(5);
-
-/// Who is to join, by the time to ask.
-pub(crate) type Joining = Timed<(LogicalNodeId, Side), (LogicalNodeId, AttemptId, SessionId)>;
 
 impl Loop {
     /// Brings who is asked of a slot up to who is to join there.

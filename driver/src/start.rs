@@ -29,7 +29,7 @@ use crate::{
     follow::{Follow, Load},
     handle::Handle,
     inbox::Wake,
-    last_lines::Joining,
+    joining::Joining,
     listings::Listings,
     looping::{Loop, News},
     prober::Prober,

@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     pin::Pin,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
     task::{Context, Poll},
@@ -18,6 +18,8 @@ use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
     time::timeout,
 };
+
+use crate::lock::locked;
 
 /// How long one that is asked to leave may take: it has nothing left to do.
 const LEAVE_TIME: Duration = Duration::from_secs(1);
@@ -155,8 +157,4 @@ impl hyper::body::Body for Sent {
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
     }
-}
-
-fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,7 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -29,7 +29,7 @@ use super::{
     scene::{Scene, Stage},
     story::Moment,
 };
-use crate::StoreWake;
+use crate::{StoreWake, lock::locked};
 
 /// The journal in the hands of one driver.
 pub(crate) struct SimStore {
@@ -45,10 +45,6 @@ pub(crate) struct SimStore {
 }
 
 type Answers = Arc<Mutex<VecDeque<Committed>>>;
-
-fn locked<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
-    lock.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 impl SimStore {
     /// Takes the run for the next driver, which begins with what was synced.

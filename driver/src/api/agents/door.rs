@@ -1,9 +1,8 @@
 //! Opens the door to agents, and takes in who comes.
 
-use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
+use std::{io, sync::Arc};
 
 use executor::agent::Grants;
-use reconciler_core::id::Uuid;
 use tokio::{
     net::TcpListener,
     sync::{Semaphore, mpsc, watch},
@@ -20,61 +19,13 @@ use tokio_rustls::{
 use super::{
     super::{accept::told, limits::AGENTS, listen::provider},
     identity::Identity,
+    opening::{DoorError, Opened, Opening},
     talk::{Heard, talk},
 };
-use crate::{agents::AgentPlace, inbox::Wake};
+use crate::inbox::Wake;
 
 /// Wait after an accept that failed, as where no descriptor is left.
 const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
-
-/// Why there is no door; agents cannot join, and nothing else is the worse for it.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum DoorError {
-    /// What agents know the driver by cannot be read or made.
-    #[error("cannot use {}", path.display())]
-    Identity {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        #[source]
-        source: io::Error,
-    },
-    /// The key and the certificate are of no use.
-    #[error("the key that agents pin cannot be used")]
-    Tls(#[from] rustls::Error),
-    /// Opening it broke off.
-    #[error("the door was not opened")]
-    Broken(#[source] io::Error),
-    /// The address cannot be had.
-    #[error("cannot listen to agents on {address}")]
-    Bind {
-        /// Which.
-        address: SocketAddr,
-        /// Why.
-        #[source]
-        source: io::Error,
-    },
-}
-
-/// A door that is to be opened.
-#[derive(Debug)]
-pub(crate) struct Opening {
-    /// Whose agents come there.
-    pub(crate) run: Uuid,
-    /// Where it is to be.
-    pub(crate) place: AgentPlace,
-    /// Where the identity is kept.
-    pub(crate) identity: PathBuf,
-}
-
-/// A door that was opened.
-#[derive(Debug)]
-pub(crate) struct Opened {
-    /// Who is let in.
-    pub(crate) grants: Arc<Grants>,
-    /// Where it is.
-    pub(crate) address: SocketAddr,
-}
 
 /// A door that was opened and is not served yet.
 struct Door {

@@ -2,8 +2,9 @@
 
 mod door;
 mod identity;
+mod opening;
 mod talk;
 
 pub(super) use door::serve;
-pub(crate) use door::{DoorError, Opened, Opening};
+pub(crate) use opening::{DoorError, Opened, Opening};
 pub(crate) use talk::{Heard, Knock, Said, Turned};

@@ -16,7 +16,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::{
     super::limits::{HANDSHAKE_TIME, HEAD_TIME},
-    door::{DoorError, Opened},
+    opening::{DoorError, Opened},
 };
 use crate::{agents::SILENCE, inbox::Wake, view::Refusal};
 
