@@ -11,9 +11,10 @@ use reconciler_core::id::PlanHash;
 
 use super::{
     context::Context,
-    converge::{self, Way},
+    converge,
     exit::{Exit, Failure, Outcome, chain},
     flags::Going,
+    way::Way,
 };
 
 /// Largest kept plan that is read: that of some hundred thousand steps.

@@ -4,10 +4,11 @@ use driver::view::Edit;
 
 use super::{
     context::Context,
-    converge::{self, Way},
+    converge,
     exit::{Exit, Outcome},
     flags::{Confirming, Going},
     plan, plan_text,
+    way::Way,
 };
 
 /// Shows `edit` or carries it out. `words` are the verb and what it names.

@@ -180,7 +180,7 @@ fn color(global: &Global, how: &Screen) -> Color {
 }
 
 fn when(global: &Global) -> Color {
-    use super::global::When;
+    use super::style::When;
     match global.color {
         When::Always => Color::Sixteen,
         When::Never => Color::Mono,

@@ -27,9 +27,9 @@ use tokio::time::Instant;
 
 use super::{
     absolute::absolute,
-    attach::{DRIVERS_TRIED, is_gone},
     exit::{Exit, Failure, chain},
     global::Global,
+    gone::{DRIVERS_TRIED, is_gone},
     greet, logging, out,
     remote::{self, Named},
 };

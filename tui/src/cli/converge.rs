@@ -5,48 +5,27 @@
 use driver::{
     Begin, Consent, Face, Offline, Source, StopReason,
     api::CallError,
-    view::{AcceptedView, Edit, PlanView, RecoveryVerb, RefusalKind},
+    view::{AcceptedView, Edit, RecoveryVerb, RefusalKind},
 };
 use reconciler_core::id::{Generation, PlanHash};
 use tokio::time::Instant;
 
 use super::{
     asking::ask,
-    attach::{self, Session},
-    context::{Context, who},
+    attach::Session,
+    context::who,
     exit::{Exit, Failure, Outcome},
     flags::Going,
-    follow, logging, out,
-    patience::Patience,
-    plan, plan_text,
+    follow, gone, logging, out, plan, plan_text,
     signals::Stops,
+    way::Way,
 };
-
-/// A change on its way, with the time that it has.
-pub(crate) struct Way<'c> {
-    pub(crate) context: &'c Context,
-    pub(crate) going: &'c Going,
-    pub(crate) patience: Patience,
-}
 
 /// The plan that was shown; with a generation, what it became since is confirmed as well.
 #[derive(Clone, Copy)]
 struct Shown {
     hash: PlanHash,
     since: Option<Generation>,
-}
-
-impl<'c> Way<'c> {
-    /// Begins now.
-    pub(crate) fn new(context: &'c Context, going: &'c Going) -> Self {
-        Self { context, going, patience: Patience::of(going.timeout) }
-    }
-
-    /// Plans `edit` in the time that there is.
-    pub(crate) async fn planned(&self, edit: &Edit) -> Result<PlanView, Failure> {
-        let planned = plan::dry_run(self.context, edit);
-        self.patience.wait(&self.context.first_look("a plan"), planned).await?
-    }
 }
 
 /// Plans `edit`, has it confirmed by the person, and carries it out. `words` are the verb and what it names.
@@ -174,7 +153,7 @@ async fn apply(
     shown: Shown,
 ) -> Result<Generation, Failure> {
     let Way { context, going, .. } = way;
-    for _ in 1..attach::DRIVERS_TRIED {
+    for _ in 1..gone::DRIVERS_TRIED {
         let answer = accept(way, session, edit, Consent::to(shown.hash)).await?;
         match (answer, shown.since) {
             (Ok(accepted), _) => return Ok(accepted.generation),
@@ -185,7 +164,7 @@ async fn apply(
                 return apply_what_it_became(way, session, edit, consent).await;
             }
             (Err(error), _)
-                if session.is_own() || context.named.is_some() || !attach::is_gone(&error) =>
+                if session.is_own() || context.named.is_some() || !gone::is_gone(&error) =>
             {
                 return Err(error.into());
             }
@@ -211,7 +190,7 @@ async fn apply_what_it_became(
 ) -> Result<Generation, Failure> {
     let accepted = match accept(way, session, edit, consent).await? {
         Ok(accepted) => accepted,
-        Err(error) if attach::is_gone(&error) => {
+        Err(error) if gone::is_gone(&error) => {
             // The hash of what it confirmed is not known here, so nobody can be asked whether it did.
             let text =
                 "the driver ended before it answered; whether the change was made is not known";

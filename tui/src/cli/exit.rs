@@ -206,7 +206,7 @@ impl From<StartError> for Failure {
                 )
             }
             StartError::Journal(OpenError::Damaged { path, .. }) => {
-                let details = super::journal::ways_on(path);
+                let details = super::damaged::ways_on(path);
                 let message = format!("{}; nothing was changed", failure.message);
                 Self { message, details, ..failure }
             }

@@ -10,14 +10,14 @@ use driver::{
 use reconciler_core::id::Generation;
 
 use super::{
-    attach::{self, Session},
+    attach::Session,
     context::Context,
-    converge::Way,
     exit::{Exit, Failure, Outcome},
     flags::Going,
-    out,
+    gone, out,
     progress::Progress,
     signals::{Stops, exit_of},
+    way::Way,
 };
 
 /// Between two looks at a run that is followed lies ten times what a view of each node costs its driver, within these
@@ -98,7 +98,7 @@ async fn go_on_without(
     going: &Going,
     error: CallError,
 ) -> Result<(), Failure> {
-    if session.is_own() || !attach::is_gone(&error) {
+    if session.is_own() || !gone::is_gone(&error) {
         return Err(error.into());
     }
     *session = Session::open(context, Begin::Driving, going.pace).await?;

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
-use super::values::Attach;
+use super::{style::When, values::Attach};
 
 /// Options of every verb.
 #[derive(Clone, Debug, Args)]
@@ -20,15 +20,4 @@ pub(crate) struct Global {
     pub(crate) color: When,
     #[command(flatten)]
     pub(crate) driver: Attach,
-}
-
-/// When to use colours.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum When {
-    /// On a terminal.
-    Auto,
-    /// Always.
-    Always,
-    /// Never.
-    Never,
 }

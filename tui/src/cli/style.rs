@@ -5,10 +5,20 @@ use std::{
     sync::OnceLock,
 };
 
+use clap::ValueEnum;
 use jiff::SignedDuration;
 use reconciler_core::time::Timestamp;
 
-use super::global::When;
+/// When to use colours.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum When {
+    /// On a terminal.
+    Auto,
+    /// Always.
+    Always,
+    /// Never.
+    Never,
+}
 
 /// What `--color` said.
 static COLOR: OnceLock<When> = OnceLock::new();

@@ -10,9 +10,9 @@ use driver::{
 use tokio::time::{sleep, sleep_until, timeout_at};
 
 use super::{
-    attach::is_gone,
     context::Context,
     exit::{Exit, Failure, Outcome},
+    gone::is_gone,
     out,
     patience::Patience,
     signals::{Stops, exit_of},

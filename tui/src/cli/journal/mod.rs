@@ -10,5 +10,4 @@ mod run;
 mod verify;
 
 pub(crate) use args::JournalVerb;
-pub(crate) use place::ways_on;
 pub(crate) use run::run;

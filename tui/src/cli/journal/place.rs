@@ -93,22 +93,6 @@ pub(super) fn now() -> Timestamp {
     (driver::system_clock())()
 }
 
-/// The commands that go on from a damaged journal at `path`, for whoever met it.
-pub(crate) fn ways_on(path: &Path) -> Vec<String> {
-    let dir = path.parent().unwrap_or(path);
-    let dir = quoted(dir);
-    vec![
-        "the journal is left as it is; to go on, with no driver running:".to_owned(),
-        format!("  levelhead journal verify --state-dir {dir}            says what is wrong"),
-        format!(
-            "  levelhead journal restore BACKUP --state-dir {dir}    puts a backup in its place"
-        ),
-        format!(
-            "  levelhead journal quarantine --state-dir {dir}        sets it aside and begins anew"
-        ),
-    ]
-}
-
 /// The failure of a file that is not whole.
 pub(super) fn unsound(report: &Report) -> Failure {
     let file = report.file.display();

@@ -9,10 +9,11 @@ use checkpoint::care::{
 
 use super::{
     super::{
+        damaged::ways_on,
         exit::{Exit, Failure, Outcome},
         out,
     },
-    place::{Place, of_file, unsound, ways_on},
+    place::{Place, of_file, unsound},
 };
 
 /// This verb, which is no way on from its own failure.

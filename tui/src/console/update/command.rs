@@ -4,7 +4,7 @@ use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
 
 use super::{
     browse, copy,
-    entry::bounded,
+    count::bounded,
     gate::may_edit,
     plan, release,
     sight::{detail, filter_by, focus, resort},

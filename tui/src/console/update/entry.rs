@@ -1,8 +1,6 @@
 //! Keys while a text is typed in the footer.
 
-use reconciler_core::limits::GROUP_COUNT_MAX;
-
-use super::{command, gate::may_edit, sight::filter_by};
+use super::{command, count::bounded, gate::may_edit, sight::filter_by};
 use crate::console::{
     filter::Filter,
     keymap::{Intent, Say, Typing},
@@ -59,12 +57,6 @@ pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         filter_by(model, filter);
     }
     Vec::new()
-}
-
-/// The count, if a group may have so many; else the bound in words.
-pub(crate) fn bounded(count: u64) -> Result<u32, String> {
-    let fits = u32::try_from(count).ok().filter(|count| *count <= GROUP_COUNT_MAX);
-    fits.ok_or_else(|| format!("a group has at most {GROUP_COUNT_MAX} nodes, not {count}"))
 }
 
 fn typed(mut entry: Entry, c: char) -> Entry {

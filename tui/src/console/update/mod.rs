@@ -4,6 +4,7 @@ mod browse;
 mod click;
 mod command;
 mod copy;
+mod count;
 mod entry;
 mod fold;
 mod gate;
@@ -21,5 +22,5 @@ mod travel;
 mod write_back;
 
 pub(crate) use command::candidates;
-pub(crate) use entry::bounded;
+pub(crate) use count::bounded;
 pub use fold::update;
