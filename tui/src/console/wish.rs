@@ -21,6 +21,7 @@ pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
         "restart" => Some(Edit::Restart { subjects: subjects() }),
         "run" => Some(Edit::Run { groups: groups(&names)? }),
         "rm" => Some(Edit::Remove { groups: groups(&names)? }),
+        "resume" | "rollback" => edit("update", &format!("{} {verb}", names.join(" "))),
         "update" => {
             let (way, names) = names.split_last()?;
             let groups = groups(names)?;
@@ -77,6 +78,13 @@ mod tests {
             let asked = edit(verb, words).unwrap();
             assert_eq!(told(&asked), Some(format!("{verb} {words}")));
         }
+    }
+
+    #[test]
+    fn resume_and_rollback_are_verbs_as_well() {
+        let groups = vec!["web".parse().unwrap()];
+        assert_eq!(edit("resume", "web"), Some(Edit::Resume { groups: groups.clone() }));
+        assert_eq!(edit("rollback", "web"), Some(Edit::Rollback { groups }));
     }
 
     #[test]
