@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use reconciler_core::{observed::NodeRecord, reconcile::reconcile};
+use reconciler_core::{
+    observed::{NodeRecord, Respite, Rollout},
+    reconcile::reconcile,
+};
 
 use super::{event::Event, law_effect::owns, scene::Scene};
 use crate::looping::Loop;
@@ -76,12 +79,23 @@ fn agree(scene: &Scene, driver: &Loop, seen: impl Fn(NodeRecord) -> NodeRecord) 
     if !holds.eq(scene.disk.holds()) {
         return Err("the holds of groups that are known are not those that are synced".to_owned());
     }
-    if !state.cluster.rollouts().eq(scene.disk.rollouts()) {
+    let has_passed = driver.listings.first_round_over();
+    let kept = scene.disk.rollouts().map(|(group, kept)| {
+        let is_as_kept = has_passed || state.cluster.rollout(group) == Some(kept);
+        (group, if is_as_kept { kept.clone() } else { with_respite(kept) })
+    });
+    if !state.cluster.rollouts().map(|(group, known)| (group, known.clone())).eq(kept) {
         return Err("the updates that are known are not those that are synced".to_owned());
     }
     let shape = scene.disk.shape().is_none_or(|row| row.shape.same_content(&state.shape));
     let why = || "the shape that is known is not the one that is synced".to_owned();
     if shape { Ok(()) } else { Err(why()) }
+}
+
+/// An update as a driver takes it over, which its first pass writes: its clock stands, with all of its time left.
+fn with_respite(kept: &Rollout) -> Rollout {
+    let respite = Respite { left: Some(kept.patience), takeovers: kept.respite.takeovers + 1 };
+    Rollout { deadline: None, respite, ..kept.clone() }
 }
 
 /// How two records differ, field by field as they are written.
