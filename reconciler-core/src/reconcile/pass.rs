@@ -18,7 +18,7 @@ use crate::{
     effect::Action,
     fold::Transition,
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
-    observed::{ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Side},
+    observed::{ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Side, StageName},
     time::Timestamp,
 };
 
@@ -156,6 +156,19 @@ impl ReconcilePlan {
         }
     }
 
+    /// Makes room for all that are on their way: lists that grow side by side are copied again and again.
+    fn make_room(&mut self, observed: &ClusterState, desired: &ClusterShape) {
+        let moving = observed.groups().map(|(name, group)| {
+            let outdated = desired.group(name).map_or(0, |spec| group.outdated(spec.revision).0);
+            let resting = group.in_stage(StageName::Dormant).saturating_sub(outdated);
+            group.len().saturating_sub(resting as usize)
+        });
+        let moving = moving.sum();
+        self.per_node.reserve(moving);
+        self.transitions.reserve(moving);
+        self.reasons.reserve(moving);
+    }
+
     fn requeue(&mut self, until: Option<Timestamp>, now: Timestamp) {
         if let Some(until) = until.filter(|until| *until > now) {
             self.requeue_at = Some(self.requeue_at.map_or(until, |at| at.min(until)));
@@ -246,6 +259,7 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
     let mut plan = ReconcilePlan::default();
     let mut wanted = desired.briefs().iter().peekable();
     let mut known = observed.briefs().peekable();
+    let mut has_room = false;
     loop {
         let order = match (wanted.peek(), known.peek()) {
             (Some((name, _)), Some((other, _))) => name.cmp(other),
@@ -271,6 +285,9 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
         let mut context = GroupContext::of(observed, desired, group, now);
         plan.add_rollout(&context, now);
         if !whole {
+            if !core::mem::replace(&mut has_room, true) {
+                plan.make_room(observed, desired);
+            }
             whole_group(&mut plan, group, spec, state, &mut context, now);
         }
     }
