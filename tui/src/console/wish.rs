@@ -62,7 +62,7 @@ pub(crate) fn told(edit: &Edit) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{edit, told};
+    use super::{Edit, edit, told};
 
     #[test]
     fn what_is_asked_for_is_told_in_the_same_words() {
