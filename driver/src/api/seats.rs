@@ -15,7 +15,7 @@ use std::{
 use axum::body::Body;
 use hyper::body::{Bytes, Frame, SizeHint};
 use tokio::{
-    sync::{Notify, OwnedSemaphorePermit, Semaphore},
+    sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot},
     time::timeout,
 };
 
@@ -30,21 +30,37 @@ pub(super) struct Seats {
     free: Arc<Semaphore>,
     turns: AtomicU64,
     /// Connections that rest, by the turn in which they began to.
-    resting: Mutex<BTreeMap<u64, Arc<Notify>>>,
+    resting: Mutex<BTreeMap<u64, Arc<Place>>>,
 }
 
-/// A place, or one that is about to become free.
+/// One of the places. Who asked its holder to leave inherits it: were it free in between, a later one could take it.
+#[derive(Debug)]
+struct Place {
+    permit: Option<OwnedSemaphorePermit>,
+    leave: Notify,
+    heir: Mutex<Option<oneshot::Sender<OwnedSemaphorePermit>>>,
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        if let Some((heir, permit)) = locked(&self.heir).take().zip(self.permit.take()) {
+            // Where the heir waits no more, the place is free for anybody.
+            drop(heir.send(permit));
+        }
+    }
+}
+
+/// A place, or the promise of one whose holder was asked to leave.
 pub(super) enum Offer {
-    Free(OwnedSemaphorePermit),
-    Leaving,
+    Free(Arc<Seat>),
+    Leaving(oneshot::Receiver<OwnedSemaphorePermit>),
 }
 
 /// The place of one connection.
 pub(super) struct Seat {
     seats: Arc<Seats>,
-    leave: Arc<Notify>,
+    place: Arc<Place>,
     rests: Mutex<Option<u64>>,
-    _place: OwnedSemaphorePermit,
 }
 
 impl Seats {
@@ -58,35 +74,41 @@ impl Seats {
     }
 
     /// Finds a place; nothing where all are at work.
-    pub(super) fn find(&self) -> Option<Offer> {
-        if let Ok(place) = Arc::clone(&self.free).try_acquire_owned() {
-            return Some(Offer::Free(place));
+    pub(super) fn find(self: &Arc<Self>) -> Option<Offer> {
+        if let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() {
+            return Some(Offer::Free(Arc::clone(self).seat(permit)));
         }
-        let (_, longest) = locked(&self.resting).pop_first()?;
-        longest.notify_one();
-        Some(Offer::Leaving)
+        let mut resting = locked(&self.resting);
+        let mut by_age = std::iter::from_fn(|| resting.pop_first());
+        let (_, longest) = by_age.find(|(_, place)| locked(&place.heir).is_none())?;
+        let (heir, promise) = oneshot::channel();
+        *locked(&longest.heir) = Some(heir);
+        longest.leave.notify_one();
+        Some(Offer::Leaving(promise))
     }
 
     /// Takes what was offered; nothing if it did not become free in time.
     pub(super) async fn take(self: Arc<Self>, offer: Offer) -> Option<Arc<Seat>> {
-        let place = match offer {
-            Offer::Free(place) => place,
-            Offer::Leaving => {
-                let freed = timeout(LEAVE_TIME, Arc::clone(&self.free).acquire_owned());
-                freed.await.ok()?.ok()?
+        match offer {
+            Offer::Free(seat) => Some(seat),
+            Offer::Leaving(promise) => {
+                Some(self.seat(timeout(LEAVE_TIME, promise).await.ok()?.ok()?))
             }
-        };
-        let seat =
-            Seat { seats: self, leave: Arc::default(), rests: Mutex::default(), _place: place };
+        }
+    }
+
+    fn seat(self: Arc<Self>, permit: OwnedSemaphorePermit) -> Arc<Seat> {
+        let place = Place { permit: Some(permit), leave: Notify::new(), heir: Mutex::default() };
+        let seat = Seat { seats: self, place: Arc::new(place), rests: Mutex::default() };
         seat.rest();
-        Some(Arc::new(seat))
+        Arc::new(seat)
     }
 }
 
 impl Seat {
     /// Returns once the place is wanted for somebody else.
     pub(super) async fn asked_to_leave(&self) {
-        self.leave.notified().await;
+        self.place.leave.notified().await;
     }
 
     /// True while nothing is asked or answered here.
@@ -105,7 +127,7 @@ impl Seat {
     fn rest(&self) {
         let turn = self.seats.turns.fetch_add(1, Ordering::Relaxed);
         *locked(&self.rests) = Some(turn);
-        locked(&self.seats.resting).insert(turn, Arc::clone(&self.leave));
+        locked(&self.seats.resting).insert(turn, Arc::clone(&self.place));
     }
 }
 
@@ -156,5 +178,31 @@ impl hyper::body::Body for Sent {
 
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Arc, Seats};
+
+    #[tokio::test]
+    async fn a_place_goes_to_the_one_who_asked_for_it() {
+        let seats = Seats::new(1);
+        let holder = seats.find().unwrap();
+        let heir = seats.find().expect("one rests from the moment that it has its place");
+        drop(holder);
+        assert!(seats.find().is_none(), "it is not free in between");
+        assert!(seats.take(heir).await.is_some());
+    }
+
+    #[tokio::test]
+    async fn a_place_is_promised_once_and_is_free_where_the_heir_is_gone() {
+        let seats = Seats::new(1);
+        let holder = Arc::clone(&seats).take(seats.find().unwrap()).await.unwrap();
+        let heir = seats.find().unwrap();
+        drop(holder.work());
+        assert!(seats.find().is_none());
+        drop((heir, holder));
+        assert!(seats.find().is_some());
     }
 }
