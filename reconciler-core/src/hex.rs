@@ -1,7 +1,5 @@
 //! Bytes as text. Plans hold tens of thousands of digests, so a block is written at a time.
 
-use alloc::string::String;
-
 /// The lower-case digit of a number below sixteen. Computed and not looked up, so that many are made at once.
 const fn digit(n: u8) -> u8 {
     n.wrapping_add(if n < 10 { b'0' } else { b'a' - 10 })
@@ -21,15 +19,19 @@ pub(crate) fn with_hex<T>(bytes: &[u8; 32], write: impl FnOnce(&str) -> T) -> T 
     write(core::str::from_utf8(&text).unwrap_or_default())
 }
 
-/// Appends sixteen bytes as a UUID: digits with hyphens after the bytes 4, 6, 8 and 10.
-pub(crate) fn push_uuid(out: &mut String, bytes: &[u8; 16]) {
+/// Sixteen bytes as a UUID: digits with hyphens after the bytes 4, 6, 8 and 10.
+pub(crate) fn uuid_digits(bytes: &[u8; 16]) -> [u8; 36] {
     let (mut digits, mut text) = ([0; 32], [b'-'; 36]);
     fill(&mut digits, bytes);
-    for (hyphens, part) in [0_usize..8, 8..12, 12..16, 16..20, 20..32].into_iter().enumerate() {
-        let place = part.start.saturating_add(hyphens)..part.end.saturating_add(hyphens);
-        if let (Some(to), Some(from)) = (text.get_mut(place), digits.get(part)) {
-            to.copy_from_slice(from);
-        }
-    }
-    out.push_str(core::str::from_utf8(&text).unwrap_or_default());
+    text[..8].copy_from_slice(&digits[..8]);
+    text[9..13].copy_from_slice(&digits[8..12]);
+    text[14..18].copy_from_slice(&digits[12..16]);
+    text[19..23].copy_from_slice(&digits[16..20]);
+    text[24..].copy_from_slice(&digits[20..]);
+    text
+}
+
+/// Hands sixteen bytes as a UUID to `write`.
+pub(crate) fn with_uuid<T>(bytes: &[u8; 16], write: impl FnOnce(&str) -> T) -> T {
+    write(core::str::from_utf8(&uuid_digits(bytes)).unwrap_or_default())
 }

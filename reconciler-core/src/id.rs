@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 pub use crate::slot::{AttemptId, LogicalNodeId};
 use crate::{
-    hex::{push_uuid, with_hex},
+    hex::{with_hex, with_uuid},
     limits,
 };
 
@@ -51,8 +51,20 @@ fn check_name(what: &'static str, text: &str) -> Result<(), IdError> {
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident, $what:literal) => {
         $(#[$doc])*
-        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+        #[derive(Clone, Debug, Eq)]
         pub struct $name(Arc<str>);
+
+        impl PartialEq for $name {
+            fn eq(&self, other: &Self) -> bool {
+                Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+            }
+        }
+
+        impl core::hash::Hash for $name {
+            fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
+                self.0.hash(state);
+            }
+        }
 
         impl Ord for $name {
             fn cmp(&self, other: &Self) -> Ordering {
@@ -209,7 +221,7 @@ impl Uuid {
 
     /// Appends its text.
     pub(crate) fn push(&self, out: &mut String) {
-        push_uuid(out, &self.0);
+        with_uuid(&self.0, |text| out.push_str(text));
     }
 
     /// The UUID of an attempt, derived so that a dry run gives the same one as the real run (D2).
@@ -250,9 +262,7 @@ impl Uuid {
 
 impl fmt::Display for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = String::with_capacity(36);
-        self.push(&mut text);
-        f.write_str(&text)
+        with_uuid(&self.0, |text| f.write_str(text))
     }
 }
 

@@ -38,13 +38,16 @@ impl fmt::Display for LeaseId {
 /// A fleet holds some of these per node for as long as it lives, and they never change: a list in the order of its
 /// names takes a fraction of what a map with room for more does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Handle(Arc<Vec<(Box<str>, Box<str>)>>);
+pub struct Handle(Option<Arc<Vec<Named>>>);
+
+/// A fact behind its name.
+type Named = (Box<str>, Box<str>);
 
 impl Handle {
     /// Keeps a provider's facts.
     pub fn new(facts: HandleFacts) -> Self {
         let facts = facts.into_iter().map(|(name, fact)| (name.into(), fact.into()));
-        Self(Arc::new(facts.collect()))
+        Self((facts.len() > 0).then(|| Arc::new(facts.collect())))
     }
 
     /// One fact.
@@ -54,7 +57,7 @@ impl Handle {
 
     /// All facts, in the order of their names.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|(name, fact)| (&**name, &**fact))
+        self.0.iter().flat_map(|facts| facts.iter()).map(|(name, fact)| (&**name, &**fact))
     }
 }
 

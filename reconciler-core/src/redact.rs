@@ -5,7 +5,7 @@
 //! cleaning once, so a stored text reads back as it was. Known secret values are taken out by the
 //! caller that resolved them, before the text comes here.
 
-use alloc::{borrow::Cow, string::String};
+use alloc::{borrow::Cow, string::String, sync::Arc};
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -24,10 +24,10 @@ const OPENERS: [char; 5] = ['"', '\'', '(', '[', '{'];
 const SECRET_PARTS: [&str; 8] =
     ["token", "pass", "secret", "credential", "auth", "apikey", "accesskey", "privatekey"];
 
-/// Free text that may be stored and shown.
+/// Free text that may be stored and shown. Cloning shares it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
-pub struct Redacted(String);
+pub struct Redacted(Arc<str>);
 
 /// What the words to come are.
 #[derive(Clone, Copy)]
@@ -52,7 +52,7 @@ impl Redacted {
             Cow::Owned(text.chars().filter_map(plain).collect())
         };
         if !plain.split_ascii_whitespace().any(may_announce) {
-            return Self(bounded(plain.into_owned()));
+            return Self(bounded(plain));
         }
         let mut out = String::with_capacity(plain.len().min(limits::TEXT_LEN_MAX));
         let mut next = Next::Free;
@@ -62,7 +62,7 @@ impl Redacted {
             }
             next = push_word(&mut out, word, next);
         }
-        Self(bounded(out))
+        Self(bounded(out.into()))
     }
 
     /// The text.
@@ -215,10 +215,11 @@ fn is_scheme(word: &str) -> bool {
     ["bearer", "basic"].iter().any(|scheme| word.eq_ignore_ascii_case(scheme))
 }
 
-fn bounded(mut text: String) -> String {
+fn bounded(text: Cow<'_, str>) -> Arc<str> {
     if text.len() <= limits::TEXT_LEN_MAX {
-        return text;
+        return text.into();
     }
+    let mut text = text.into_owned();
     // The mark of the cut counts as well, so that a stored text is never cut again.
     let mut end = limits::TEXT_LEN_MAX.saturating_sub(2);
     while !text.is_char_boundary(end) {
@@ -230,7 +231,7 @@ fn bounded(mut text: String) -> String {
         text.truncate(at.saturating_add(1));
     }
     text.push('~');
-    text
+    text.into()
 }
 
 impl<'de> Deserialize<'de> for Redacted {

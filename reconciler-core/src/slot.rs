@@ -40,7 +40,9 @@ impl fmt::Display for LogicalNodeId {
         if f.width().is_some() {
             return f.pad(&format!("{}-{}", self.group, self.index));
         }
-        write!(f, "{}-{}", self.group, self.index)
+        f.write_str(self.group.as_str())?;
+        f.write_str("-")?;
+        self.index.fmt(f)
     }
 }
 

@@ -56,6 +56,7 @@ fn applied(state: &mut ClusterState, fact: Fact, now: Timestamp) {
 #[derive(Default)]
 struct World {
     steps: u64,
+    endpoint: Endpoint,
 }
 
 impl World {
@@ -93,7 +94,7 @@ impl World {
                 EffectOutcome::Leased { lease, endpoint: None }
             }
             NodeManagerCommand::LookupEndpoint(_) => {
-                EffectOutcome::Endpoint(Some(Endpoint::default()))
+                EffectOutcome::Endpoint(Some(self.endpoint.clone()))
             }
             NodeManagerCommand::StartBootstrap { .. } => {
                 EffectOutcome::Started { workload: Handle::default() }

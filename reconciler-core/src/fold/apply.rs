@@ -29,12 +29,7 @@ impl ClusterState {
             Fact::Dispatched { slot, attempt, pending } => {
                 self.with(&slot, attempt, now, |f| fold_dispatched(f, pending))
             }
-            Fact::Reported(report) => {
-                let group = report.slot.group.clone();
-                let verdict = self.fold_report(report, now);
-                self.heal_mass(&group, now);
-                verdict
-            }
+            Fact::Reported(report) => self.fold_report(report, now),
             Fact::Session { slot, attempt, session, seq, stage } => {
                 self.with(&slot, attempt, now, |f| fold_session(f, session, seq, stage))
             }
@@ -119,7 +114,7 @@ impl ClusterState {
         runs: bool,
         now: Timestamp,
     ) -> bool {
-        self.change(slot, now, |record| {
+        self.change(slot, now, |record, _| {
             let second = record.second.as_deref_mut();
             let Some(second) = second.filter(|second| second.record.attempt == attempt) else {
                 return false;

@@ -129,16 +129,25 @@ impl Folding<'_> {
     }
 }
 
-/// The side on which a record has an attempt.
-fn side_of(record: &NodeRecord, attempt: AttemptId) -> Option<Side> {
-    let has = |side: &Side| record.side(*side).is_some_and(|one| one.attempt == attempt);
-    [Side::Present, Side::Second].into_iter().find(has)
+/// Which attempt of a slot a fact is about.
+#[derive(Clone, Copy)]
+enum Meant {
+    Attempt(AttemptId),
+    On(Side),
 }
 
-fn pick(record: &mut NodeRecord, side: Side) -> Option<&mut NodeRecord> {
-    match side {
-        Side::Present => Some(record),
-        Side::Second => record.second.as_deref_mut().map(|second| &mut second.record),
+impl Meant {
+    /// Its record and side, if the slot has it.
+    fn pick(self, record: &mut NodeRecord) -> Option<(&mut NodeRecord, Side)> {
+        let is = |one: &NodeRecord, side| match self {
+            Self::Attempt(attempt) => one.attempt == attempt,
+            Self::On(meant) => side == meant,
+        };
+        if is(record, Side::Present) {
+            return Some((record, Side::Present));
+        }
+        let second = &mut record.second.as_mut()?.record;
+        is(second, Side::Second).then_some((second, Side::Second))
     }
 }
 
@@ -151,8 +160,7 @@ impl ClusterState {
         now: Timestamp,
         fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
     ) -> Verdict {
-        let side = self.record(slot).and_then(|record| side_of(record, attempt));
-        side.map_or(Verdict::Stale, |side| self.with_side(slot, side, now, fold))
+        self.with_meant(slot, Meant::Attempt(attempt), now, fold)
     }
 
     /// Folds into the record of the present attempt, whichever that is.
@@ -173,22 +181,29 @@ impl ClusterState {
         now: Timestamp,
         fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
     ) -> Verdict {
+        self.with_meant(slot, Meant::On(side), now, fold)
+    }
+
+    fn with_meant(
+        &mut self,
+        slot: &LogicalNodeId,
+        meant: Meant,
+        now: Timestamp,
+        fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
+    ) -> Verdict {
         let mut verdict = Verdict::Stale;
-        let (mut notes, mut settled) = (self.take_notes(), self.take_settled());
         let quiet = self.quiet;
         let (mut hooked, mut failing) = (None, None);
-        self.change(slot, now, |record| {
-            let Some(record) = pick(record, side) else { return false };
+        self.change(slot, now, |record, (notes, settled)| {
+            let Some((record, side)) = meant.pick(record) else { return false };
             let beside = (side == Side::Second).then_some(record.attempt.ordinal);
             let (before, revision) = (Before::of(record), record.revision);
-            let (notes, settled) = (&mut notes, &mut settled);
             let mut folding = Folding { record, now, beside, notes, settled, hooked: None, quiet };
             verdict = fold(&mut folding);
             failing = before.turned(folding.record).map(|why| (revision, why));
             hooked = folding.hooked;
             verdict == Verdict::Applied
         });
-        (self.notes, self.settled) = (notes, settled);
         if let Some(point) = hooked {
             self.note_hook(slot, point);
         }

@@ -32,6 +32,7 @@ impl ClusterState {
         if let (Verdict::Applied, Some(length)) = (verdict, pause) {
             self.pause_provider(&slot, attempt, now.after(length.min(limits::PAUSE_MAX)));
         }
+        self.heal_mass(&slot.group, now);
         verdict
     }
 

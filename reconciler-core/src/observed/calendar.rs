@@ -1,6 +1,6 @@
 //! The moments at which slots fall due, the earliest first. When a record is due is decided in `due.rs`.
 
-use alloc::collections::{BTreeMap, btree_map::Entry};
+use alloc::{collections::BTreeMap, vec::Vec};
 
 use crate::{
     id::{GroupId, LogicalNodeId},
@@ -11,37 +11,57 @@ use crate::{
 ///
 /// Of a group many fall due at once: under their moment and name, 64 indices in a row are the bits of one word.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Calendar(BTreeMap<Row, u64>);
+pub(super) struct Calendar {
+    rows: BTreeMap<Row, u64>,
+    /// The rows that were written last, taken out of the others and maybe empty: neighbours go from one moment to the
+    /// next together.
+    open: Vec<(Row, u64)>,
+}
 
 /// A moment, a group, and the first of 64 indices.
 type Row = (Timestamp, GroupId, u32);
 
-/// Where a slot that falls due stands: its row and its bit.
-fn place(at: Timestamp, slot: &LogicalNodeId) -> (Row, u64) {
-    let bit = slot.index % u64::BITS;
-    ((at, slot.group.clone(), slot.index.saturating_sub(bit)), 1 << bit)
+/// Rows that stay open: the moments before an effect, during it and after it, and one to spare.
+const OPEN_MAX: usize = 4;
+
+const fn bit(slot: &LogicalNodeId) -> u64 {
+    1 << (slot.index % u64::BITS)
 }
 
 impl Calendar {
     /// The earliest moment.
     pub(super) fn first(&self) -> Option<Timestamp> {
-        self.0.first_key_value().map(|((at, ..), _)| *at)
+        let open = self.open.iter().filter(|(_, bits)| *bits != 0).map(|(row, _)| row);
+        open.chain(self.rows.keys().next()).map(|(at, ..)| *at).min()
     }
 
     /// Notes that a slot falls due.
     pub(super) fn insert(&mut self, at: Timestamp, slot: &LogicalNodeId) {
-        let (row, bit) = place(at, slot);
-        *self.0.entry(row).or_default() |= bit;
+        self.write(at, slot, |bits| bits | bit(slot));
     }
 
     /// Takes a slot out again.
     pub(super) fn remove(&mut self, at: Timestamp, slot: &LogicalNodeId) {
-        let (row, bit) = place(at, slot);
-        let Entry::Occupied(mut bits) = self.0.entry(row) else { return };
-        *bits.get_mut() &= !bit;
-        if *bits.get() == 0 {
-            bits.remove();
+        self.write(at, slot, |bits| bits & !bit(slot));
+    }
+
+    fn write(&mut self, at: Timestamp, slot: &LogicalNodeId, change: impl FnOnce(u64) -> u64) {
+        let first = slot.index.saturating_sub(slot.index % u64::BITS);
+        let is_its = |row: &Row| (row.0, row.2, &row.1) == (at, first, &slot.group);
+        if let Some((_, bits)) = self.open.iter_mut().rfind(|(row, _)| is_its(row)) {
+            *bits = change(*bits);
+            return;
         }
+        if self.open.len() == OPEN_MAX {
+            self.close();
+        }
+        let row = (at, slot.group.clone(), first);
+        let bits = change(self.rows.remove(&row).unwrap_or(0));
+        self.open.push((row, bits));
+    }
+
+    fn close(&mut self) {
+        self.rows.extend(self.open.drain(..).filter(|(_, bits)| *bits != 0));
     }
 
     /// Takes out some of the earliest slots, if they are due at `now`.
@@ -49,7 +69,8 @@ impl Calendar {
         &mut self,
         now: Timestamp,
     ) -> Option<impl Iterator<Item = LogicalNodeId> + use<>> {
-        let row = self.0.first_entry().filter(|row| row.key().0 <= now)?;
+        self.close();
+        let row = self.rows.first_entry().filter(|row| row.key().0 <= now)?;
         let ((_, group, first), bits) = row.remove_entry();
         let due = (0..u64::BITS).filter(move |bit| (bits >> bit) & 1 == 1);
         Some(due.map(move |bit| LogicalNodeId::new(group.clone(), first.saturating_add(bit))))

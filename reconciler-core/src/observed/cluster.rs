@@ -61,8 +61,8 @@ pub struct ClusterState {
     pub(crate) dirty_rollouts: BTreeSet<GroupId>,
     /// The latest time that was seen; shows that the clock went back.
     pub(crate) latest: Timestamp,
-    pub(crate) notes: Vec<Note>,
-    pub(crate) settled: Vec<Settlement>,
+    notes: Vec<Note>,
+    settled: Vec<Settlement>,
     /// True for a predicted state: nobody will ask what its folds told.
     pub(crate) quiet: bool,
     /// Restored records that were brought to this version's form; they are to be journaled as they are now.
@@ -133,12 +133,12 @@ impl ClusterState {
 
     /// What is worth telling of the folds since the last call.
     pub fn take_notes(&mut self) -> Vec<Note> {
-        core::mem::take(&mut self.notes)
+        turn_over(&mut self.notes)
     }
 
     /// How steps ended in the folds since the last call.
     pub fn take_settled(&mut self) -> Vec<Settlement> {
-        core::mem::take(&mut self.settled)
+        turn_over(&mut self.settled)
     }
 
     /// The facts with the due index of `slots`, for a projection; a pause of a provider is only a delay there.
@@ -173,7 +173,7 @@ impl ClusterState {
 
     /// The slots whose record changed since the last call.
     pub fn take_dirty(&mut self) -> BTreeSet<LogicalNodeId> {
-        core::mem::take(&mut self.dirty).into_iter().collect()
+        turn_over(&mut self.dirty).into_iter().collect()
     }
 
     /// The restored slots whose record was brought to this version's form, once.
@@ -246,37 +246,37 @@ impl ClusterState {
             old_due
         });
         self.move_due(&slot, old.flatten(), due);
-        self.mark(slot);
+        self.mark(&slot);
     }
 
-    fn mark(&mut self, slot: LogicalNodeId) {
-        if self.dirty.last() != Some(&slot) {
-            self.dirty.push(slot);
+    fn mark(&mut self, slot: &LogicalNodeId) {
+        if self.dirty.last() != Some(slot) {
+            self.dirty.push(slot.clone());
         }
     }
 
-    /// Changes a record in place; `change` says whether it did.
+    /// Changes a record in place; `change` says whether it did, and may add to what is told.
     pub(crate) fn change(
         &mut self,
         slot: &LogicalNodeId,
         now: Timestamp,
-        change: impl FnOnce(&mut NodeRecord) -> bool,
+        change: impl FnOnce(&mut NodeRecord, (&mut Vec<Note>, &mut Vec<Settlement>)) -> bool,
     ) -> bool {
         let done = self.groups.change(&slot.group, |GroupState { fleet, tally, .. }| {
             fleet.change(slot.index, |record| {
                 let (due, before) = (record.due, Marks::of(record));
-                let changed = change(record);
+                let changed = change(record, (&mut self.notes, &mut self.settled));
                 tally.change(&before, &Marks::of(record));
                 record.settled = record.is_settled();
                 if changed {
-                    record.derive(now);
+                    record.due = next_due(record, now);
                 }
                 (changed, due, record.due)
             })
         });
         let Some((true, due, next)) = done.flatten() else { return false };
         self.move_due(slot, due, next);
-        self.mark(slot.clone());
+        self.mark(slot);
         true
     }
 
@@ -289,7 +289,7 @@ impl ClusterState {
         });
         let Some(record) = taken.flatten() else { return false };
         self.move_due(slot, record.due, None);
-        self.mark(slot.clone());
+        self.mark(slot);
         true
     }
 
@@ -324,4 +324,9 @@ impl ClusterState {
             self.due.insert(at, slot);
         }
     }
+}
+
+/// Takes what is in `list` and leaves room for as much: one pass of a burst is about as large as the one before.
+fn turn_over<T>(list: &mut Vec<T>) -> Vec<T> {
+    core::mem::replace(list, Vec::with_capacity(list.len()))
 }

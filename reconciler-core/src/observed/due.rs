@@ -7,18 +7,27 @@ use crate::time::{Millis, Timestamp};
 ///
 /// Every time that a decision compares with stands here; one too many only costs a look.
 pub fn next_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
-    let second = record.second.as_deref();
-    let beside = second.and_then(|second| own_due(&second.record, now));
-    let look = second.and_then(|second| second.look_at).filter(|at| *at > now);
-    own_due(record, now).into_iter().chain(beside).chain(look).min()
+    let own = own_due(record, now);
+    let Some(second) = &record.second else { return own };
+    earliest([own, own_due(&second.record, now), second.look_at], now)
+}
+
+fn earliest<const N: usize>(times: [Option<Timestamp>; N], now: Timestamp) -> Option<Timestamp> {
+    let mut first = None;
+    for at in times {
+        if let Some(at) = at.filter(|at| *at > now && first.is_none_or(|first| *at < first)) {
+            first = Some(at);
+        }
+    }
+    first
 }
 
 fn own_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
     let observation = record.policy.update.observation;
     // What does not serve proves nothing by waiting: an answer of its probe is what changes that.
     let unready = record.is_unready();
-    let observed = record.ready_since().filter(|_| observation > Millis::ZERO && !unready);
-    let stage = match &record.stage {
+    let observed = if observation > Millis::ZERO && !unready { record.ready_since() } else { None };
+    let [next, timeout] = match &record.stage {
         // A cleanup compares with none of its stage's times.
         _ if record.deletion.is_some() => [None, None],
         NodeStage::LeaseCreated { probe_at, endpoint: None, .. } => {
@@ -38,14 +47,16 @@ fn own_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
         | NodeStage::Failed { .. }
         | NodeStage::Destroyed { .. } => [None, None],
     };
-    let beside = [
+    let times = [
+        next,
+        timeout,
         record.pending.as_ref().map(|p| p.deadline),
         record.ambiguity.as_ref().map(|a| a.look_at),
         record.retry.as_ref().map(|r| r.at),
         record.backoff.not_before,
         observed.map(|since| since.after(observation)),
     ];
-    stage.into_iter().chain(beside).flatten().filter(|at| *at > now).min()
+    earliest(times, now)
 }
 
 impl NodeRecord {

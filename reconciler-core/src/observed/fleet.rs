@@ -107,7 +107,8 @@ impl Fleet {
     /// Every record from one index on; costs what stands there.
     pub fn iter_from(&self, index: u32) -> impl Iterator<Item = &Arc<NodeRecord>> {
         let p = place(index);
-        let branches = self.branches.iter().enumerate().skip(p.branch);
+        let first = if (index as usize) < self.end { p.branch } else { self.branches.len() };
+        let branches = self.branches.iter().enumerate().skip(first);
         let leaves = branches.flat_map(move |(at, branch)| {
             let from = if at == p.branch { p.leaf } else { 0 };
             branch.iter().skip(from).flatten()

@@ -59,7 +59,9 @@ impl NodeRecord {
     }
 
     /// The probe whose failure ends the attempt.
+    #[inline]
     pub fn gives_up(&self) -> Option<ProbeKind> {
+        self.health.as_ref()?;
         let ends = |kind: &ProbeKind| {
             self.policy.probes.of(*kind).is_some() && self.verdict(*kind) == ProbeVerdict::Failing
         };

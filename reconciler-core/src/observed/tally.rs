@@ -43,7 +43,7 @@ pub(super) enum Count {
 const COUNTS: usize = Count::Stuck as usize + 1;
 
 /// What one record counts as.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Marks {
     stage: StageName,
     round: u32,
@@ -125,6 +125,13 @@ pub(super) struct Share {
     pub(super) stuck: u32,
 }
 
+/// What a [`Share`] counts.
+const OF_SHARES: u16 = bit(Count::Ready, true)
+    | bit(Count::Started, true)
+    | bit(Count::Completed, true)
+    | bit(Count::Gone, true)
+    | bit(Count::Stuck, true);
+
 /// One up, or one down.
 type Step = fn(u32, u32) -> u32;
 
@@ -141,25 +148,31 @@ impl Tally {
 
     /// Counts a record as what it is now.
     pub(super) fn change(&mut self, before: &Marks, after: &Marks) {
-        if before != after {
+        let shares = (before.bits ^ after.bits) & OF_SHARES != 0;
+        if shares || (before.round, before.revision) != (after.round, after.revision) {
             self.take(before);
-            self.add(after);
+            return self.add(after);
         }
+        self.step_counts(before.stage, before.bits & !after.bits, u32::saturating_sub);
+        self.step_counts(after.stage, after.bits & !before.bits, u32::saturating_add);
     }
 
     fn step(&mut self, marks: &Marks, step: Step) {
-        if let Some(stage) = self.stages.get_mut(marks.stage as usize) {
-            *stage = step(*stage, 1);
-        }
-        let mut rest = marks.bits;
-        while rest != 0 {
-            if let Some(count) = self.counts.get_mut(rest.trailing_zeros() as usize) {
-                *count = step(*count, 1);
-            }
-            rest &= rest.wrapping_sub(1);
-        }
+        self.step_counts(marks.stage, marks.bits, step);
         tell(&mut self.rounds, marks.round, step);
         self.step_share(marks, step);
+    }
+
+    fn step_counts(&mut self, stage: StageName, mut bits: u16, step: Step) {
+        if let Some(stage) = self.stages.get_mut(stage as usize) {
+            *stage = step(*stage, 1);
+        }
+        while bits != 0 {
+            if let Some(count) = self.counts.get_mut(bits.trailing_zeros() as usize) {
+                *count = step(*count, 1);
+            }
+            bits &= bits.wrapping_sub(1);
+        }
     }
 
     fn step_share(&mut self, marks: &Marks, step: Step) {

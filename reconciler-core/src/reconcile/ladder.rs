@@ -11,7 +11,7 @@ use super::{
     power::{is_behind, powered, runs_again, stop},
     probes,
     reason::Rung,
-    room::{past_freeze, past_gates, within_room},
+    room::obstacle,
     turn,
 };
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
     fold::{Transition, forbids_everything},
     hold::{Hold, HoldCode},
     id::Uuid,
-    observed::{DeleteReason, Endpoint, LeaseFacts, NodeRecord, NodeStage},
+    observed::{DeleteReason, Endpoint, LeaseFacts, NodeRecord, NodeStage, Side},
     redact::Redacted,
     time::Timestamp,
 };
@@ -68,19 +68,53 @@ pub(super) fn decide(
         return Decision::Steady;
     }
     let wanted = wanted.map(Arc::as_ref);
-    let decision = forbidden(record)
-        .or_else(|| destroyed(record, wanted, group, now))
-        .or_else(|| group_held(record, wanted, group, now))
-        .or_else(|| begins_delete(record, wanted, group, now))
-        .or_else(|| unresolved(record, now))
-        .or_else(|| held_back(record, group, now))
-        .or_else(|| powered(record, wanted, group))
-        .or_else(|| probes::gives_up(record, group, now))
-        .unwrap_or_else(|| {
-            let step = by_stage(record, group.shape.uuid, now);
-            within_room(past_gates(past_freeze(step, record, group), record, group), record, group)
-        });
-    turn::or_awaited(decision, record, wanted, group)
+    let mut decision = first_that_fits(record, wanted, group, now);
+    if let Some(awaited) = turn::awaited(&decision, record, wanted, group) {
+        decision = awaited;
+    }
+    decision
+}
+
+/// Tries each rung, and leaves the function with the first that decides. A chain of `or_else` would copy a whole
+/// decision at every rung, also where there is none.
+macro_rules! climb {
+    ($($rung:expr,)+) => {
+        $(if let Some(decision) = $rung {
+            return decision;
+        })+
+    };
+}
+
+fn first_that_fits(
+    record: &NodeRecord,
+    wanted: Option<&RunNodeGroupSpec>,
+    group: &mut GroupContext<'_>,
+    now: Timestamp,
+) -> Decision {
+    climb![
+        forbidden(record),
+        destroyed(record, wanted, group, now),
+        group_held(record, wanted, group, now),
+        begins_delete(record, wanted, group, now),
+        unresolved(record, now),
+        held_back(record, group, now),
+        powered(record, wanted, group),
+        probes::gives_up(record, group, now),
+    ];
+    next_step((record, Side::Present), group, now)
+}
+
+/// The step that the stage of an attempt asks for, or what stands in its way.
+pub(super) fn next_step(
+    attempt: (&NodeRecord, Side),
+    group: &mut GroupContext<'_>,
+    now: Timestamp,
+) -> Decision {
+    let mut step = by_stage(attempt.0, group.shape.uuid, now);
+    if let Some(rung) = obstacle(&step, attempt, group) {
+        step = wait(rung, None);
+    }
+    step
 }
 
 fn is_treated_as(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
@@ -247,7 +281,7 @@ pub(super) fn held_back(
 }
 
 /// The step that the stage asks for.
-pub(super) fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decision {
+fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decision {
     if record.deletion.is_some() {
         return cleanup(record, run);
     }

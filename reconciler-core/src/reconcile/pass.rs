@@ -107,15 +107,19 @@ impl ReconcilePlan {
     ///
     /// Asked in the order of the slots: first for every present attempt, then for every second one.
     pub fn admit_where(&mut self, mut may: impl FnMut(&LogicalNodeId, Side) -> bool) {
-        let all = core::mem::take(&mut self.per_node).into_iter();
-        let (kept, late): (Vec<_>, Vec<_>) = all.partition(|(slot, _)| may(slot, Side::Present));
-        self.per_node = kept;
-        wait_for_place(&mut self.reasons, &late);
-        let all = core::mem::take(&mut self.per_second).into_iter();
-        let (kept, more): (Vec<_>, Vec<_>) = all.partition(|(slot, _)| may(slot, Side::Second));
-        self.per_second = kept;
-        wait_for_place(&mut self.second_reasons, &more);
-        self.waiting.extend(late.into_iter().chain(more).map(|(slot, _)| slot));
+        for (steps, reasons, side) in [
+            (&mut self.per_node, &mut self.reasons, Side::Present),
+            (&mut self.per_second, &mut self.second_reasons, Side::Second),
+        ] {
+            // Both lists are in the order of the slots.
+            let mut reasons = reasons.iter_mut();
+            for (slot, _) in steps.extract_if(.., |(slot, _)| !may(slot, side)) {
+                if let Some((_, reason)) = reasons.find(|(of, _)| *of == slot) {
+                    reason.rung = Rung::Parallelism;
+                }
+                self.waiting.push(slot);
+            }
+        }
     }
 
     /// Decides both attempts of a slot; where the second takes over, that is all that happens to the slot.
@@ -163,10 +167,7 @@ impl ReconcilePlan {
             let resting = group.in_stage(StageName::Dormant).saturating_sub(outdated);
             group.len().saturating_sub(resting as usize)
         });
-        let moving = moving.sum();
-        self.per_node.reserve(moving);
-        self.transitions.reserve(moving);
-        self.reasons.reserve(moving);
+        self.reasons.reserve(moving.sum());
     }
 
     fn requeue(&mut self, until: Option<Timestamp>, now: Timestamp) {
@@ -214,7 +215,12 @@ impl ReconcilePlan {
             Decision::Wait(reason) => return self.add_wait(slot, reason, now),
             Decision::Start(group) => {
                 let (run, born) = (shape.uuid, shape.generation);
-                self.to_start.push(Start { slot: slot.clone(), group, run, born });
+                with_room(&mut self.to_start, &self.reasons).push(Start {
+                    slot: slot.clone(),
+                    group,
+                    run,
+                    born,
+                });
                 Rung::Insert
             }
             Decision::Command(command) => self.add_step(&slot, command.into()),
@@ -225,7 +231,7 @@ impl ReconcilePlan {
             }
             Decision::Move(transition) => {
                 let rung = reason::rung_of(&transition);
-                self.transitions.push((slot.clone(), transition));
+                with_room(&mut self.transitions, &self.reasons).push((slot.clone(), transition));
                 rung
             }
         };
@@ -234,7 +240,7 @@ impl ReconcilePlan {
 
     fn add_step(&mut self, slot: &LogicalNodeId, action: Action) -> Rung {
         let kind = action.kind();
-        self.per_node.push((slot.clone(), action));
+        with_room(&mut self.per_node, &self.reasons).push((slot.clone(), action));
         Rung::Step(kind)
     }
 
@@ -252,6 +258,14 @@ impl ReconcilePlan {
         }
         self.reasons.push((slot, reason));
     }
+}
+
+/// `list`, which grows at once by as many as are yet to get their reason.
+fn with_room<'a, T, R>(list: &'a mut Vec<T>, reasons: &Vec<R>) -> &'a mut Vec<T> {
+    if list.len() == list.capacity() {
+        list.reserve(reasons.capacity().saturating_sub(reasons.len()));
+    }
+    list
 }
 
 /// Decides every slot that is wanted or known.
@@ -335,15 +349,6 @@ fn called(group: &GroupContext<'_>) -> Vec<u32> {
     called
 }
 
-fn wait_for_place(reasons: &mut [(LogicalNodeId, Reason)], late: &[(LogicalNodeId, Action)]) {
-    for (slot, _) in late {
-        let at = reasons.binary_search_by(|(s, _)| s.cmp(slot));
-        if let Some((_, reason)) = at.ok().and_then(|at| reasons.get_mut(at)) {
-            reason.rung = Rung::Parallelism;
-        }
-    }
-}
-
 fn whole_group(
     plan: &mut ReconcilePlan,
     group: &GroupId,
@@ -354,7 +359,6 @@ fn whole_group(
 ) {
     let known = state.map_or(0, |state| state.len());
     let missing = spec.map_or(0, |spec| (spec.count as usize).saturating_sub(known));
-    plan.to_start.reserve(missing);
     plan.reasons.reserve(missing);
     let called: Vec<u32> = context.returned.keys().copied().collect();
     let is_called = |index: u32| called.binary_search(&index).is_ok();

@@ -2,54 +2,55 @@
 //! unresolved or unaccounted for never exceeds what may exist (D10, C4).
 
 use super::{
-    decision::{Decision, GroupContext, wait},
+    decision::{Decision, GroupContext},
     reason::Rung,
 };
 use crate::{
     desired::HookPoint,
-    effect::{CommandKind, NodeManagerCommand},
-    observed::NodeRecord,
+    effect::CommandKind,
+    observed::{NodeRecord, Side},
 };
 
-/// A new lease needs room: live, deleting and unaccounted ones never exceed the count (D10, C4).
-pub(super) fn within_room(
-    decision: Decision,
-    record: &NodeRecord,
+/// What keeps `step` of the attempt on `side` from going out, if anything does.
+pub(super) fn obstacle(
+    step: &Decision,
+    (record, side): (&NodeRecord, Side),
     group: &mut GroupContext<'_>,
-) -> Decision {
-    let Decision::Command(command) = &decision else { return decision };
-    if command.kind() != CommandKind::CreateLease {
-        return decision;
+) -> Option<Rung> {
+    // A new lease and a start wait until the gates of the group are open; what runs is not touched (R167).
+    match step {
+        Decision::Command(command) => match command.kind() {
+            CommandKind::CreateLease => stalled(record, group)
+                .or_else(|| group.closed_to(record))
+                .or_else(|| occupied(record, group))
+                .or_else(|| take_room(side, group)),
+            CommandKind::StartBootstrap => group.closed_to(record),
+            CommandKind::LookupEndpoint
+            | CommandKind::BootstrapConvergenceObserved
+            | CommandKind::CancelBootstrap
+            | CommandKind::DestroyLease => None,
+        },
+        Decision::Hook(hook) if hook.point == HookPoint::PreStart => group.closed_to(record),
+        Decision::Hook(_)
+        | Decision::Steady
+        | Decision::Wait(_)
+        | Decision::Start(_)
+        | Decision::Move(_) => None,
     }
-    if let Some(taken) = occupied(record, group) {
-        return wait(taken, None);
-    }
-    let Some(left) = group.room.checked_sub(1) else {
-        return wait(group.one_too_many(0), None);
-    };
-    group.room = left;
-    decision
 }
 
-/// A candidate's lease needs room beside the present ones: all together never exceed count and surge (D10).
-pub(super) fn within_spare_room(
-    decision: Decision,
-    record: &NodeRecord,
-    group: &mut GroupContext<'_>,
-) -> Decision {
-    let Decision::Command(command) = &decision else { return decision };
-    if command.kind() != CommandKind::CreateLease {
-        return decision;
-    }
-    if let Some(taken) = occupied(record, group) {
-        return wait(taken, None);
-    }
-    let Some(left) = group.spare.checked_sub(1) else {
-        let surge = group.desired.map_or(0, |d| d.policy.update.surge(d.count));
-        return wait(group.one_too_many(surge), None);
+/// Takes room for a lease, or says why there is none: live, deleting and unaccounted ones never exceed the count, nor
+/// with the candidates count and surge (D10, C4).
+fn take_room(side: Side, group: &mut GroupContext<'_>) -> Option<Rung> {
+    let (room, surge) = match side {
+        Side::Present => (&mut group.room, 0),
+        Side::Second => {
+            (&mut group.spare, group.desired.map_or(0, |d| d.policy.update.surge(d.count)))
+        }
     };
-    group.spare = left;
-    decision
+    let Some(left) = room.checked_sub(1) else { return Some(group.one_too_many(surge)) };
+    *room = left;
+    None
 }
 
 /// Nothing is made under a name that something has which no record accounts for: its provider would refuse it, or two
@@ -60,39 +61,7 @@ pub(super) fn occupied(record: &NodeRecord, group: &GroupContext<'_>) -> Option<
 }
 
 /// Nothing new is made of the revision of an update that stalled; what was made before goes on.
-pub(super) fn past_freeze(
-    decision: Decision,
-    record: &NodeRecord,
-    group: &GroupContext<'_>,
-) -> Decision {
-    let creates = matches!(decision, Decision::Command(NodeManagerCommand::CreateLease(_)));
-    let stalled = group.freeze.filter(|freeze| freeze.is_stalled());
-    let of_it = group.desired.is_some_and(|desired| desired.revision == record.revision);
-    match stalled.filter(|_| creates && of_it) {
-        Some(freeze) => wait(Rung::of_freeze(freeze), None),
-        None => decision,
-    }
-}
-
-/// A new lease and a start wait until the gates of the group are open; what runs is not touched (R167).
-pub(super) fn past_gates(
-    decision: Decision,
-    record: &NodeRecord,
-    group: &mut GroupContext<'_>,
-) -> Decision {
-    let gated = match &decision {
-        Decision::Command(command) => match command.kind() {
-            CommandKind::CreateLease | CommandKind::StartBootstrap => true,
-            CommandKind::LookupEndpoint
-            | CommandKind::BootstrapConvergenceObserved
-            | CommandKind::CancelBootstrap
-            | CommandKind::DestroyLease => false,
-        },
-        Decision::Hook(hook) => hook.point == HookPoint::PreStart,
-        Decision::Steady | Decision::Wait(_) | Decision::Start(_) | Decision::Move(_) => false,
-    };
-    if !gated {
-        return decision;
-    }
-    group.closed_to(record).map_or(decision, |rung| wait(rung, None))
+fn stalled(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rung> {
+    let freeze = group.freeze.filter(|freeze| freeze.is_stalled())?;
+    (group.desired?.revision == record.revision).then(|| Rung::of_freeze(freeze))
 }

@@ -7,13 +7,12 @@ use super::{
     decision::{Decision, GroupContext, wait},
     ladder, probes,
     reason::Rung,
-    room::{past_freeze, past_gates, within_spare_room},
 };
 use crate::{
     desired::{GroupKind, RunNodeGroupSpec},
     fold::Transition,
     limits,
-    observed::{DeleteReason, Freeze, NodeRecord, NodeStage, Second},
+    observed::{DeleteReason, Freeze, NodeRecord, NodeStage, Second, Side},
     time::Timestamp,
 };
 
@@ -35,14 +34,7 @@ pub(super) fn decide(
         .or_else(|| ladder::held_back(record, group, now))
         .or_else(|| probes::gives_up(record, group, now))
         .or_else(|| promotes(second, group, now))
-        .unwrap_or_else(|| {
-            let step = ladder::by_stage(record, group.shape.uuid, now);
-            within_spare_room(
-                past_gates(past_freeze(step, record, group), record, group),
-                record,
-                group,
-            )
-        })
+        .unwrap_or_else(|| ladder::next_step((record, Side::Second), group, now))
 }
 
 /// What a candidate of the slot should be; nothing where none is wanted.

@@ -98,19 +98,19 @@ pub(super) fn awaits_others(
 }
 
 /// A node of another revision that has nothing to do waits for its turn, or for the candidate beside it.
-pub(super) fn or_awaited(
-    decision: Decision,
+pub(super) fn awaited(
+    decision: &Decision,
     record: &NodeRecord,
     wanted: Option<&RunNodeGroupSpec>,
     group: &mut GroupContext<'_>,
-) -> Decision {
+) -> Option<Decision> {
+    let budget = group.budget.as_ref()?;
     let idle = matches!(
-        &decision,
+        decision,
         Decision::Steady | Decision::Wait(Reason { rung: Rung::Stabilising | Rung::Working, .. })
     );
     let outdated = wanted.is_some_and(|wanted| wanted.revision != record.revision);
-    let budget = group.budget.as_ref().filter(|_| idle && outdated);
-    let Some(waits) = budget.map(Budget::waits) else { return decision };
+    let waits = (idle && outdated).then(|| budget.waits())?;
     let until = match decision {
         Decision::Wait(reason) => reason.until,
         Decision::Steady
@@ -125,5 +125,5 @@ pub(super) fn or_awaited(
         None if group.freeze.is_some() => waits,
         None => occupied(record, group).or_else(|| group.unfollowed()).unwrap_or(waits),
     };
-    wait(rung, until)
+    Some(wait(rung, until))
 }
