@@ -2,10 +2,10 @@
 //!
 //! An event that repeats the newest one of its subject raises that one's count instead of adding a row (C18).
 
-use std::{borrow::Cow, fmt};
+use std::{borrow::Cow, fmt, str::FromStr};
 
 use reconciler_core::{
-    id::{GroupId, LogicalNodeId, PassNumber, ProviderName},
+    id::{GroupId, IdError, LogicalNodeId, PassNumber, ProviderName},
     redact::Redacted,
     time::Timestamp,
 };
@@ -31,8 +31,21 @@ impl fmt::Display for Subject {
         match self {
             Self::Run => f.write_str("run"),
             Self::Group(group) => write!(f, "group/{group}"),
-            Self::Slot(slot) => write!(f, "{slot}"),
+            Self::Slot(slot) => slot.fmt(f),
             Self::Provider(provider) => write!(f, "provider/{provider}"),
+        }
+    }
+}
+
+impl FromStr for Subject {
+    type Err = IdError;
+
+    fn from_str(text: &str) -> Result<Self, IdError> {
+        match text.split_once('/') {
+            Some(("group", name)) => name.parse().map(Self::Group),
+            Some(("provider", name)) => name.parse().map(Self::Provider),
+            None if text == "run" => Ok(Self::Run),
+            Some(_) | None => text.parse().map(Self::Slot),
         }
     }
 }

@@ -44,6 +44,9 @@ impl Loop {
 
     /// Judges those anew that wait for what becomes of `slot`.
     pub(crate) fn judge_waiting(&mut self, slot: &LogicalNodeId) {
+        if self.agents.waiting.next_at().is_none() {
+            return;
+        }
         let range = (slot.clone(), 0)..=(slot.clone(), u64::MAX);
         for (until, knock) in self.agents.waiting.take_range(range) {
             self.judge(knock, until);

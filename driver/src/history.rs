@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use checkpoint::event::{EventRow, EventWrite};
 use reconciler_core::{
     id::LogicalNodeId,
     observed::{NodeRecord, StageName},
@@ -20,9 +21,9 @@ const PASSES: usize = 100;
 const EVENTS: usize = 200;
 
 /// The last passes.
-type Passes = Ring<PassEntry, PASSES>;
+type Passes = Ring<Arc<PassEntry>, PASSES>;
 /// The last events.
-type Events = Ring<EventView, EVENTS>;
+type Events = Ring<EventEntry, EVENTS>;
 
 /// The letter of a slot without a record.
 const NOTHING: char = '.';
@@ -35,86 +36,75 @@ pub(crate) struct PassEntry {
     before: Vec<(LogicalNodeId, char)>,
 }
 
+/// One event, its place in the journal, and how often it came in a row. It is put into words for who looks.
+#[derive(Clone, Debug)]
+struct EventEntry {
+    seq: u64,
+    count: u64,
+    event: EventWrite,
+}
+
 /// The last passes and events; cloning shares them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     passes: Passes,
     events: Events,
-}
-
-/// The history as it is written, which knows where the newest event of each subject stands.
-#[derive(Debug, Default)]
-pub(crate) struct Chronicle {
-    history: History,
     next_event: u64,
-    /// How many events were put into the ring.
-    pushed: u64,
-    /// Which of those is the newest of each subject; of those that left the ring some.
-    newest: BTreeMap<String, u64>,
 }
 
-impl Chronicle {
-    /// Takes back the events that the journal shows, newest first.
-    pub(crate) fn restore(events: Vec<EventView>, next_event: u64) -> Self {
+impl History {
+    /// Takes back the events that the journal shows, oldest first; one about nothing that can be named is not shown.
+    pub(crate) fn restore(rows: &[EventRow]) -> Self {
+        let next_event = rows.last().map_or(1, |row| row.seq.saturating_add(1));
         let mut kept = Self { next_event, ..Self::default() };
-        events.into_iter().take(EVENTS).rev().for_each(|event| kept.keep(event));
+        for EventRow { seq, at, pass, subject, kind, text, count, .. } in rows.iter().cloned() {
+            let Ok(subject) = subject.parse() else { continue };
+            let event = EventWrite { subject, kind: kind.into(), text, at, pass };
+            kept.events.push(EventEntry { seq, count, event });
+        }
         kept
-    }
-
-    /// What there is to see of it.
-    pub(crate) const fn history(&self) -> &History {
-        &self.history
     }
 
     /// Notes a pass.
     pub(crate) fn push_pass(&mut self, view: PassView, before: Vec<(LogicalNodeId, char)>) {
-        self.history.passes.push(Arc::new(PassEntry { view, before }));
+        self.passes.push(Arc::new(PassEntry { view, before }));
     }
 
     /// Notes an event; a repeat of the subject's newest one raises its count, as the journal does.
-    pub(crate) fn push_event(&mut self, mut event: EventView) {
-        let age = self.newest.get(&event.subject).and_then(|at| self.age(*at));
-        if let Some(known) = age.and_then(|age| self.history.events.get_mut(age))
-            && (&known.kind, &known.text) == (&event.kind, &event.text)
-        {
-            let known = Arc::make_mut(known);
-            known.count = known.count.saturating_add(1);
-            known.at = event.at;
-            known.pass = event.pass;
-            return;
+    pub(crate) fn push_event(&mut self, event: EventWrite) {
+        let mut shown = self.events.iter().map(|known| &known.event).enumerate();
+        let newest = shown.find(|(_, known)| known.subject == event.subject);
+        let same = newest.filter(|(_, it)| (&it.kind, &it.text) == (&event.kind, &event.text));
+        let age = same.map(|(age, _)| age);
+        drop(shown);
+        match age.and_then(|age| self.events.get_mut(age)) {
+            Some(known) => (known.count, known.event) = (known.count.saturating_add(1), event),
+            None => self.push_new(event),
         }
-        event.seq = self.next_event;
+    }
+
+    /// Notes an event that is no repeat.
+    pub(crate) fn push_new(&mut self, event: EventWrite) {
+        self.events.push(EventEntry { seq: self.next_event, count: 1, event });
         self.next_event = self.next_event.saturating_add(1);
-        self.keep(event);
     }
 
-    fn keep(&mut self, event: EventView) {
-        self.newest.insert(event.subject.clone(), self.pushed);
-        self.history.events.push(Arc::new(event));
-        self.pushed = self.pushed.saturating_add(1);
-        // Now and then, so that a subject costs its share of a look through all of them.
-        if self.newest.len() > EVENTS.saturating_mul(4) {
-            let newest = std::mem::take(&mut self.newest);
-            self.newest = newest.into_iter().filter(|(_, at)| self.age(*at).is_some()).collect();
-        }
-    }
-
-    /// How many events came after the one that was put in as number `at`, as long as it is shown.
-    fn age(&self, at: u64) -> Option<usize> {
-        let later = self.pushed.saturating_sub(at).saturating_sub(1);
-        usize::try_from(later).ok().filter(|age| *age < EVENTS)
-    }
-}
-
-impl History {
     /// The passes, newest first.
     pub(crate) fn passes(&self) -> impl Iterator<Item = &PassView> {
         self.passes.iter().map(|entry| &entry.view)
     }
 
     /// The events, newest first.
-    pub(crate) fn events(&self) -> impl Iterator<Item = &EventView> {
-        self.events.iter()
+    pub(crate) fn events(&self) -> impl Iterator<Item = EventView> {
+        self.events.iter().map(|EventEntry { seq, count, event }| EventView {
+            seq: *seq,
+            at: event.at,
+            pass: event.pass,
+            subject: event.subject.to_string(),
+            kind: event.kind.to_string(),
+            text: event.text.to_string(),
+            count: *count,
+        })
     }
 
     /// The ribbon of every slot whose letter changed in the passes shown; for the others it is one letter.
@@ -184,51 +174,50 @@ mod tests {
 
     use super::*;
 
-    fn event(subject: u64, text: u64) -> EventView {
-        EventView {
-            seq: 0,
+    fn event(subject: u64, text: u64) -> EventWrite {
+        let others = ["run", "group/web", "provider/web"].map(String::from);
+        let other = others.into_iter().nth(usize::try_from(subject).unwrap());
+        EventWrite {
+            subject: other.unwrap_or(format!("web-{subject}")).parse().unwrap(),
+            kind: "probe".into(),
+            text: text.to_string().into(),
             at: Timestamp::default(),
             pass: PassNumber::default(),
-            subject: format!("web-{subject}"),
-            kind: "stage".to_owned(),
-            text: text.to_string(),
-            count: 1,
         }
     }
 
-    /// The plain way: whoever looks for the newest event of a subject looks through all that are shown.
-    fn plainly(shown: &mut Vec<EventView>, next: &mut u64, event: EventView) {
-        let newest = shown.iter_mut().find(|known| known.subject == event.subject);
-        let same =
-            |known: &&mut EventView| (&known.kind, &known.text) == (&event.kind, &event.text);
-        if let Some(known) = newest.filter(same) {
+    /// The plain way, over rows as the journal has them.
+    fn plainly(rows: &mut Vec<EventRow>, event: EventWrite) {
+        let EventWrite { subject, kind, text, at, pass } = event;
+        let (subject, seq) = (subject.to_string(), rows.len() as u64 + 1);
+        let newest = rows.iter_mut().rev().take(EVENTS).find(|row| row.subject == subject);
+        if let Some(known) = newest.filter(|row| row.text == text) {
             known.count += 1;
         } else {
-            shown.insert(0, EventView { seq: *next, ..event });
-            *next += 1;
+            let kind = kind.into();
+            rows.push(EventRow { seq, first_at: at, at, pass, subject, kind, text, count: 1 });
         }
-        shown.truncate(EVENTS);
     }
 
     /// R202: repeats are counted where they stand, however many subjects there are and wherever a driver took over.
     #[test]
     fn a_repeat_of_what_is_shown_is_counted() {
         for subjects in [1, 3, 150, 250, 2_000] {
-            let (mut shown, mut next) = (Vec::new(), 7);
-            let mut chronicle = Chronicle::restore(Vec::new(), next);
+            let (mut rows, mut history) = (Vec::new(), History::restore(&[]));
             for n in 0..3_000_u64 {
-                let one = event((n * n) % subjects, n % 7 / 3);
-                plainly(&mut shown, &mut next, one.clone());
-                chronicle.push_event(one);
-                if n % 1_000 == 999 {
-                    chronicle = Chronicle::restore(shown.clone(), next);
-                    // A driver that takes over counts on what the journal shows, its numbers with it.
-                    let seqs: Vec<u64> = shown.iter().map(|event| event.seq).collect();
-                    assert!(chronicle.history().events().map(|event| event.seq).eq(seqs));
+                let one = event((n * n + n / 5) % subjects, n % 7 / 3);
+                plainly(&mut rows, one.clone());
+                history.push_event(one);
+                if n % 1_000 == 950 {
+                    history = History::restore(&rows);
                 }
             }
-            assert!(chronicle.history().events().eq(&shown), "{subjects}");
-            assert!(chronicle.newest.len() <= EVENTS * 4);
+            let shown = rows.iter().rev().take(EVENTS);
+            let kept = shown.map(|it| (it.seq, it.subject.clone(), it.text.to_string(), it.count));
+            assert!(
+                history.events().map(|it| (it.seq, it.subject, it.text, it.count)).eq(kept),
+                "{subjects}"
+            );
         }
     }
 }

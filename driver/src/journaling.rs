@@ -16,13 +16,17 @@ use reconciler_core::{
 };
 use tracing::Level;
 
-use crate::{pass::Tally, state::State, told::Told, view::EventView};
+use crate::{
+    pass::Tally,
+    state::State,
+    told::{Told, words},
+};
 
 impl State {
     /// Collects everything that changed into `commit`, and closes what is done.
     pub(crate) fn journal_changes(
         &mut self,
-        changed: &BTreeSet<LogicalNodeId>,
+        changed: &[LogicalNodeId],
         now: Timestamp,
         commit: &mut Commit,
         tally: &mut Tally,
@@ -46,18 +50,19 @@ impl State {
         commit.steps.extend(settled.into_iter().map(|s| step_write(s, now)));
         let notes = self.cluster.take_notes();
         tally.failures += notes.iter().filter(|note| note.what.is_failure()).count();
-        for note in &notes {
-            let (subject, kind, text) = (subject(note), note.what.word(), note.what.to_string());
-            // Every step of every node: for the journal, and too much for a log that people read.
-            let is_step = matches!(note.what, NoteKind::Stage { .. } | NoteKind::Reaped);
-            let level = if is_step { Level::DEBUG } else { Level::INFO };
-            self.write_event(
-                Told { level, subject, kind, text: Redacted::new(&text) },
-                now,
-                commit,
-            );
+        commit.events.reserve(notes.len());
+        let pass = self.counters.pass.next();
+        for Note { about, what } in notes {
+            let (subject, kind, text) = (subject(about), what.word().into(), words(&what));
+            let event = EventWrite { subject, kind, text, at: now, pass };
+            if matches!(what, NoteKind::Stage { .. } | NoteKind::Reaped) {
+                self.write_step(event, commit);
+            } else {
+                self.write_news(event, commit);
+            }
         }
-        let groups = changed.iter().map(|slot| &slot.group).chain(self.operations.going_back());
+        let firsts = changed.chunk_by(|a, b| a.group == b.group).filter_map(<[_]>::first);
+        let groups = firsts.map(|slot| &slot.group).chain(self.operations.going_back());
         let groups: BTreeSet<GroupId> = groups.cloned().collect();
         self.close_operations(&groups, now, commit);
     }
@@ -71,26 +76,24 @@ impl State {
         now: Timestamp,
         commit: &mut Commit,
     ) {
-        let text = Redacted::new(text);
-        self.write_event(Told { level: Level::INFO, subject, kind, text }, now, commit);
+        let (text, pass) = (Redacted::new(text), self.counters.pass.next());
+        self.write_news(EventWrite { subject, kind: kind.into(), text, at: now, pass }, commit);
     }
 
     /// Writes one event, keeps it for the lists, and notes it for the log.
-    fn write_event(&mut self, told: Told, now: Timestamp, commit: &mut Commit) {
-        let pass = self.counters.pass.next();
-        let Told { subject, kind, text, .. } = &told;
-        self.history.push_event(EventView {
-            seq: 0,
-            at: now,
-            pass,
-            subject: subject.to_string(),
-            kind: (*kind).to_owned(),
-            text: text.to_string(),
-            count: 1,
-        });
-        let (subject, kind, text) = (subject.clone(), (*kind).into(), text.clone());
-        commit.events.push(EventWrite { subject, kind, text, at: now, pass });
-        self.told.push(told);
+    fn write_news(&mut self, event: EventWrite, commit: &mut Commit) {
+        self.history.push_event(event.clone());
+        self.told.push(Told { level: Level::INFO, event: event.clone() });
+        commit.events.push(event);
+    }
+
+    /// The same for a step of a node: never the one before it again, and too much for a log that people read.
+    fn write_step(&mut self, event: EventWrite, commit: &mut Commit) {
+        self.history.push_new(event.clone());
+        if tracing::enabled!(Level::DEBUG) {
+            self.told.push(Told { level: Level::DEBUG, event: event.clone() });
+        }
+        commit.events.push(event);
     }
 }
 
@@ -126,7 +129,8 @@ impl Untold {
 
     /// Logs what was kept since the last call. A log may be slow: nothing that is decided waits for it.
     pub(crate) fn log(&mut self) {
-        for Told { level, subject, kind, text } in self.kept.drain(..) {
+        for Told { level, event: EventWrite { subject, kind, text, .. } } in self.kept.drain(..) {
+            let kind = kind.as_ref();
             if level == Level::DEBUG {
                 tracing::debug!(%subject, kind, "{text}");
             } else {
@@ -143,10 +147,10 @@ fn step_write(settlement: Settlement, now: Timestamp) -> StepWrite {
 }
 
 /// What a note is about, in the journal's terms.
-fn subject(note: &Note) -> Subject {
-    match &note.about {
-        About::Slot(slot) => Subject::Slot(slot.clone()),
-        About::Group(group) => Subject::Group(group.clone()),
-        About::Provider(provider) => Subject::Provider(provider.clone()),
+fn subject(about: About) -> Subject {
+    match about {
+        About::Slot(slot) => Subject::Slot(slot),
+        About::Group(group) => Subject::Group(group),
+        About::Provider(provider) => Subject::Provider(provider),
     }
 }

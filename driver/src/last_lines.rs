@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use reconciler_core::{id::LogicalNodeId, observed::Side};
+use reconciler_core::{id::LogicalNodeId, observed::Side, time::Timestamp};
 use tokio::time::Instant;
 
 use crate::looping::Loop;
@@ -14,8 +14,8 @@ const BEFORE: Duration = Duration::from_secs(5);
 
 impl Loop {
     /// Brings who is asked of a slot up to who is to join there.
-    pub(crate) fn note_joining(&mut self, slot: &LogicalNodeId) {
-        let (now, record) = (self.now(), self.state.cluster.record(slot));
+    pub(crate) fn note_joining(&mut self, slot: &LogicalNodeId, now: Timestamp) {
+        let record = self.state.cluster.record(slot);
         for side in [Side::Present, Side::Second] {
             let one = record.and_then(|record| record.side(side));
             let Some((one, (session, until))) = one.and_then(|one| Some((one, one.is_unquoted()?)))

@@ -9,7 +9,7 @@ use reconciler_core::{
     id::{AttemptId, LogicalNodeId, ProviderName},
     limits,
     observed::{ClusterState, NodeRecord},
-    time::Millis,
+    time::{Millis, Timestamp},
 };
 
 use crate::{
@@ -85,19 +85,18 @@ impl Loop {
     }
 
     /// Watches the workloads of a slot's attempts, of those that have one, and has them asked by their probes.
-    pub(crate) fn watch(&mut self, slot: &LogicalNodeId) {
+    pub(crate) fn watch(&mut self, slot: &LogicalNodeId, now: Timestamp) {
         if self.state.mode == Mode::Waiting {
             return;
         }
-        let (now, record) = (self.now(), self.state.cluster.record(slot));
+        let record = self.state.cluster.record(slot);
         self.prober.note(slot, record.map(AsRef::as_ref), now);
-        self.note_joining(slot);
+        self.note_joining(slot, now);
         let Some(record) = self.state.cluster.record(slot) else { return };
         for record in record.attempts() {
             if let (Some(lease), Some(workload)) = (record.stage.lease(), record.stage.workload()) {
-                let (lease, workload) = (lease.clone(), workload.clone());
                 let (attempt, provider) = (record.attempt, &record.spec.provider);
-                self.dispatcher.watch(slot.clone(), attempt, provider, lease, workload);
+                self.dispatcher.watch(slot, attempt, provider, lease, workload);
             }
         }
     }
@@ -108,7 +107,7 @@ impl Loop {
             self.state.cluster.groups().flat_map(|(_, g)| g.records().cloned()).collect();
         for record in records {
             self.miss_agents(&record);
-            self.watch(&record.slot);
+            self.watch(&record.slot, self.now());
         }
     }
 

@@ -121,8 +121,7 @@ impl Offline {
 
     /// What happened lately, a line each: of the run, and of a few slots and groups.
     pub fn news(&self) -> Vec<String> {
-        let events: Vec<EventView> = self.recovered.events.iter().rev().map(event_view).collect();
-        shown::news(events.iter())
+        shown::news(self.recovered.events.iter().rev().map(event_view))
     }
 
     /// What the journal says, marked as unattended.
@@ -135,7 +134,7 @@ impl Offline {
             shape: Arc::clone(&state.shape),
             source: state.source,
             who: state.who.clone(),
-            history: state.history.history().clone(),
+            history: state.history.clone(),
             driver: None,
             file: None,
             pass: state.counters.pass,

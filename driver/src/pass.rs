@@ -11,6 +11,7 @@ use reconciler_core::{
     fold::Fact,
     id::{AttemptId, GroupId, LogicalNodeId},
     observed::{ClusterState, Pending, Side},
+    ownership::Admission,
     reconcile::{RolloutChange, reconcile_some},
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -56,8 +57,8 @@ pub(crate) struct PassOutput {
     pub(crate) commit: Option<Commit>,
     /// Attempts to look at by id.
     pub(crate) looks: Vec<(LogicalNodeId, AttemptId)>,
-    /// Slots whose record changed, or is there no more.
-    pub(crate) changed: BTreeSet<LogicalNodeId>,
+    /// Slots whose record changed, or is there no more; in order.
+    pub(crate) changed: Vec<LogicalNodeId>,
     /// Groups whose update failed and is to be taken back, and why.
     pub(crate) reverts: Vec<(GroupId, Redacted)>,
     /// True if the next pass has something to decide already.
@@ -82,8 +83,8 @@ impl State {
             self.fold(fact, now);
         }
         self.cluster.mark_due(now);
-        let mut changed = self.cluster.take_dirty();
-        self.work.extend(changed.iter().cloned());
+        let mut changed = Vec::new();
+        self.take_up_changes(&mut changed);
         // Whatever changed may have freed what others wait for.
         if !changed.is_empty() {
             self.work.extend(std::mem::take(&mut self.short).into_keys());
@@ -94,19 +95,19 @@ impl State {
             Mode::Waiting => Decided::default(),
             Mode::Driving => self.decide(&mut room, now, &mut commit, &mut tally),
         };
-        let decided = self.cluster.take_dirty();
+        let decided = self.take_up_changes(&mut changed);
         // A place that one slot did not take is the next one's.
         let taken = self
             .queued
             .iter()
             .any(|(provider, slots)| !slots.is_empty() && room.left(provider) > 0);
-        let again = !decided.is_empty() || taken;
-        changed.extend(decided.iter().cloned());
-        self.work.extend(decided);
+        let again = decided || taken;
         changed.retain(|slot| !same_record(&before, &self.cluster, slot));
         // What this version brought to its own form is kept so, although nothing happened to it.
         changed.extend(self.cluster.take_migrated());
-        changed.append(&mut self.unwritten);
+        changed.extend(std::mem::take(&mut self.unwritten));
+        changed.sort();
+        changed.dedup();
         self.journal_changes(&changed, now, &mut commit, &mut tally);
         if !changed.is_empty() || tally.effects > 0 {
             let moved = changed.iter().map(|slot| (slot.clone(), letter_of(&before, slot)));
@@ -119,6 +120,15 @@ impl State {
         looks.append(&mut self.looks);
         let commit = (!commit.is_empty()).then_some(commit);
         PassOutput { commit, looks, changed, reverts, again }
+    }
+
+    /// Adds the slots that changed to the worklist and to `changed`; true if there were any.
+    fn take_up_changes(&mut self, changed: &mut Vec<LogicalNodeId>) -> bool {
+        let mut dirty = self.cluster.take_dirty();
+        let any = !dirty.is_empty();
+        changed.extend(dirty.iter().cloned());
+        self.work.append(&mut dirty);
+        any
     }
 
     /// Decides the slots at hand, folds what was decided, and collects the intents.
@@ -154,14 +164,13 @@ impl State {
         for (slot, transition) in plan.take_transitions() {
             tally.transitions += usize::from(self.fold(Fact::Decided { slot, transition }, now));
         }
-        let present = plan.per_node.into_iter().map(|(slot, c)| (slot, Side::Present, c));
-        let second = plan.per_second.into_iter().map(|(slot, c)| (slot, Side::Second, c));
-        let actions: Vec<_> = present.chain(second).collect();
-        self.cover(actions.iter().map(|(slot, ..)| slot), now, commit);
-        for (slot, side, action) in actions {
-            if let Some(mut intent) = self.intend(&slot, side, action, now) {
-                intent.admission = gate.admitted.remove(&(slot, side)).map(Box::new);
-                commit.intents.push(intent);
+        self.cover(plan.per_node.iter().chain(&plan.per_second).map(|(slot, _)| slot), now, commit);
+        for (side, actions) in [(Side::Present, plan.per_node), (Side::Second, plan.per_second)] {
+            commit.intents.reserve(actions.len());
+            for (slot, action) in actions {
+                let at = (slot, side);
+                let admission = gate.admitted.remove(&at).map(Box::new);
+                commit.intents.extend(self.intend(at, action, admission, now));
             }
         }
         tally.effects = commit.intents.len();
@@ -195,13 +204,13 @@ impl State {
         }
         self.parked.release(&self.cluster, &self.shape, &mut slots);
         for (provider, queue) in &mut self.queued {
-            for slot in &slots {
-                queue.remove(slot);
+            // A burst is served from its front: those with news are mostly ahead of all who wait.
+            if let Some(first) = queue.first().cloned() {
+                for slot in slots.range(first..) {
+                    queue.remove(slot);
+                }
             }
-            for _ in 0..room.left(provider) {
-                let Some(slot) = queue.pop_first() else { break };
-                slots.insert(slot);
-            }
+            slots.extend(std::iter::from_fn(|| queue.pop_first()).take(room.left(provider)));
         }
         slots
     }
@@ -223,13 +232,13 @@ impl State {
     /// Turns a command or a hook into the intent of a step, and marks its record as waiting for it.
     fn intend(
         &mut self,
-        slot: &LogicalNodeId,
-        side: Side,
+        (slot, side): (LogicalNodeId, Side),
         action: Action,
+        admission: Option<Box<Admission>>,
         now: Timestamp,
     ) -> Option<Intent> {
         let operation = self.operations.of(&slot.group)?;
-        let record = self.cluster.record(slot)?.side(side)?;
+        let record = self.cluster.record(&slot)?.side(side)?;
         let kind = action.kind();
         let (attempt, provider) = (record.attempt, record.spec.provider.clone());
         let timeout = action.timeout(&record.policy);
@@ -243,8 +252,6 @@ impl State {
             return None;
         }
         self.counters.step = step.next();
-        let slot = slot.clone();
-        let admission = None;
         Some(Intent {
             operation,
             step,

@@ -216,7 +216,7 @@ impl State {
         let plan = planner.plan()?;
         if !consent.covers(&plan) {
             let present = planner.view_of(&plan);
-            let moved = self.shown.moved(consent.hash, &present, self.history.history().events());
+            let moved = self.shown.moved(consent.hash, &present, self.history.events());
             return Err(Refusal { moved, ..stale("what the plan was made from has changed") });
         }
         guarding::check(planner.demanded(&plan)?.as_ref(), source.typed.as_deref())?;

@@ -144,7 +144,7 @@ impl State {
             shape: Arc::clone(&self.shape),
             source: self.source,
             who: self.who.clone(),
-            history: self.history.history().clone(),
+            history: self.history.clone(),
             driver: Some(driver.clone()),
             file: file.cloned(),
             pass: self.counters.pass,

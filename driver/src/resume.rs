@@ -29,7 +29,7 @@ use reconciler_core::{
 
 use crate::{
     capacity::Declared,
-    history::Chronicle,
+    history::History,
     operations::{Operations, Unread},
     shown::Shown,
     state::{Counters, Mode, State},
@@ -68,8 +68,6 @@ impl State {
             .open_operations
             .iter()
             .map(|open| (open.row.group.clone(), (&open.row).into()));
-        let next_event = recovered.events.last().map_or(1, |event| event.seq.saturating_add(1));
-        let events = recovered.events.iter().rev().map(event_view).collect();
         let mut state = Self {
             cluster,
             shape,
@@ -90,7 +88,7 @@ impl State {
             queued: BTreeMap::new(),
             parked: Parked::default(),
             requeue_at: None,
-            history: Chronicle::restore(events, next_event),
+            history: History::restore(&recovered.events),
             totals: Totals::default(),
             shown: Shown::default(),
             told: Vec::new(),

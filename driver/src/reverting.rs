@@ -1,7 +1,7 @@
 //! What is done to an update that is under way: paused, let go on, taken back by an operator or, when it failed, by
 //! the driver itself under a plan of its own (D4, D10).
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use checkpoint::store::Commit;
 use reconciler_core::{
@@ -83,7 +83,7 @@ impl State {
         }
         if changed {
             // The pause is durable before anyone is told of it; the slots that it marked are the next pass's.
-            self.journal_changes(&BTreeSet::new(), now, commit, &mut Tally::default());
+            self.journal_changes(&[], now, commit, &mut Tally::default());
         }
     }
 

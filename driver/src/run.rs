@@ -253,7 +253,7 @@ impl Loop {
             if self.state.cluster.record(slot).is_none() {
                 self.dispatcher.forget(slot, self.state.fence);
             }
-            self.watch(slot);
+            self.watch(slot, now);
             self.judge_waiting(slot);
         }
         self.news.next_step = output.again && self.state.mode == Mode::Driving;

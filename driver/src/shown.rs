@@ -32,11 +32,11 @@ impl Shown {
 
     /// What moved between the plan with `hash` and the `present` one, a line each; where that plan was not shown here,
     /// the newest of `events`.
-    pub(crate) fn moved<'a>(
+    pub(crate) fn moved(
         &self,
         hash: PlanHash,
         present: &PlanView,
-        events: impl Iterator<Item = &'a EventView>,
+        events: impl Iterator<Item = EventView>,
     ) -> Vec<String> {
         let mut lines = vec![
             format!("the live generation is {}", present.base),
@@ -54,8 +54,8 @@ impl Shown {
 }
 
 /// What happened lately, by `events` from the newest on: of the run, and of each of a few others, the last.
-pub(crate) fn news<'a>(events: impl Iterator<Item = &'a EventView>) -> Vec<String> {
-    let mut last: Vec<&EventView> = Vec::new();
+pub(crate) fn news(events: impl Iterator<Item = EventView>) -> Vec<String> {
+    let mut last: Vec<EventView> = Vec::new();
     for event in events {
         let known = last.iter().any(|known| known.subject == event.subject);
         let is_of_run = event.subject == Subject::Run.to_string();
@@ -67,5 +67,5 @@ pub(crate) fn news<'a>(events: impl Iterator<Item = &'a EventView>) -> Vec<Strin
         let EventView { subject, kind, text, .. } = event;
         format!("lately: {subject}: {kind}: {text}")
     };
-    last.into_iter().map(line).collect()
+    last.iter().map(line).collect()
 }

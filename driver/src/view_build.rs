@@ -67,7 +67,7 @@ fn run_view(published: &Published) -> RunView {
         holds: holds(published),
         outstanding: outlook.outstanding.iter().map(|one| outstanding(published, one)).collect(),
         passes: history.passes().cloned().collect(),
-        events: history.events().cloned().collect(),
+        events: history.events().collect(),
         orphans: published.orphans(),
         providers: cluster
             .providers()
@@ -182,7 +182,7 @@ fn cause(published: &Published, one: &Outstanding) -> Option<String> {
     last_error(published.cluster.record(slot)?).or_else(|| {
         let subject = checkpoint::event::Subject::Slot(slot.clone()).to_string();
         let mut events = published.history.events();
-        Some(events.find(|told| told.kind == "failure" && told.subject == subject)?.text.clone())
+        Some(events.find(|told| told.kind == "failure" && told.subject == subject)?.text)
     })
 }
 

@@ -11,16 +11,17 @@ use std::{
 };
 
 use checkpoint::{
-    operation::OperationWrite,
     owner::OwnerClaim,
     record::{RecordWrite, ShapeRow, ShapeSource},
-    store::{Commit, Committed, Journal, MemoryStore, Store, Ticket},
+    store::{Commit, Committed, Journal, Store, Ticket},
 };
 use driver::{StoreWake, system_clock};
 use reconciler_core::{
     desired::{
         BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NodeSpec, Policy, RunNodeGroupSpec,
     },
+    durable::Durable,
+    effect::Intent,
     id::{Generation, PlanHash, RunName, Uuid},
     observed::NodeRecord,
     time::Millis,
@@ -56,22 +57,11 @@ impl Store for Forgetful {
 
     fn poll(&mut self) -> Option<Committed> {
         let (ticket, commit) = self.queue.pop_front()?;
-        // Intents are made durable by a real store; this one has never heard of any other commit.
-        let mut operations: Vec<_> =
-            commit.intents.iter().map(|i| (i.operation, &i.slot)).collect();
-        operations.dedup_by_key(|(id, _)| *id);
-        let open = |(id, slot): (_, &reconciler_core::id::LogicalNodeId)| OperationWrite::Open {
-            id,
-            group: slot.group.clone(),
-            plan: PlanHash::of(b"bench"),
-            goals: String::new(),
-            compensation: None,
+        let seal = |intent: Intent| {
+            let Intent { operation, step, fence, .. } = intent;
+            Durable::seal(intent, operation, step, fence)
         };
-        let operations = operations.into_iter().map(open).collect();
-        let mut store = MemoryStore::new();
-        let commit = Commit { operations, intents: commit.intents, ..Commit::default() };
-        store.submit(commit);
-        store.poll().map(|done| Committed { ticket, ..done })
+        Some(Committed { ticket, result: Ok(commit.intents.into_iter().map(seal).collect()) })
     }
 
     fn is_used(&self, _hash: &PlanHash) -> bool {

@@ -97,7 +97,10 @@ impl Rig {
         let handle = driver.handle();
         let task = tokio::spawn(driver.run());
         let shape = ground::shape(n)?;
-        let slots = shape.expand().into_iter().map(|spec| spec.slot).collect();
+        let slots = shape.groups().flat_map(|group| {
+            (0..group.count).map(|index| LogicalNodeId::new(group.group.clone(), index))
+        });
+        let slots = slots.collect();
         let calls = tokio::sync::Mutex::new(calls);
         let rig = Self { handle, provider, calls, task, slots, steps, home };
         rig.settled().await?;

@@ -40,6 +40,9 @@ impl Bucket {
 
     /// Waits until a call may go out, and counts it.
     pub(super) async fn take(&self) {
+        if self.rate.is_none() && self.level().paused_until.is_none() {
+            return;
+        }
         let _turn = self.turn.lock().await;
         while let Some(until) = self.try_take(Instant::now()) {
             tokio::time::sleep_until(until).await;

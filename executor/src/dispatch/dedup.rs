@@ -53,7 +53,7 @@ pub(super) enum Admission {
 /// The steps that are under way, and the last results.
 #[derive(Default)]
 pub(super) struct Ledger {
-    steps: BTreeMap<StepId, (Identity, Option<EffectReport>)>,
+    steps: BTreeMap<StepId, Box<(Identity, Option<EffectReport>)>>,
     done: VecDeque<StepId>,
     forgotten_to: Option<StepId>,
 }
@@ -61,7 +61,7 @@ pub(super) struct Ledger {
 impl Ledger {
     /// Notes that a step came in, and says what to do with it.
     pub(super) fn admit(&mut self, identity: &Identity) -> Admission {
-        match self.steps.get(&identity.step) {
+        match self.steps.get(&identity.step).map(AsRef::as_ref) {
             Some((known, _)) if known != identity => Admission::Reused,
             Some((_, None)) => Admission::UnderWay,
             Some((_, Some(report))) => Admission::Done(Box::new(report.clone())),
@@ -69,7 +69,7 @@ impl Ledger {
                 Admission::Forgotten
             }
             None => {
-                self.steps.insert(identity.step, (identity.clone(), None));
+                self.steps.insert(identity.step, Box::new((identity.clone(), None)));
                 Admission::Fresh
             }
         }
@@ -79,7 +79,9 @@ impl Ledger {
     ///
     /// A refusal of another request under the same number is not the step's result.
     pub(super) fn settle(&mut self, identity: &Identity, report: &EffectReport) {
-        let Some((known, result)) = self.steps.get_mut(&report.step) else { return };
+        let Some((known, result)) = self.steps.get_mut(&report.step).map(AsMut::as_mut) else {
+            return;
+        };
         if known != identity {
             return;
         }

@@ -1,5 +1,7 @@
 //! What waits for its turn at a provider, and the lane that it waits in.
 
+use std::sync::Arc;
+
 use reconciler_core::{
     effect::{ActionKind, CommandKind, Intent},
     id::{AttemptId, LogicalNodeId, SessionId},
@@ -9,7 +11,7 @@ use reconciler_core::{
 /// Something that waits for its turn at a provider.
 pub(super) enum Job {
     /// An effect that was admitted.
-    Effect(Box<Intent>),
+    Effect(Arc<Intent>),
     /// A listing.
     List,
     /// A look by id.

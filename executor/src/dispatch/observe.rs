@@ -3,19 +3,24 @@
 //! What a listing or a look does when its turn has come stands in `look`.
 
 use std::{
-    collections::BTreeSet,
+    collections::HashSet,
     sync::{Arc, MutexGuard, PoisonError, atomic::Ordering},
     time::Duration,
 };
 
 use reconciler_core::{
     effect::{Listing, Look},
-    id::{AttemptId, Fence, LogicalNodeId, ProviderName, SessionId, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ProviderName, SessionId},
     observed::{Handle, LeaseFacts},
     redact::Redacted,
 };
 
-use super::{job::Job, report::Report, run::Dispatcher, shared::Shared};
+use super::{
+    job::Job,
+    report::Report,
+    run::Dispatcher,
+    shared::{Mark, Shared},
+};
 
 impl Dispatcher {
     /// Lists a provider, unless a listing of it is waiting or under way already; answers with `Report::Listed`.
@@ -92,17 +97,18 @@ impl Dispatcher {
     /// A workload that is watched already is not watched twice.
     pub fn watch(
         &self,
-        slot: LogicalNodeId,
+        slot: &LogicalNodeId,
         attempt: AttemptId,
         provider: &ProviderName,
-        lease: LeaseFacts,
-        workload: Handle,
+        lease: &LeaseFacts,
+        workload: &Handle,
     ) {
         let Some(ground) = self.shared.grounds.get(provider) else { return };
-        let mark = (attempt.uuid, workload.clone());
-        if self.shared.is_closed() || !self.shared.watched().insert(mark.clone()) {
+        let mark = || Mark(attempt.uuid, workload.clone());
+        if self.shared.is_closed() || !self.shared.watched().insert(mark()) {
             return;
         }
+        let (slot, lease, workload, mark) = (slot.clone(), lease.clone(), workload.clone(), mark());
         let provider = Arc::clone(&ground.provider);
         let watched = Watched { shared: Arc::clone(&self.shared), mark };
         tokio::spawn(async move {
@@ -118,7 +124,7 @@ impl Dispatcher {
 /// A workload that is watched; dropped, it is watched no more.
 struct Watched {
     shared: Arc<Shared>,
-    mark: (Uuid, Handle),
+    mark: Mark,
 }
 
 impl Watched {
@@ -143,7 +149,7 @@ impl Shared {
         tokio::spawn(async move { (shared.report)(report) });
     }
 
-    fn watched(&self) -> MutexGuard<'_, BTreeSet<(Uuid, Handle)>> {
+    fn watched(&self) -> MutexGuard<'_, HashSet<Mark>> {
         self.watched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

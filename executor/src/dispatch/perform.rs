@@ -4,10 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{
-        Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport,
-        EffectResult, FailureClass, Intent, Look, NodeManagerCommand,
+        Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectResult,
+        FailureClass, Intent, Look, NodeManagerCommand,
     },
-    observed::LeaseFacts,
+    id::SessionId,
     redact::Redacted,
 };
 
@@ -15,56 +15,42 @@ use super::{
     deadline::{Finish, TIMEOUT_MAX, within},
     ground::Ground,
     look::{LOOK_TIMEOUT, seen},
-    report::Report,
+    report::{Report, ReportSink},
     shared::Shared,
 };
 use crate::seam::{EffectContext, Provider, SessionSink, StartRequest};
 
-/// Performs `intent` and says what became of it.
+/// Performs `intent`: what became of it, and what a look showed where one was called for.
 pub(super) async fn perform(
-    shared: &Arc<Shared>,
-    ground: &Arc<Ground>,
-    intent: Intent,
-) -> EffectReport {
-    let lease = intent.action.lease().cloned();
-    let report = EffectReport {
-        step: intent.step,
-        slot: intent.slot.clone(),
-        attempt: intent.attempt,
-        command: intent.action.kind(),
-        result: Ok(EffectOutcome::Closed),
-        look: None,
-    };
-    let refusal = match fenced(shared, &intent) {
-        None => preflight(shared, ground, &intent).await,
-        refusal => refusal,
-    };
-    let result = match refusal {
-        Some(refusal) => return EffectReport { result: Err(refusal), ..report },
-        None => normalised(report.command, effect(shared, ground, intent).await),
-    };
+    shared: &Shared,
+    ground: &Ground,
+    intent: &Arc<Intent>,
+) -> (EffectResult, Option<Look>) {
+    if let Some(refusal) = fenced(shared, intent) {
+        return (Err(refusal), None);
+    }
+    if let Some(refusal) = preflight(shared, ground, intent).await {
+        return (Err(refusal), None);
+    }
+    let kind = intent.action.kind();
+    let result = normalised(kind, effect(shared, ground, Arc::clone(intent)).await);
     if let Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) = &result {
         ground.bucket.pause(Duration::from_millis(retry_after.get()));
     }
-    let look = if report.command == CommandKind::DestroyLease || wants_look(&result) {
-        ground.bucket.charge();
-        Some(look(shared, ground, &report, lease).await)
-    } else {
-        None
-    };
-    EffectReport { result, look, ..report }
+    if kind != CommandKind::DestroyLease && !wants_look(&result) {
+        return (result, None);
+    }
+    ground.bucket.charge();
+    let look = look(shared, ground, Arc::clone(intent)).await;
+    (result, Some(look))
 }
 
-/// Looks at one attempt; whatever goes wrong, nothing is claimed.
-async fn look(
-    shared: &Shared,
-    ground: &Ground,
-    report: &EffectReport,
-    lease: Option<LeaseFacts>,
-) -> Look {
-    let (run, slot, attempt) = (shared.run, report.slot.clone(), report.attempt);
-    let provider = Arc::clone(&ground.provider);
-    let work = async move { provider.inspect(run, &slot, attempt, lease.as_ref()).await };
+/// Looks at the attempt of `intent`; whatever goes wrong, nothing is claimed.
+async fn look(shared: &Shared, ground: &Ground, intent: Arc<Intent>) -> Look {
+    let (run, provider) = (shared.run, Arc::clone(&ground.provider));
+    let work = async move {
+        provider.inspect(run, &intent.slot, intent.attempt, intent.action.lease()).await
+    };
     seen(within(LOOK_TIMEOUT, work).await)
 }
 
@@ -88,12 +74,12 @@ async fn preflight(shared: &Shared, ground: &Ground, intent: &Intent) -> Option<
     None
 }
 
-async fn effect(shared: &Arc<Shared>, ground: &Arc<Ground>, intent: Intent) -> EffectResult {
+async fn effect(shared: &Shared, ground: &Ground, intent: Arc<Intent>) -> EffectResult {
     let timeout = Duration::from_millis(intent.timeout.get()).min(TIMEOUT_MAX);
-    let sink = session_sink(shared, &intent);
+    let report = Arc::clone(&shared.report);
     let ctx = EffectContext {
         run: shared.run,
-        slot: intent.slot,
+        slot: intent.slot.clone(),
         attempt: intent.attempt,
         operation: intent.operation,
         step: intent.step,
@@ -102,7 +88,7 @@ async fn effect(shared: &Arc<Shared>, ground: &Arc<Ground>, intent: Intent) -> E
         deadline: (tokio::time::Instant::now() + timeout).into_std(),
     };
     let provider = Arc::clone(&ground.provider);
-    let work = async move { perform_action(provider.as_ref(), &ctx, intent.action, sink).await };
+    let work = async move { call(provider.as_ref(), &ctx, &intent.action, report).await };
     match within(timeout, work).await {
         Finish::Done(result) => result,
         Finish::Late(rest) => {
@@ -117,52 +103,50 @@ async fn effect(shared: &Arc<Shared>, ground: &Arc<Ground>, intent: Intent) -> E
     }
 }
 
-async fn perform_action(
-    provider: &dyn Provider,
-    ctx: &EffectContext,
-    action: Action,
-    sink: SessionSink,
-) -> EffectResult {
-    match action {
-        Action::Command(command) => call(provider, ctx, command, sink).await,
-        Action::Hook(run) => {
-            provider.run_hook(ctx, &run).await?;
-            Ok(EffectOutcome::Hooked(run.point))
-        }
-    }
-}
-
 async fn call(
     provider: &dyn Provider,
     ctx: &EffectContext,
-    command: NodeManagerCommand,
-    sink: SessionSink,
+    action: &Action,
+    report: ReportSink,
 ) -> EffectResult {
+    let command = match action {
+        Action::Command(command) => command,
+        Action::Hook(run) => {
+            provider.run_hook(ctx, run).await?;
+            return Ok(EffectOutcome::Hooked(run.point));
+        }
+    };
     match command {
         NodeManagerCommand::CreateLease(request) => {
-            let leased = provider.create_lease(ctx, &request).await?;
+            let leased = provider.create_lease(ctx, request).await?;
             Ok(EffectOutcome::Leased { lease: leased.lease, endpoint: leased.endpoint })
         }
         NodeManagerCommand::LookupEndpoint(lease) => {
-            Ok(EffectOutcome::Endpoint(provider.lookup_endpoint(ctx, &lease).await?))
+            Ok(EffectOutcome::Endpoint(provider.lookup_endpoint(ctx, lease).await?))
         }
         NodeManagerCommand::StartBootstrap { request, lease, endpoint, session, timeout } => {
-            let timeout = Duration::from_millis(timeout.get());
-            let start = StartRequest { request, lease, endpoint, session, timeout };
+            let start = StartRequest {
+                request: request.clone(),
+                lease: lease.clone(),
+                endpoint: endpoint.clone(),
+                session: *session,
+                timeout: Duration::from_millis(timeout.get()),
+            };
+            let sink = session_sink(report, ctx, *session);
             let workload = provider.start_bootstrap(ctx, &start, sink).await?;
             Ok(EffectOutcome::Started { workload })
         }
         NodeManagerCommand::BootstrapConvergenceObserved { lease, workload, session: _ } => {
-            provider.complete_bootstrap(ctx, &lease, &workload).await?;
+            provider.complete_bootstrap(ctx, lease, workload).await?;
             Ok(EffectOutcome::Closed)
         }
         NodeManagerCommand::CancelBootstrap { lease, workload, grace, session: _ } => {
             let grace = Duration::from_millis(grace.get());
-            provider.cancel_bootstrap(ctx, &lease, &workload, grace).await?;
+            provider.cancel_bootstrap(ctx, lease, workload, grace).await?;
             Ok(EffectOutcome::Cancelled)
         }
         NodeManagerCommand::DestroyLease(lease) => {
-            provider.destroy_lease(ctx, &lease).await?;
+            provider.destroy_lease(ctx, lease).await?;
             Ok(EffectOutcome::Released)
         }
     }
@@ -189,12 +173,8 @@ fn wants_look(result: &EffectResult) -> bool {
     })
 }
 
-fn session_sink(shared: &Arc<Shared>, intent: &Intent) -> SessionSink {
-    let Action::Command(NodeManagerCommand::StartBootstrap { session, .. }) = &intent.action else {
-        return Arc::new(|_| {});
-    };
-    let (report, slot) = (Arc::clone(&shared.report), intent.slot.clone());
-    let (attempt, session) = (intent.attempt, *session);
+fn session_sink(report: ReportSink, ctx: &EffectContext, session: SessionId) -> SessionSink {
+    let (slot, attempt) = (ctx.slot.clone(), ctx.attempt);
     Arc::new(move |observation| {
         report(Report::Session { slot: slot.clone(), attempt, session, observation });
     })

@@ -15,7 +15,7 @@ use std::{
 
 use reconciler_core::{
     durable::Durable,
-    effect::{EffectFailure, EffectReport, FailureClass, Intent},
+    effect::{EffectFailure, EffectReport, EffectResult, FailureClass, Intent, Look},
     id::{ProviderName, Uuid},
     limits,
 };
@@ -94,7 +94,7 @@ impl Dispatcher {
     /// Takes an intent whose record stands on disk; never blocks. What became of it is reported, once.
     pub fn dispatch(&self, intent: Durable<Intent>) {
         let proven = (intent.operation(), intent.step(), intent.fence());
-        let intent = intent.redeem();
+        let intent = Arc::new(intent.redeem());
         let claimed = (intent.operation, intent.step, intent.fence);
         let identity = Identity::of(&intent);
         let shared = &self.shared;
@@ -178,14 +178,14 @@ impl Shared {
         }
     }
 
-    fn accept(self: &Arc<Self>, intent: Intent) {
+    fn accept(self: &Arc<Self>, intent: Arc<Intent>) {
         self.count_in(&intent.provider);
         let Some(ground) = self.grounds.get(&intent.provider) else {
             let message = format!("there is no provider `{}`", intent.provider);
             let refusal = definite(FailureClass::Invalid, &message);
             return self.refuse(Identity::of(&intent), refusal);
         };
-        self.queue(ground, Job::Effect(Box::new(intent)));
+        self.queue(ground, Job::Effect(intent));
         if self.is_closed() {
             // Also right for one that was queued just after the shutdown emptied the lanes.
             self.refuse_waiting();
@@ -202,11 +202,7 @@ impl Shared {
                 continue;
             }
             if let Some(job) = ground.lane(kind).pop() {
-                let (shared, ground) = (Arc::clone(self), Arc::clone(ground));
-                tokio::spawn(async move {
-                    shared.work(&ground, job).await;
-                    drop(permits);
-                });
+                Arc::clone(self).start(Arc::clone(ground), job, permits);
             }
         }
     }
@@ -227,21 +223,27 @@ impl Shared {
         Some((own, common))
     }
 
-    async fn work(self: &Arc<Self>, ground: &Arc<Ground>, job: Job) {
+    /// Starts a task for `job`, each kind with a future of its own: one for all would be as large as the largest.
+    fn start(self: Arc<Self>, ground: Arc<Ground>, job: Job, permits: Permits) {
         match job {
-            Job::Effect(intent) => {
-                let identity = Identity::of(&intent);
-                let report = perform(self, ground, *intent).await;
-                self.answer(&identity, report);
-            }
-            Job::List => look::list(self, ground).await,
-            Job::Look { slot, attempt, lease } => {
-                look::look(self, ground, slot, attempt, lease).await;
-            }
-            Job::LastLines { slot, attempt, session, lease } => {
-                look::last_lines(self, ground, (slot, attempt, session), lease).await;
-            }
-        }
+            Job::Effect(intent) => tokio::spawn(async move {
+                let _held = permits;
+                let (result, look) = perform(&self, &ground, &intent).await;
+                self.answer(&Identity::of(&intent), result, look);
+            }),
+            Job::List => tokio::spawn(async move {
+                let _held = permits;
+                look::list(&self, &ground).await;
+            }),
+            Job::Look { slot, attempt, lease } => tokio::spawn(async move {
+                let _held = permits;
+                look::look(&self, &ground, slot, attempt, lease).await;
+            }),
+            Job::LastLines { slot, attempt, session, lease } => tokio::spawn(async move {
+                let _held = permits;
+                look::last_lines(&self, &ground, (slot, attempt, session), lease).await;
+            }),
+        };
     }
 
     fn refuse_waiting(self: &Arc<Self>) {
@@ -260,17 +262,7 @@ impl Shared {
     /// Answers a step without its effect; from a task of its own, as the caller may hold what the report needs.
     fn refuse(self: &Arc<Self>, identity: Identity, refusal: EffectFailure) {
         let shared = Arc::clone(self);
-        tokio::spawn(async move {
-            let report = EffectReport {
-                step: identity.step,
-                slot: identity.slot.clone(),
-                attempt: identity.attempt,
-                command: identity.kind,
-                result: Err(refusal),
-                look: None,
-            };
-            shared.answer(&identity, report);
-        });
+        tokio::spawn(async move { shared.answer(&identity, Err(refusal), None) });
     }
 
     fn count_in(&self, provider: &ProviderName) {
@@ -280,14 +272,18 @@ impl Shared {
         }
     }
 
-    fn answer(&self, identity: &Identity, report: EffectReport) {
+    fn answer(&self, identity: &Identity, result: EffectResult, look: Option<Look>) {
+        let Identity { step, attempt, kind: command, .. } = *identity;
+        let slot = identity.slot.clone();
+        let report = EffectReport { step, slot, attempt, command, result, look };
         self.ledger().settle(identity, &report);
         // The place is free before anybody hears of it: nothing else would wake a pass that found it taken.
         if let Some(ground) = self.grounds.get(&identity.provider) {
             ground.in_flight.fetch_sub(1, Ordering::SeqCst);
         }
         (self.report)(Report::Effect(report));
-        self.in_flight.fetch_sub(1, Ordering::SeqCst);
-        self.settled.notify_waiters();
+        if self.in_flight.fetch_sub(1, Ordering::SeqCst) == 1 {
+            self.settled.notify_waiters();
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! What the dispatcher's tasks have in common: the run, the grounds, what is under way, where reports go.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, HashSet},
+    hash::{Hash, Hasher},
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -27,7 +28,7 @@ pub(super) struct Shared {
     pub(super) report: ReportSink,
     pub(super) preflights: Vec<Arc<dyn Preflight>>,
     pub(super) grounds: BTreeMap<ProviderName, Arc<Ground>>,
-    pub(super) watched: Mutex<BTreeSet<(Uuid, Handle)>>,
+    pub(super) watched: Mutex<HashSet<Mark>>,
     pub(super) parallelism: usize,
     pub(super) permits: Arc<Semaphore>,
     pub(super) ledger: Mutex<Ledger>,
@@ -44,5 +45,15 @@ impl Shared {
 
     pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A workload of an attempt. Attempts have one at a time, so it is found by its attempt.
+#[derive(PartialEq, Eq)]
+pub(super) struct Mark(pub(super) Uuid, pub(super) Handle);
+
+impl Hash for Mark {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write(self.0.as_bytes());
     }
 }

@@ -18,6 +18,8 @@ impl Secrets {
     /// `report` with texts that may be kept and shown.
     pub(crate) fn report(&self, report: Report) -> Report {
         match report {
+            // Most reports are of this kind, and have no text.
+            Report::Effect(EffectReport { result: Ok(_), look: None, .. }) => report,
             Report::Effect(EffectReport { step, slot, attempt, command, result, look }) => {
                 let text = self.of(&slot.group);
                 let result = result.map_err(|mut failure| {

@@ -340,7 +340,7 @@ async fn a_workload_is_watched_once() {
     let mut rig = Rig::over(&fake, 4);
     let watch = |rig: &Rig| {
         let (slot, attempt) = (slot(0), attempt(&slot(0)));
-        rig.dispatcher.watch(slot, attempt, &name("fake"), lease(), Handle::default());
+        rig.dispatcher.watch(&slot, attempt, &name("fake"), &lease(), &Handle::default());
     };
     watch(&rig);
     watch(&rig);
