@@ -3,7 +3,7 @@
 use std::{error::Error, fmt::Write as _, str::FromStr};
 
 use reconciler_core::{checkpoint::Direction, id::Uuid, time::Timestamp};
-use rusqlite::{Row, types::Type};
+use rusqlite::{Row, RowIndex, types::Type};
 
 /// A 64-bit number as a column; every value has its own image, so nothing is clamped.
 pub(crate) const fn num(raw: u64) -> i64 {
@@ -16,12 +16,15 @@ pub(crate) const fn time(at: Timestamp) -> i64 {
 }
 
 /// Reads a 64-bit number.
-pub(crate) fn number(row: &Row<'_>, column: &str) -> rusqlite::Result<u64> {
+pub(crate) fn number(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<u64> {
     row.get::<_, i64>(column).map(i64::cast_unsigned)
 }
 
 /// Reads a time that may not have come yet.
-pub(crate) fn time_if_any(row: &Row<'_>, column: &str) -> rusqlite::Result<Option<Timestamp>> {
+pub(crate) fn time_if_any(
+    row: &Row<'_>,
+    column: impl RowIndex,
+) -> rusqlite::Result<Option<Timestamp>> {
     let raw = row.get::<_, Option<i64>>(column)?;
     Ok(raw.map(|raw| Timestamp::from_millis(raw.cast_unsigned())))
 }
@@ -35,7 +38,7 @@ pub(crate) fn misread(
 }
 
 /// Reads a text that has a type of its own.
-pub(crate) fn parsed<T>(row: &Row<'_>, column: &str) -> rusqlite::Result<T>
+pub(crate) fn parsed<T>(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<T>
 where
     T: FromStr,
     T::Err: Error + Send + Sync + 'static,
@@ -45,7 +48,7 @@ where
 }
 
 /// Reads a text that has a type of its own, if there is one.
-pub(crate) fn parsed_if_any<T>(row: &Row<'_>, column: &str) -> rusqlite::Result<Option<T>>
+pub(crate) fn parsed_if_any<T>(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<Option<T>>
 where
     T: FromStr,
     T::Err: Error + Send + Sync + 'static,
@@ -62,7 +65,7 @@ pub(crate) fn direction(row: &Row<'_>) -> rusqlite::Result<Direction> {
 }
 
 /// Reads 16 bytes as a UUID.
-pub(crate) fn uuid(row: &Row<'_>, column: &str) -> rusqlite::Result<Uuid> {
+pub(crate) fn uuid(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<Uuid> {
     row.get(column).map(Uuid::from_bytes)
 }
 

@@ -164,45 +164,45 @@ fn sum_of(row: &Ownership, admission: Option<&[u8]>) -> i64 {
     ])
 }
 
-/// One row.
+/// One row, by the places that [`put`] gives its columns: names would be searched for anew in each row.
 pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ownership> {
-    let admission = row.get_ref("admission")?.as_blob_or_null()?;
+    let admission = row.get_ref(15)?.as_blob_or_null()?;
     let admitted = admission.map(serde_json::from_slice).transpose();
-    let finalizers = Finalizers::of_parts(state(row, "dependents")?, state(row, "absence")?);
+    let finalizers = Finalizers::of_parts(state(row, 13)?, state(row, 14)?);
     let held = Ownership {
         identity: Identity {
-            slot: parsed(row, "slot")?,
+            slot: parsed(row, 0)?,
             attempt: AttemptId {
-                ordinal: AttemptOrdinal::new(number(row, "ordinal")?),
-                uuid: uuid(row, "attempt")?,
+                ordinal: AttemptOrdinal::new(number(row, 1)?),
+                uuid: uuid(row, 2)?,
             },
-            provider: parsed(row, "provider")?,
+            provider: parsed(row, 3)?,
         },
         demand: Demand {
             nodes: 1,
-            cpu_millis: number(row, "cpu_millis")?,
-            memory_mib: number(row, "memory_mib")?,
-            gpus: number(row, "gpus")?,
+            cpu_millis: number(row, 4)?,
+            memory_mib: number(row, 5)?,
+            gpus: number(row, 6)?,
         },
         tenure: Tenure {
-            operation: OperationId::new(number(row, "operation")?),
-            controller: parsed(row, "controller")?,
-            fence: Fence::new(number(row, "fence")?),
-            begun: Fence::new(number(row, "begun")?),
-            handoffs: row.get("handoffs")?,
-            deleting_at: time_if_any(row, "deleting_at")?,
+            operation: OperationId::new(number(row, 7)?),
+            controller: parsed(row, 8)?,
+            fence: Fence::new(number(row, 9)?),
+            begun: Fence::new(number(row, 10)?),
+            handoffs: row.get(11)?,
+            deleting_at: time_if_any(row, 12)?,
             finalizers: finalizers
                 .ok_or_else(|| misread(Type::Text, "its finalizers are out of order"))?,
             admission: admitted.map_err(|error| misread(Type::Blob, error))?,
         },
     };
-    if row.get::<_, i64>("sum")? != sum_of(&held, admission) {
+    if row.get::<_, i64>(16)? != sum_of(&held, admission) {
         return Err(misread(Type::Integer, "its content is not what was written"));
     }
     Ok(held)
 }
 
-fn state(row: &Row<'_>, column: &str) -> rusqlite::Result<FinalizerState> {
+fn state(row: &Row<'_>, column: usize) -> rusqlite::Result<FinalizerState> {
     let text = row.get_ref(column)?.as_str()?;
     let known = FinalizerState::ALL.into_iter().find(|state| state.as_str() == text);
     known.ok_or_else(|| misread(Type::Text, format!("`{text}` is no state of a finalizer")))

@@ -14,10 +14,10 @@ const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
 pub(crate) fn sum(parts: &[&[u8]]) -> i64 {
     let mut state = SPREAD;
     for part in parts {
-        for chunk in part.chunks(8) {
-            let mut word = [0; 8];
-            word.iter_mut().zip(chunk).for_each(|(to, from)| *to = *from);
-            state = mix(state, u64::from_le_bytes(word));
+        let (words, rest) = part.as_chunks();
+        state = words.iter().map(|word| u64::from_le_bytes(*word)).fold(state, mix);
+        if !rest.is_empty() {
+            state = mix(state, rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)));
         }
         state = mix(state, part.len() as u64);
     }

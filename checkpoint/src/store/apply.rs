@@ -113,10 +113,13 @@ impl<'a> Apply<'a> {
         let RecordWrite::Put(record) = write else {
             return self.run("DELETE FROM record WHERE slot = ?1", [slot]).map(drop);
         };
-        let sql = "INSERT INTO record VALUES (?1, ?2, ?3) ON CONFLICT (slot) \
-                   DO UPDATE SET record = excluded.record, sum = excluded.sum";
         let json = encode("a record", record)?;
-        self.run(sql, params![slot, json, sum(&[slot.as_bytes(), &json])]).map(drop)
+        let values = params![slot, json, sum(&[slot.as_bytes(), &json])];
+        // Mostly it is there; one statement for both cases would build the new row before it finds that out.
+        if self.run("UPDATE record SET record = ?2, sum = ?3 WHERE slot = ?1", values)? == 0 {
+            self.run("INSERT INTO record VALUES (?1, ?2, ?3)", values)?;
+        }
+        Ok(())
     }
 
     pub(super) fn prepare(&self, sql: &str) -> Result<CachedStatement<'_>, Fault> {

@@ -3,9 +3,7 @@
 //! Rows of open operations and steps whose outcome is not known are never touched, and the newest row of each table
 //! stays, so that no number is ever given twice.
 
-use std::{array, iter::Cycle};
-
-use reconciler_core::time::Timestamp;
+use reconciler_core::time::{Millis, Timestamp};
 use rusqlite::{Connection, OptionalExtension, params};
 
 use crate::{
@@ -17,21 +15,54 @@ use crate::{
 /// small, too rare to be felt.
 const PRUNE_ROWS: u64 = 48;
 
+/// How often a kind is asked for its age, which reads all of its rows; ages are counted in days.
+const AGE_PERIOD: Millis = Millis::from_secs(3_600);
+
 /// Prunes beside the commits, one kind of history at a time, so that no commit waits for all of them.
 #[derive(Debug)]
 pub(super) struct Pruner {
     /// Rows that may still be written before the next kind has its turn.
     left: u64,
-    kinds: Cycle<array::IntoIter<History, 6>>,
+    /// The next one first.
+    turns: [Turn; 6],
+}
+
+/// A kind of history, and what has happened since its last turn.
+#[derive(Debug)]
+struct Turn {
+    kind: History,
+    /// When it was last asked for its age.
+    aged: Option<Timestamp>,
+    /// True if an operation has ended: only that makes history of it and of its steps.
+    ended: bool,
+}
+
+impl Turn {
+    /// The bound to hold it to at `now`; none where nothing can be beyond it.
+    fn take(&mut self, now: Timestamp) -> Option<Bound> {
+        let ended = std::mem::take(&mut self.ended);
+        if self.aged.is_none_or(|at| now < at || now.since(at) >= AGE_PERIOD) {
+            self.aged = Some(now);
+            return Some(self.kind.bound());
+        }
+        let has_grown = ended || !matches!(self.kind, History::Operations | History::Steps);
+        has_grown.then(|| Bound { age: None, ..self.kind.bound() })
+    }
 }
 
 impl Pruner {
     /// Nothing was written yet.
     pub(super) fn new() -> Self {
-        Self { left: PRUNE_ROWS, kinds: History::ALL.into_iter().cycle() }
+        let turns = History::ALL.map(|kind| Turn { kind, aged: None, ended: false });
+        Self { left: PRUNE_ROWS, turns }
     }
 
-    /// Notes that `rows` were written, and prunes the kinds whose turn that brings; true if there was one.
+    /// Notes that an operation has ended.
+    pub(super) fn note_end(&mut self) {
+        self.turns.iter_mut().for_each(|turn| turn.ended = true);
+    }
+
+    /// Notes that `rows` were written, and prunes the kinds whose turn that brings; true if events went.
     pub(super) fn after(
         &mut self,
         conn: &Connection,
@@ -42,13 +73,17 @@ impl Pruner {
             self.left = self.left.saturating_sub(rows);
             return Ok(false);
         };
-        let nodes = nodes(conn)?;
+        let (nodes, mut events_went) = (nodes(conn)?, false);
         self.left = (nodes / 2).max(PRUNE_ROWS);
-        let turns = (0..=over.checked_div(self.left).unwrap_or(0)).take(History::ALL.len());
-        for (_, kind) in turns.zip(&mut self.kinds) {
-            prune_kind(conn, kind, kind.bound(), nodes, now)?;
+        for _ in (0..=over.checked_div(self.left).unwrap_or(0)).take(History::ALL.len()) {
+            let [turn, ..] = &mut self.turns;
+            if let Some(bound) = turn.take(now) {
+                let gone = prune_kind(conn, turn.kind, bound, nodes, now)?;
+                events_went |= turn.kind == History::Events && gone > 0;
+            }
+            self.turns.rotate_left(1);
         }
-        Ok(true)
+        Ok(events_went)
     }
 }
 
@@ -80,10 +115,11 @@ fn prune_kind(
     nodes: u64,
     now: Timestamp,
 ) -> rusqlite::Result<u64> {
-    let Some(too_old) = cut(conn, kind, bound.always())? else { return Ok(0) };
-    let too_many = cut(conn, kind, bound.most(nodes))?.unwrap_or(i64::MIN);
+    let too_many = cut(conn, kind, bound.most(nodes))?;
+    let too_old = if bound.age.is_some() { cut(conn, kind, bound.always())? } else { None };
+    let Some(last) = too_many.max(too_old) else { return Ok(0) };
     let before = bound.age.map_or(0, |age| now.as_millis().saturating_sub(age.get()));
-    delete(conn, kind, (too_many, too_old, time(Timestamp::from_millis(before))))
+    delete(conn, kind, (too_many.unwrap_or(i64::MIN), last, time(Timestamp::from_millis(before))))
 }
 
 /// The number of the newest row that is not among the `kept` newest of its kind.
@@ -113,13 +149,13 @@ fn delete(conn: &Connection, kind: History, cuts: (i64, i64, i64)) -> rusqlite::
     };
     match kind {
         History::Events => run("DELETE FROM event \
-             WHERE seq <= ?1 OR (seq <= ?2 AND at < ?3)"),
+             WHERE seq <= ?2 AND (seq <= ?1 OR at < ?3)"),
         History::Passes => run("DELETE FROM pass \
-             WHERE number <= ?1 OR (number <= ?2 AND at < ?3)"),
+             WHERE number <= ?2 AND (number <= ?1 OR at < ?3)"),
         History::Shapes => run("DELETE FROM shape \
-             WHERE generation <= ?1 OR (generation <= ?2 AND at < ?3)"),
+             WHERE generation <= ?2 AND (generation <= ?1 OR at < ?3)"),
         History::UsedPlans => run("DELETE FROM used_plan \
-             WHERE serial <= ?1 OR (serial <= ?2 AND at < ?3)"),
+             WHERE serial <= ?2 AND (serial <= ?1 OR at < ?3)"),
         History::Operations => {
             let sql = format!(
                 "DELETE FROM step WHERE operation IN (SELECT id FROM operation WHERE {CLOSED})"
@@ -128,13 +164,13 @@ fn delete(conn: &Connection, kind: History, cuts: (i64, i64, i64)) -> rusqlite::
             run(&format!("DELETE FROM operation WHERE {CLOSED}"))
         }
         History::Steps => run("DELETE FROM step \
-             WHERE (id <= ?1 OR (id <= ?2 AND started_at < ?3)) AND finished_at IS NOT NULL \
+             WHERE (id <= ?2 AND (id <= ?1 OR started_at < ?3)) AND finished_at IS NOT NULL \
              AND operation NOT IN (SELECT id FROM operation WHERE status = 'active')"),
     }
 }
 
 /// Closed operations beyond the bounds that no doubt hangs on and that do not hold the newest number of a step.
-const CLOSED: &str = "status <> 'active' AND (id <= ?1 OR (id <= ?2 AND closed_at < ?3)) \
+const CLOSED: &str = "status <> 'active' AND (id <= ?2 AND (id <= ?1 OR closed_at < ?3)) \
     AND id < (SELECT max(id) FROM operation) \
     AND id <> coalesce((SELECT operation FROM step ORDER BY id DESC LIMIT 1), 0) \
     AND id NOT IN (SELECT operation FROM step WHERE finished_at IS NULL)";

@@ -78,6 +78,7 @@ impl Tables {
         self.written.rows = self.written.rows.saturating_add(rows);
         for operation in ended {
             self.current.forget(operation);
+            self.pruner.note_end();
             self.written.ended.push(operation);
         }
         Ok(())

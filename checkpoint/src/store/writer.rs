@@ -127,14 +127,16 @@ impl Writer {
     /// Runs until the handle is dropped and the queue is empty.
     pub(super) fn run(mut self) {
         while let Some(first) = self.next_job() {
-            let batch = self.gather(first);
-            for (job, result) in batch {
-                let result = result.map(|()| seal(job.1.intents));
-                if self.answers.send(Committed { ticket: job.0, result }).is_err() {
+            let mut batch = self.gather(first);
+            for ((ticket, commit), result) in &mut batch {
+                let result = result.clone().map(|()| seal(std::mem::take(&mut commit.intents)));
+                if self.answers.send(Committed { ticket: *ticket, result }).is_err() {
                     return;
                 }
             }
             (self.wake.0)();
+            // Only now: no effect waits while what was written is freed.
+            drop(batch);
             self.move_log(BUSY_PAGES);
         }
         if self.failed.is_none() {
