@@ -18,7 +18,9 @@ use reconciler_core::{
 };
 use rustix::{
     io::Errno,
-    process::{Pid, Resource, Rlimit, Signal, kill_process_group, prlimit},
+    process::{
+        Pid, Resource, Rlimit, Signal, kill_process_group, prlimit, test_kill_process_group,
+    },
 };
 
 use super::{
@@ -161,6 +163,14 @@ impl Ground {
     pub(super) fn running(&self, attempt: Uuid) -> Option<Handle> {
         let (workload, fd) = locked(&self.watched).get(&attempt).cloned()?;
         matches!(wait(&fd, Instant::now()), Ok(false)).then_some(workload)
+    }
+
+    /// True if the workload of an attempt was watched, and nothing is left of its group: no end has to be waited for.
+    pub(super) fn is_over(&self, attempt: Uuid) -> bool {
+        let watched = locked(&self.watched);
+        let process = watched.get(&attempt).and_then(|(known, _)| Process::from_handle(known));
+        let leader = process.and_then(|process| Pid::from_raw(process.pid.max(0)));
+        leader.is_some_and(|leader| test_kill_process_group(leader) == Err(Errno::SRCH))
     }
 
     /// Notes that `process` ends because it was asked to.

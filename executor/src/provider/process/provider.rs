@@ -164,8 +164,9 @@ impl Provider for ProcessProvider {
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
     ) -> Work<'a, Result<(), EffectFailure>> {
-        let ctx = ctx.clone();
-        self.effect(move |ground| lease::destroy(ground, &ctx))
+        let (is_over, ctx) = (self.ground.is_over(ctx.attempt.uuid), ctx.clone());
+        let job = move |ground: &Ground| lease::destroy(ground, &ctx);
+        if is_over { self.brief(job) } else { self.effect(job) }
     }
 
     fn start_bootstrap<'a>(
