@@ -73,7 +73,7 @@ async fn a_failing_verify_command_stops_the_session() {
 async fn a_verify_command_over_its_time_is_ended() {
     let ward = Ward::new();
     let hangs: &[&str] = &["sh", "-c", "sleep 120 & echo $! > member; wait"];
-    let node = ward.node(0, verifying(&[(hangs, 300)]));
+    let node = ward.node(0, verifying(&[(hangs, 3_000)]));
     let leased = ward.create(&node).await.unwrap();
     let failure = ward.start(&node, &leased, 1).await.unwrap_err();
     assert_eq!(failure.message.as_str(), "verify command 1 of 1 took too long");

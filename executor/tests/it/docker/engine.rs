@@ -18,6 +18,8 @@ pub(crate) const IMAGE: &str = "levelhead-test/busybox:1";
 /// Where Debian's package `busybox-static` puts it.
 const BUSYBOX: &str = "/bin/busybox";
 const SOCKET: &str = "/var/run/docker.sock";
+/// Held while the image is looked for and made: a second import would move its tag under a test that runs.
+static LOADING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// The engine with the image in it; `None`, and a line that says why, where `test` cannot run.
 pub(crate) async fn engine(test: &str) -> Option<Docker> {
@@ -45,6 +47,7 @@ async fn prepared() -> Result<Docker, String> {
         }
     };
     docker.ping().await.map_err(|error| format!("the Docker Engine does not answer: {error}"))?;
+    let _alone = LOADING.lock().await;
     if docker.inspect_image(IMAGE).await.is_err() {
         load(&docker, IMAGE).await?;
     }
