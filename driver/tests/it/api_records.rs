@@ -22,6 +22,10 @@ fn events_by_cursor_are_each_event_once() {
     let page = |query: &str| -> EventsView {
         serde_json::from_value(get(&socket, &format!("/v1/events{query}")).json()).unwrap()
     };
+    let shown = run.view().pass;
+    eventually("the last pass is written", || {
+        stand.journal().passes(1).unwrap().first().is_some_and(|row| row.pass >= shown)
+    });
     let journaled = || driver::events(&stand.paths(), Some(0), 10_000).unwrap();
     let uuid = run.view().uuid.to_string();
     let mut cursor = format!("0-{}", &uuid[..8]);

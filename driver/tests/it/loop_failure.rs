@@ -30,7 +30,10 @@ fn a_backoff_outlives_its_driver() {
     stand.world.script(CommandKind::CreateLease, Some("web-1"), 1, failure);
     let run = stand.drive(Begin::Driving);
     run.edit(&stand.declare(&[("web", 3)]));
-    run.until("the others are ready", |view| view.ready == 2 && view.due.is_some());
+    run.until("one backs off, and the others are ready", |view| {
+        let backs_off = view.nodes.iter().any(|node| node.reason.contains("backs off"));
+        backs_off && view.ready == 2 && view.due.is_some()
+    });
     let before = run.node("web-1");
     assert_eq!(before.failures, 1);
     run.kill();
