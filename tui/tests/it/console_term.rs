@@ -155,8 +155,7 @@ fn what_is_shown_is_written_into_files() {
     terminal.press(&["e"]);
     until_true("both are there, twice", || files(".json").len() == 2 && files(".txt").len() == 2);
     for path in files(".json").into_iter().chain(files(".txt")) {
-        let text = fs::read_to_string(&path).unwrap();
-        assert!(text.contains("web-1"), "{text}");
+        until_true("it names web-1", || fs::read_to_string(&path).unwrap().contains("web-1"));
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     }
     terminal.press(&["q"]);

@@ -62,7 +62,9 @@ fn a_paste_of_kilobytes_stalls_nothing() {
         terminal.type_in("jka");
         terminal.screen().contains("press a again")
     });
-    terminal.press(&["Escape", "U"]);
+    terminal.press(&["Escape"]);
+    until_true("the question is gone", || !terminal.screen().contains("Apply plan?"));
+    terminal.press(&["U"]);
     terminal.shows(&["web-0", "CONVERGED"]);
     terminal.leave();
     assert_eq!(world.status()["generation"], 1);

@@ -220,16 +220,18 @@ fn a_stop_is_passed_on_with_its_grace() {
     let mut world = World::new("");
     let polite = world.dir().join("polite");
     let command = format!(
-        r#"["sh", "-c", "trap 'echo told > {}; exit 0' TERM; while true; do sleep 0.05; done"]"#,
+        r#"["sh", "-c", "trap 'echo told > {0}; exit 0' TERM; : > {0}; while true; do sleep 0.05; done"]"#,
         polite.display()
     );
     world.write(&web(1, &command, ""));
     world.drive();
     world.until_state("converged");
+    until_true("it heeds a stop", || polite.exists());
     world.expect(0, &["scale", "web=0", "--yes", "--file", "FILE"]);
     assert_eq!(fs::read_to_string(&polite).unwrap(), "told\n");
     until_true("nothing is left", || world.alive().is_empty());
     world.write(&web(1, r#"["sh", "-c", "trap '' TERM; while true; do sleep 0.05; done"]"#, ""));
+    until_true("the file is taken up", || world.status()["want"] == 1);
     world.until_state("converged");
     world.expect(0, &["scale", "web=0", "--yes", "--file", "FILE"]);
     until_true("nothing is left", || world.alive().is_empty());

@@ -65,7 +65,7 @@ fn an_agent_asks_and_tells_where_its_provider_does_neither() {
     );
     let more = world.dir().join("more");
     let writes = format!(
-        r#"["sh", "-c", "echo begun by $LEVELHEAD_SLOT; until [ -e {0} ]; do sleep 0.05; done; cat {0}; exec sleep 86393"]"#,
+        r#"["sh", "-c", "echo begun by $LEVELHEAD_SLOT; until [ -s {0} ]; do sleep 0.05; done; cat {0}; exec sleep 86393"]"#,
         more.display()
     );
     let nodes = web(1, &writes, &probe).replacen("count", "provider = \"own\"\ncount", 1);
@@ -138,7 +138,7 @@ fn an_agent_leaves_an_older_driver_alone() {
 /// P7: an agent that cannot reach its driver says so, and the failure of its node quotes it.
 #[test]
 fn an_agent_that_never_joins_is_quoted() {
-    let policy = "restart = { attempts = 1 }\ntimeouts = { bootstrap = \"2s\" }\n";
+    let policy = "restart = { attempts = 1 }\ntimeouts = { bootstrap = \"10s\" }\n";
     // Nobody listens there.
     let address = "[agent]\naddress = \"127.0.0.1:1\"\n";
     let mut world = World::new(&(address.to_owned() + &web(1, r#"["true"]"#, policy)));

@@ -185,7 +185,7 @@ fn the_second_of_two_verbs_outlives_the_first() {
     let world = World::new(&servers("web", 3));
     world.expect(0, &["up", "--yes", "FILE"]);
     let mut first = world.spawn("first", &["restart", "web", "--yes", "--file", "FILE"]);
-    until_true("the first one drives", || world.status()["driver"].is_object());
+    until_true("the first one is accepted", || world.status()["generation"] == 2);
     world.expect(0, &["scale", "web=6", "--yes", "--file", "FILE"]);
     assert_eq!(world.pids().len(), 6);
     let first = code(ended(&mut first));

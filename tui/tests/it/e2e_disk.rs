@@ -177,6 +177,7 @@ fn a_change_that_the_journal_refused_is_told_with_its_reason() {
     let Some((mut world, mount)) = mounted(name) else { return };
     world.drive();
     world.until_state("converged");
+    world.until_written();
     let pids = world.pids();
     let filler = mount.fill();
     let refused = world.expect(66, &["scale", "web=4", "--yes", "--file", "FILE"]);

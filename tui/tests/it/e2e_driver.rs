@@ -83,6 +83,7 @@ fn a_broken_file_keeps_the_last_good_shape() {
     });
     assert_eq!((&view["generation"], &view["state"]), (&generation, &"converged".into()));
     assert_eq!(world.pids(), pids);
+    until_true("it is written", || world.events().iter().any(|event| event["kind"] == "file"));
     let told: Vec<Value> = world.events().split_off(events);
     let about: Vec<&Value> = told.iter().filter(|e| e["kind"] == "file").collect();
     assert_eq!(about.len(), 1, "{told:?}");

@@ -232,6 +232,7 @@ fn an_orphan_is_told_and_left_alone() {
     cloud.until_listed(3);
     assert!(cloud.calls("destroy-lease").is_empty());
     cloud.world.run(&["down", "--yes", "--timeout", "5s", "FILE"]);
+    until_true("the nodes are gone", || cloud.instances().len() <= 1);
     let left: Vec<String> = cloud.instances().into_iter().collect();
     assert_eq!(left, [stray]);
     assert!(cloud.calls("destroy-lease").iter().all(|call| !call.contains(stray)));

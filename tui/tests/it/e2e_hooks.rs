@@ -150,6 +150,7 @@ fn failed_hooks_fail_starts_and_delay_stops() {
     let why = world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
     assert!(why.contains("the pre-start hook exited with 4: no disk"), "{why}");
     world.write(&web(BEFORE, &hook("pre_stop", "exit 5")));
+    until_true("the file is taken up", || world.status()["generation"] == 2);
     release(&world, "web-0");
     world.until_state("converged");
     world.expect(0, &["stop", "web", "--yes", "--file", "FILE"]);

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::world::{World, servers, until};
+use crate::world::{World, servers, until, until_true};
 
 /// Every file that a journal consists of or leaves behind, with its bytes.
 fn journal_files(world: &World) -> Vec<(String, Vec<u8>)> {
@@ -111,6 +111,7 @@ fn a_lost_journal_is_told_alike_by_every_verb() {
         let shown = world.json(&["journal", "quarantine"]);
         world.expect(0, &["journal", "quarantine", "--confirm", shown["hash"].as_str().unwrap()]);
         world.drive();
+        until_true("the driver has looked", || !world.status()["orphans"][0].is_null());
         assert_eq!(world.status()["orphans"].as_array().unwrap().len(), 2);
         assert_eq!(world.pids(), pids, "an orphan is left alone");
         world.end_driver(rustix::process::Signal::TERM);
@@ -154,6 +155,7 @@ fn a_damaged_journal_is_left_alone_until_it_is_set_aside() {
     let aside = fs::read_dir(world.state().join("quarantine")).unwrap().next().unwrap().unwrap();
     assert!(fs::read(aside.path().join("journal.db")).unwrap() == bytes, "kept as it was");
     world.drive();
+    until_true("the driver has looked", || !world.status()["orphans"][0].is_null());
     let view = world.status();
     assert!(view["driver"]["fence"].as_u64().unwrap() > 1, "{view}");
     assert_eq!(

@@ -57,7 +57,7 @@ fn the_example_comes_up_once_and_goes_without_a_trace() {
     assert_eq!(slots(&pids), ["web-0", "web-1", "web-2", "worker-0", "worker-1"]);
     let view = world.status();
     let ports = ports(&view);
-    assert!(ports.iter().all(|port| TcpStream::connect(port).is_ok()), "{ports:?}");
+    until_true("all listen", || ports.iter().all(|port| TcpStream::connect(port).is_ok()));
     let (events, written) = (world.events(), counters(&world));
 
     let again = world.expect(0, &["up", "--yes", "FILE"]);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::world::{World, group, node, until, until_true};
+use crate::world::{World, group, node, unsettled, until, until_true};
 
 /// Three nodes that run `command`, with these settings of their update.
 fn web(command: &str, update: &str) -> String {
@@ -86,7 +86,7 @@ fn an_update_that_fails_is_taken_back() {
     let world = World::new(&web(BEFORE, BESIDE));
     world.expect(0, &["up", "--yes", "FILE"]);
     let before = world.pids();
-    world.write(&web(r#"["false"]"#, BESIDE));
+    world.write(&unsettled(&web(r#"["false"]"#, BESIDE)));
     let plan = world.expect(0, &["plan", "FILE"]);
     assert!(plan.out.contains("at least 3 of 3 serve, at most 4 exist at once"), "{plan:?}");
     let done = world.expect(72, &["up", "--yes", "--json", "FILE"]);
@@ -182,7 +182,7 @@ fn the_way_out_of_a_stalled_update_works_as_printed() {
     let mut world = World::new(&web(BEFORE, update));
     world.drive();
     world.until_state("converged");
-    world.write(&web(r#"["false"]"#, update));
+    world.write(&unsettled(&web(r#"["false"]"#, update)));
     let held = |name: &str| {
         let view = world.status();
         let holds = view["holds"].as_array().unwrap().clone();

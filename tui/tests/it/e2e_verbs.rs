@@ -113,6 +113,7 @@ fn what_up_and_down_showed_is_refused_once_something_moved() {
     world.expect(0, &["scale", "web=2", "--yes", "--file", "FILE"]);
     let up = hash(&["up", "--dry-run", "FILE"]);
     world.expect(0, &["stop", "web-1", "--yes", "--file", "FILE"]);
+    world.until_written();
     let before = standing(&world);
     for words in [["down", "--confirm", &down, "FILE"], ["up", "--confirm", &up, "FILE"]] {
         let refused = world.expect(70, &words);

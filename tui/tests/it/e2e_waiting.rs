@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::world::{Done, World, group, node, until, until_true};
+use crate::world::{Done, World, group, node, unsettled, until, until_true};
 
 const BEFORE: &str = r#"["sleep", "86398"]"#;
 const AFTER: &str = r#"["sleep", "86399"]"#;
@@ -15,7 +15,8 @@ fn web(command: &str, update: &str) -> String {
 
 /// A run whose update is paused after its first node.
 fn paused() -> World {
-    let slowly = "observation = \"1s\"\n";
+    // The second node waits for longer than the pause can take to arrive.
+    let slowly = "observation = \"4m\"\n";
     let mut world = World::new(&web(BEFORE, slowly));
     world.drive();
     world.until_state("converged");
@@ -23,6 +24,12 @@ fn paused() -> World {
     until_true("the first one goes", || world.status()["nodes"][0]["attempt"] == 2);
     world.expect(0, &["update", "web", "--pause", "--yes", "--file", "FILE"]);
     until_true("it is ready", || node(&world.status(), "web-0")["ready"] == true);
+    let generation = world.status()["generation"].clone();
+    world.write(&web(AFTER, ""));
+    until_true("only the pause keeps the others", || {
+        let view = world.status();
+        view["generation"] != generation && view["state"] == "held"
+    });
     world
 }
 
@@ -102,7 +109,7 @@ fn after_a_rollback_the_file_differs() {
     let world = World::new(&web(BEFORE, "max_surge = 1\n"));
     world.expect(0, &["up", "--yes", "FILE"]);
     assert_eq!(world.status()["file"]["revised"], Value::Array(Vec::new()));
-    world.write(&web(r#"["false"]"#, "max_surge = 1\n"));
+    world.write(&unsettled(&web(r#"["false"]"#, "max_surge = 1\n")));
     world.expect(72, &["up", "--yes", "FILE"]);
     let view = world.status();
     assert_eq!(view["file"]["revised"][0][0], "web", "{view}");

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use checkpoint::reader::Reader;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -71,6 +72,11 @@ pub(crate) fn group(name: &str, count: u32, command: &str) -> String {
          [group.{name}.boot]\ncommand = {command}\nports = [\"http\"]\nsettle = \"50ms\"\n\
          [group.{name}.policy]\nstable = \"30m\"\n"
     )
+}
+
+/// The same file for workloads that end at once: also one whose end is noticed late has not joined before.
+pub(crate) fn unsettled(body: &str) -> String {
+    body.replace("settle = \"50ms\"", "settle = \"1m\"")
 }
 
 impl World {
@@ -260,6 +266,15 @@ impl World {
             let view = self.status();
             (view["state"] == word && view["generation"] != 0).then_some(view)
         })
+    }
+
+    /// Waits until the journal has the pass that is shown now: a driver shows a pass before it is on disk.
+    pub(crate) fn until_written(&self) {
+        let shown = self.status()["pass"].as_u64().unwrap();
+        until_true("what is shown is written", || {
+            let last = Reader::open(&self.state).unwrap().passes(1).unwrap();
+            last.first().is_some_and(|row| row.pass.get() >= shown)
+        });
     }
 
     /// The names of the leases that the process provider keeps.

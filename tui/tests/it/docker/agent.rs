@@ -107,6 +107,7 @@ fn a_cut_network_ends_nobody() {
     });
     let after = fleet.node("web-0");
     assert!(after.id == before.id && after.runs, "{after:?}");
+    fleet.world.until_written();
     let told = fleet.world.events_of("agent", "web-0");
     let texts: Vec<_> = told.iter().map(|event| event["text"].as_str().unwrap()).collect();
     assert!(texts.contains(&"its agent is heard of again"), "{texts:?}");

@@ -12,8 +12,8 @@ use crate::world::until;
 /// What the program of a test needs of this machine.
 const LIBRARIES: &str =
     "binds = [\"/lib64:/lib64:ro\", \"/lib/x86_64-linux-gnu:/lib/x86_64-linux-gnu:ro\"]";
-/// One attempt, and little time to join.
-const BRIEF: &str = "restart = { attempts = 1 }\ntimeouts = { bootstrap = \"3s\" }\n";
+/// One attempt, and little time to join; the last lines are read when half of it is over.
+const BRIEF: &str = "restart = { attempts = 1 }\ntimeouts = { bootstrap = \"10s\" }\n";
 
 /// A node of `command` that joins by its agent; `options` are its provider's, `address` is what the agent is told.
 fn joining(options: &str, address: &str, command: &str) -> String {
@@ -106,7 +106,7 @@ fn who_never_starts_up_is_quoted_without_its_secrets() {
         + &web
         + BRIEF
         + "[group.web.policy.probes]\n\
-           startup = { exec = [\"false\"], interval = \"100ms\", failures = 100 }\n";
+           startup = { exec = [\"false\"], interval = \"500ms\", failures = 100 }\n";
     let Some(mut fleet) = Fleet::new(test, &file) else { return };
     let key = fleet.world.dir().join("key");
     fs::write(&key, canary).unwrap();

@@ -77,6 +77,7 @@ fn a_static_agent_is_mounted_into_an_image_without_libraries() {
         reason(&view, "job-0").contains("exited with status 7")
             || view["holds"].to_string().contains("status 7")
     });
+    fleet.world.until_written();
     let events = fleet.world.expect(0, &["events", "FILE"]).out;
     assert!(events.contains("it is over"), "{events}");
     // The job is held, which every verb says at its end (72).

@@ -78,6 +78,7 @@ fn the_observed_time_of_a_container_outlives_drivers() {
         let both = fleet.nodes().remove("web-0").filter(|both| serves && both.len() == 2)?;
         both.into_iter().map(|one| one.id).find(|id| *id != old)
     });
+    fleet.world.until_written();
     let seen = driver::system_clock()().as_millis();
     for _ in 0..2 {
         fleet.world.end_driver(Signal::KILL);

@@ -78,7 +78,10 @@ fn the_output_of_a_container_is_shown() {
     let file = provider("networks = [\"none\"]") + &group("web", 1, command, "");
     let Some(fleet) = Fleet::new("the_output_of_a_container_is_shown", &file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
-    let shown = fleet.world.expect(0, &["logs", "web-0", "--file", "FILE"]);
+    let shown = until("it has written", || {
+        let shown = fleet.world.expect(0, &["logs", "web-0", "--file", "FILE"]);
+        (!shown.out.is_empty()).then_some(shown)
+    });
     assert_eq!(shown.out, "it is web-0\n");
     assert!(shown.err.contains(&fleet.node("web-0").name), "{shown:?}");
     let mut follows = fleet.world.spawn("logs", &["logs", "web-0", "--file", "FILE", "--follow"]);

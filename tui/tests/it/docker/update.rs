@@ -15,7 +15,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::fleet::{Fleet, group, provider, sleepers};
-use crate::world::{until, until_true};
+use crate::world::{unsettled, until, until_true};
 
 const SERVE: &str = r#"["httpd", "-f", "-p", "{port}", "-h", "/etc"]"#;
 const SERVE_ANEW: &str = r#"["httpd", "-f", "-p", "{port}", "-h", "/etc", "-v"]"#;
@@ -104,12 +104,12 @@ fn an_update_that_cannot_start_is_taken_back() {
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
-    fleet.world.write(&file.replace("sleep", "never"));
+    fleet.world.write(&unsettled(&file.replace("sleep", "never")));
     until("the update is taken back", || {
         let told = fleet.world.events_of("update", "group/web");
         told.iter().any(|event| event["text"].as_str().unwrap().contains("back")).then_some(())
     });
-    until_true("only what served is there", || fleet.nodes().len() == 3);
+    until_true("only what served is there", || fleet.nodes().values().flatten().count() == 3);
     assert_eq!(fleet.ids(), before);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
