@@ -18,7 +18,7 @@ use reconciler_core::{
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpListener,
+    net::{TcpListener, TcpSocket},
 };
 
 use crate::{
@@ -118,10 +118,10 @@ async fn a_request_passes_by_its_status() {
 async fn a_connection_passes_once_it_stands() {
     let port = serves(&[]).await;
     assert_eq!(asked(port, tcp("http")).await, ProbeAnswer::Passed);
-    let closed = {
-        let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
-        listener.local_addr().unwrap().port()
-    };
+    // It never listens, and keeps its port from other tests.
+    let deaf = TcpSocket::new_v4().unwrap();
+    deaf.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let closed = deaf.local_addr().unwrap().port();
     says(&asked(closed, tcp("http")).await, "refused");
     says(&asked(closed, http("/")).await, "refused");
     let ProbeAnswer::Unknown(why) = asked(port, tcp("sql")).await else { panic!("nobody's fault") };
@@ -173,7 +173,7 @@ async fn a_command_asks_in_the_ground_of_its_process() {
     says(&answer(&["./missing"], 5_000).await, "was not found");
     let begun = Instant::now();
     let hangs = "sleep 120 & echo $! > member; wait";
-    says(&answer(&["sh", "-c", hangs], 300).await, "took too long");
+    says(&answer(&["sh", "-c", hangs], 3_000).await, "took too long");
     assert!(begun.elapsed() < Duration::from_mins(1), "it was not waited for");
     let member: i32 = ward.wrote(&node, "member").await.trim().parse().unwrap();
     until("its child is gone", || !is_alive(member)).await;

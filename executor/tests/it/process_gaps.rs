@@ -35,7 +35,7 @@ async fn a_node_is_adopted_after_a_restart() {
 }
 
 /// Starts `sleep` as nobody's child but init's, with the identity of `node` in its environment.
-fn orphan(node: &Node) -> i32 {
+async fn orphan(node: &Node) -> i32 {
     let out = Command::new("setsid")
         .args(["-f", "sh", "-c", "echo $$; exec sleep 120 > /dev/null 2>&1"])
         .env("LEVELHEAD_ATTEMPT", node.attempt.uuid.to_string())
@@ -43,7 +43,12 @@ fn orphan(node: &Node) -> i32 {
         .process_group(0)
         .output()
         .unwrap();
-    String::from_utf8(out.stdout).unwrap().trim().parse().unwrap()
+    let pid: i32 = String::from_utf8(out.stdout).unwrap().trim().parse().unwrap();
+    // The output ends before the `exec`, in the middle of which a process shows no environment.
+    let read = |name: &str| fs::read(format!("/proc/{pid}/{name}")).unwrap_or_default();
+    until("it sleeps", || read("cmdline").starts_with(b"sleep") && !read("environ").is_empty())
+        .await;
+    pid
 }
 
 /// A node whose driver died is no child of the next one: its end is noticed, its status nobody can know.
@@ -53,7 +58,7 @@ async fn the_end_of_an_adopted_node_is_noticed_without_a_status() {
     let node = ward.node(0, stays());
     let (leased, first) = ward.up(&node).await;
     ward.cancel(&node, &leased, &first, Duration::ZERO).await.unwrap();
-    let pid = orphan(&node);
+    let pid = orphan(&node).await;
     tamper(&ward.dir(&node).join("process.json"), |json| {
         json["process"]["pid"] = pid.into();
         json["process"]["start"] = start_of(pid).unwrap().into();
@@ -75,7 +80,7 @@ async fn a_reused_process_id_is_not_the_node() {
     let node = ward.node(0, stays());
     let (leased, workload) = ward.up(&node).await;
     ward.cancel(&node, &leased, &workload, Duration::ZERO).await.unwrap();
-    let stranger = Stranger(orphan(&ward.node(1, stays())));
+    let stranger = Stranger(orphan(&ward.node(1, stays())).await);
     let record = ward.dir(&node).join("process.json");
     let text = fs::read_to_string(&record).unwrap();
     // Another start, another boot, and last nothing but the environment that tells them apart.
@@ -104,7 +109,7 @@ async fn a_rewritten_record_leaves_no_node_behind() {
     let mut ward = Ward::new();
     let node = ward.node(0, stays());
     let (leased, workload) = ward.up(&node).await;
-    let stranger = Stranger(orphan(&ward.node(1, stays())));
+    let stranger = Stranger(orphan(&ward.node(1, stays())).await);
     tamper(&ward.dir(&node).join("process.json"), |json| {
         json["process"]["pid"] = stranger.0.into();
         json["process"]["start"] = start_of(stranger.0).unwrap().into();

@@ -52,8 +52,11 @@ async fn an_end_takes_no_more_calls_than_prove_it() {
     let Some(rig) = Rig::new(test, &more).await else { return };
     let leased = rig.create().await.unwrap();
     let workload = rig.start(&leased, 1).await.unwrap();
+    door.forget();
     let end = tokio::spawn(rig.provider.watch(&leased.lease, &workload).unwrap());
     until(&door, "/events", &["GET /events 200"]).await;
+    // Whoever waits looks when it begins, and again when the stream does.
+    until(&door, "/containers", &["GET /containers/ID/json 200"; 2]).await;
     door.forget();
     rig.cancel(&leased.lease).await.unwrap();
     rig.destroy(&leased.lease).await.unwrap();
@@ -65,7 +68,7 @@ async fn an_end_takes_no_more_calls_than_prove_it() {
         "DELETE /containers/ID 204",
         "GET /containers/ID/json 404",
     ];
-    // Whoever begins to wait looks whether there is something to wait for, and that may be a little late.
+    // Looks at what is still there are not counted.
     let mut asked = door.asked("");
     asked.retain(|line| line != "GET /containers/ID/json 200");
     assert_eq!(asked, wanted);

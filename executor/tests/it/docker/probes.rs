@@ -1,6 +1,6 @@
 //! Probes by a command in the node's own container.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use executor::seam::ProbeAsk;
 use reconciler_core::{
@@ -9,7 +9,7 @@ use reconciler_core::{
 };
 use serde_json::json;
 
-use super::rig::Rig;
+use super::rig::{PATIENCE, Rig};
 
 async fn ask(rig: &Rig, lease: &LeaseFacts, words: &[&str], ms: u64) -> ProbeAnswer {
     let ask = ProbeAsk {
@@ -71,13 +71,13 @@ async fn a_command_over_its_time_is_not_begun_a_second_time() {
         timeout: Duration::from_secs(20),
     };
     assert_eq!(rig.provider.probe(&one).await, ProbeAnswer::Passed);
-    let mut again = ProbeAnswer::Passed;
-    for _ in 0..100 {
-        again = ask(&rig, &leased.lease, &["true"], 5_000).await;
-        if again == ProbeAnswer::Passed {
-            break;
+    let deadline = Instant::now() + PATIENCE;
+    let again = loop {
+        let again = ask(&rig, &leased.lease, &["true"], 5_000).await;
+        if again == ProbeAnswer::Passed || Instant::now() >= deadline {
+            break again;
         }
-    }
+    };
     assert_eq!(again, ProbeAnswer::Passed, "the one that was left behind has ended");
     rig.destroy(&leased.lease).await.unwrap();
     let gone = ask(&rig, &leased.lease, &["true"], 5_000).await;
