@@ -7,7 +7,7 @@ use driver::{
     api::Seen,
     view::{Difference, Edit, NodeView, PassView, RunState, RunView, WatchLine, diff},
 };
-use reconciler_core::time::Timestamp;
+use reconciler_core::{effect::CommandKind, time::Timestamp};
 use serde_json::Value;
 
 use crate::{
@@ -272,12 +272,15 @@ fn a_difference_leads_from_any_view_to_any_later_one() {
     let stand = Stand::new(9);
     let run = stand.up(&[("web", 2)]);
     let mut seen: Vec<Arc<RunView>> = vec![Arc::new(run.view())];
-    for (edit, ready) in [
-        (counts(&[("web", 5)]), 5),
-        (stand.declare(&[("api", 3), ("web", 4)]), 7),
-        (Edit::Stop { subjects: vec!["web-1".to_owned()] }, 6),
-        (stand.declare(&[("api", 3)]), 3),
+    for (edit, ready, held) in [
+        (counts(&[("web", 5)]), 5, CommandKind::CreateLease),
+        (stand.declare(&[("api", 3), ("web", 4)]), 7, CommandKind::CreateLease),
+        (Edit::Stop { subjects: vec!["web-1".to_owned()] }, 6, CommandKind::CancelBootstrap),
+        (Edit::Start { subjects: vec!["web-1".to_owned()] }, 7, CommandKind::StartBootstrap),
+        (stand.declare(&[("api", 3)]), 3, CommandKind::DestroyLease),
     ] {
+        // Each edit is seen before its end, however late this thread looks.
+        stand.world.block(held);
         run.edit(&edit);
         let mut published = run.handle.published();
         run.block(async {
@@ -286,6 +289,7 @@ fn a_difference_leads_from_any_view_to_any_later_one() {
                 let view = latest.view();
                 let over = view.state == RunState::Converged && view.ready == ready;
                 seen.push(Arc::new(view));
+                stand.world.open();
                 if over {
                     return;
                 }

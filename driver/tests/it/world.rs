@@ -253,6 +253,12 @@ impl World {
         self.0.gate.send_replace(true);
     }
 
+    /// Blocks the next call of `kind`, also where others were let through before.
+    pub(crate) fn block(&self, kind: CommandKind) {
+        self.0.gate.send_replace(false);
+        self.script(kind, None, 1, Act::Block);
+    }
+
     /// The driver dies at its `nth` effect from now, before or after it was done.
     pub(crate) fn kill_at(&self, nth: usize, done: bool) {
         self.with(|land| land.death = Some(Death { after: nth, done }));
