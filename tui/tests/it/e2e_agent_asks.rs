@@ -28,7 +28,7 @@ fn own(world: &World, test: &str) -> Option<String> {
 fn an_agent_asks_over_the_network_of_its_node() {
     let probes = "[group.web.policy.probes]\n\
          startup = { tcp = \"http\", interval = \"100ms\", failures = 100 }\n\
-         readiness = { http = \"/\", interval = \"100ms\", timeout = \"100ms\", failures = 1 }\n";
+         readiness = { http = \"/\", interval = \"1s\", timeout = \"1s\", failures = 1 }\n";
     let serve = r#"["{levelhead}", "node", "--port", "{port}"]"#;
     let ports = web(1, serve, probes).replace("settle", "ports = [\"http\"]\nsettle");
     let mut world = World::new(&ports);
@@ -37,7 +37,7 @@ fn an_agent_asks_over_the_network_of_its_node() {
     let (agent, workload) = pairs(&world, &["web-0"])["web-0"];
     let tell = |pid, signal| kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
     tell(workload, Signal::STOP);
-    let waits = "its readiness probe fails: no answer within 100 ms";
+    let waits = "its readiness probe fails: no answer within 1000 ms";
     until_true("it does not serve", || reason(&world, "web-0").contains(waits));
     tell(workload, Signal::CONT);
     world.until_state("converged");

@@ -43,11 +43,19 @@ fn a_file_beyond_its_capacity_is_refused_with_its_place() {
 /// D16: a lease waits until what holds its room is gone, says so, and never takes more than there is.
 #[test]
 fn a_lease_waits_until_there_is_room() {
-    let stubborn = "[group.old]\ncount = 2\n[group.old.boot]\nstop_grace = \"2s\"\nsettle = \"50ms\"\n\
-                    command = [\"sh\", \"-c\", \"trap '' TERM; while :; do sleep 1; done\"]\n";
-    let mut world = World::new(&with_capacity(2, stubborn));
+    let mut world = World::new("");
+    let stubborn = format!(
+        "[group.old]\ncount = 2\n[group.old.boot]\nstop_grace = \"50s\"\nsettle = \"50ms\"\n\
+         command = [\"sh\", \"-c\", \"trap '' TERM; : > {0}/$LEVELHEAD_SLOT; \
+         until [ -e {0}/go ]; do sleep 0.05; done\"]\n",
+        world.dir().display()
+    );
+    world.write(&with_capacity(2, &stubborn));
     world.drive();
     world.until_state("converged");
+    for slot in ["old-0", "old-1"] {
+        until_true("it heeds no stop", || world.dir().join(slot).exists());
+    }
     world.write(&with_capacity(2, &servers("new", 2)));
     let why = until("a new node waits for room", || {
         let view = world.status();
@@ -55,6 +63,7 @@ fn a_lease_waits_until_there_is_room() {
         reason.contains("no capacity").then_some(reason)
     });
     assert!(why.contains("1 nodes asked for, 0 of 2 free; held by old (2)"), "{why}");
+    std::fs::write(world.dir().join("go"), "").unwrap();
     until_true("the new nodes have taken the place of the old ones", || {
         // What was given back may wait to be swept.
         let mut leases = world.leases();

@@ -18,6 +18,7 @@ fn broken_off() -> World {
     until_true("a candidate is watched", || {
         node(&world.status(), "web-0")["second"]["stage"] == "handed-off"
     });
+    world.until_written();
     world.end_driver(Signal::KILL);
     world
 }

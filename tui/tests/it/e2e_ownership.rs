@@ -2,13 +2,13 @@
 
 use rustix::process::Signal;
 
-use crate::world::{World, group, node, until_true};
+use crate::world::{World, group, node, unsettled, until_true};
 
 /// R145: the printed command takes an abandoned operation over once, and names what moved the second time.
 #[test]
 fn an_abandoned_operation_is_handed_over_by_the_printed_command() {
     // A node that never comes up leaves its operation open.
-    let mut world = World::new(&group("web", 1, r#"["false"]"#));
+    let mut world = World::new(&unsettled(&group("web", 1, r#"["false"]"#)));
     world.drive();
     until_true("the node has failed", || {
         let view = world.status();

@@ -1,6 +1,6 @@
 //! Updates on real processes: nothing that serves goes before what follows it can (R169, R174, D10, C10).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fs};
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -16,6 +16,16 @@ fn web(command: &str, update: &str) -> String {
 const BESIDE: &str = "max_surge = 1\n";
 const BEFORE: &str = r#"["sleep", "86398"]"#;
 const AFTER: &str = r#"["sleep", "86399"]"#;
+
+/// An update whose candidates take over only once there is a file with the name of their slot.
+fn gated(world: &World) -> String {
+    let update = format!(
+        "{BESIDE}observation = \"1s\"\n[group.web.policy.probes]\n\
+         readiness = {{ exec = [\"test\", \"-e\", \"{}/{{slot}}\"], interval = \"100ms\" }}\n",
+        world.dir().display()
+    );
+    web(AFTER, &update)
+}
 
 /// With one to spare and none to miss, another command never leaves fewer than three ready, nor more than four.
 #[test]
@@ -123,13 +133,14 @@ fn an_operator_has_the_last_word_on_an_update() {
     assert!(refused.err.contains("next: no update is under way"), "{refused:?}");
     world.expect(64, &["update", "web", "--file", "FILE"]);
 
-    world.write(&web(AFTER, "max_surge = 1\nobservation = \"4s\"\n"));
+    world.write(&gated(&world));
     until_true("a candidate is observed", || {
         node(&world.status(), "web-0")["second"]["stage"] == "handed-off"
     });
     let dry = world.json(&[&verb("--pause")[..], &["--dry-run"]].concat());
     let hash = dry["hash"].as_str().unwrap();
     world.expect(0, &[&verb("--pause")[..], &["--confirm", hash]].concat());
+    fs::write(world.dir().join("web-0"), "").unwrap();
     until_true("the candidate that had begun took over", || {
         let view = world.status();
         node(&view, "web-0")["attempt"] == 2 && node(&view, "web-0")["second"].is_null()
@@ -159,20 +170,20 @@ fn an_operator_has_the_last_word_on_an_update() {
 /// A paused update that is taken back goes back at once: what goes back goes on (R175, C10).
 #[test]
 fn a_paused_update_is_taken_back() {
-    let slowly = "max_surge = 1\nobservation = \"1s\"\n";
-    let mut world = World::new(&web(BEFORE, slowly));
+    let mut world = World::new(&web(BEFORE, BESIDE));
     world.drive();
     world.until_state("converged");
-    let before = world.status()["nodes"][0]["revision"].clone();
-    world.write(&web(AFTER, slowly));
+    let before = world.status()["groups"][0]["revision"].clone();
+    fs::write(world.dir().join("web-0"), "").unwrap();
+    world.write(&gated(&world));
     until_true("one node is another", || world.status()["nodes"][0]["attempt"] == 2);
     let paused = world.run(&["update", "web", "--pause", "--yes", "--detach", "--file", "FILE"]);
     assert_eq!(paused.code, 0, "{paused:?}");
     world
         .expect(0, &["update", "web", "--rollback", "--yes", "--timeout", "60s", "--file", "FILE"]);
     let view = world.until_state("converged");
-    let nodes = view["nodes"].as_array().unwrap();
-    assert!(nodes.iter().all(|node| node["revision"] == before), "{view}");
+    assert_eq!(view["groups"][0]["revision"], before, "{view}");
+    assert_eq!(node(&view, "web-0")["attempt"], 3, "{view}");
 }
 
 /// P6: the way out that is printed for a group works also where slots of it are held.

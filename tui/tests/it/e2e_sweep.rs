@@ -79,15 +79,23 @@ fn makes_good_down(world: &World, point: u32) {
 fn a_sweep_of_kills_duplicates_and_loses_nothing() {
     let world = World::new(&servers("web", NODES));
     let (up, down) = (["up", "--yes", "FILE"], ["down", "--yes", "FILE"]);
-    let (up_takes, down_takes) = (timed(&world, &up), timed(&world, &down));
+    let (mut up_takes, mut down_takes) = (timed(&world, &up), timed(&world, &down));
     assert!(up_takes < PATIENCE && down_takes < PATIENCE);
     let points = points();
     let mut killed = 0;
     for point in 0..points {
-        let share = |whole: Duration| whole * (2 * point + 1) / (2 * points);
-        killed += u32::from(broken_off(&world, &up, share(up_takes)));
+        let kill = |words: &[&str], takes: &mut Duration| {
+            let begun = Instant::now();
+            let in_time = broken_off(&world, words, *takes * (2 * point + 1) / (2 * points));
+            if !in_time {
+                // The machine has become faster since it was measured.
+                *takes = begun.elapsed();
+            }
+            u32::from(in_time)
+        };
+        killed += kill(&up, &mut up_takes);
         makes_good_up(&world, point);
-        killed += u32::from(broken_off(&world, &down, share(down_takes)));
+        killed += kill(&down, &mut down_takes);
         makes_good_down(&world, point);
     }
     assert!(killed >= points, "only {killed} of {} kills came in time", 2 * points);

@@ -75,7 +75,8 @@ fn a_restart_in_a_pause_keeps_the_revision() {
 /// P6: a stalled update bars neither fewer nodes nor a stop, and the way out that is printed works as it stands.
 #[test]
 fn a_stalled_update_bars_only_itself() {
-    let update = "on_failure = \"hold\"\n";
+    // No other node gives way to one that counts as ready until its end is noticed.
+    let update = "on_failure = \"hold\"\nobservation = \"4m\"\n";
     let mut world = World::new(&web(BEFORE, update));
     world.drive();
     world.until_state("converged");

@@ -73,6 +73,9 @@ fn the_guide_for_processes_does_what_it_says() {
             assert!(text.contains("converged: 5 of 5"), "{text}");
             assert_eq!(world.pids().len(), 5);
         }
+        "levelhead status" => until_true("web-0 has written what is shown next", || {
+            world.run(&["logs", "web-0", "--file", "FILE"]).out.contains("listens on")
+        }),
         "levelhead logs web-0" => assert!(text.contains("listens on"), "{text}"),
         "levelhead scale web=5 --yes" => {
             let before = world.pids();

@@ -5,7 +5,8 @@ use std::{
     net::TcpStream,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicUsize, Ordering},
+        mpsc::{self, TryRecvError},
     },
     thread,
     time::Duration,
@@ -57,16 +58,14 @@ fn no_request_is_lost_while_three_servers_change() {
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
-    let (over, asked, lost) = (
-        Arc::new(AtomicBool::new(false)),
-        Arc::new(AtomicUsize::new(0)),
-        Arc::new(AtomicUsize::new(0)),
-    );
+    let (asked, lost) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     thread::scope(|scope| {
+        // A failed assertion drops the sender too: the scope waits for the client.
+        let (goes_on, over) = mpsc::channel::<()>();
         let client = {
-            let (over, asked, lost, world) = (&over, &asked, &lost, &fleet.world);
+            let (asked, lost, world) = (&asked, &lost, &fleet.world);
             scope.spawn(move || {
-                while !over.load(Ordering::SeqCst) {
+                while over.try_recv() == Err(TryRecvError::Empty) {
                     let endpoints = endpoints(&world.status());
                     asked.fetch_add(1, Ordering::SeqCst);
                     if !served(&endpoints) {
@@ -86,7 +85,7 @@ fn no_request_is_lost_while_three_servers_change() {
                 (found.len() == 1 && found[0].id != *old).then_some(())
             });
         }
-        over.store(true, Ordering::SeqCst);
+        drop(goes_on);
         client.join().unwrap();
     });
     assert_eq!(lost.load(Ordering::SeqCst), 0, "of {} requests", asked.load(Ordering::SeqCst));
