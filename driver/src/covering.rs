@@ -151,7 +151,8 @@ impl State {
             let Some(open) = self.operations.get(group) else { continue };
             let (id, back) = (open.id, open.goes_back());
             let (seen, wanted) = (self.cluster.group(group), self.shape.group(group));
-            let converged = group_converged(seen.map(AsRef::as_ref), wanted.map(AsRef::as_ref));
+            let converged = group_converged(seen.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
+                && !self.cluster.is_on_trial(group);
             let outcome = match (converged, back) {
                 (true, false) => Outcome::Succeeded,
                 (true, true) if self.is_restored(group) => Outcome::Compensated,

@@ -42,6 +42,9 @@ pub(super) fn answered(
     let before = trial.verdict;
     let news = trial.count(answer, probe, f.now);
     let (after, said) = (trial.verdict, trial.said.clone());
+    if kind == ProbeKind::Liveness && after != before {
+        health.never_passed = (before, after) == (ProbeVerdict::Unproven, ProbeVerdict::Failing);
+    }
     f.record.health = Some(health);
     if after != before {
         turned(f, kind, after, said);
@@ -101,7 +104,8 @@ impl ClusterState {
         let Some(record) = record.filter(|record| record.gives_up() == Some(kind)) else {
             return Verdict::Illegal;
         };
-        if kind == ProbeKind::Liveness && !is_spent(record, now) && !is_believed(record, now) {
+        let sign = kind == ProbeKind::Liveness && !self.fails_its_update(record);
+        if sign && !is_spent(record, now) && !is_believed(record, now) {
             let known = self.group(&slot.group).map_or(0, |group| group.len());
             let known = u32::try_from(known).unwrap_or(u32::MAX);
             let signs = Signs { count: 1, known, believed_max: record.policy.mass_max(known) };
@@ -111,6 +115,14 @@ impl ClusterState {
             }
         }
         self.with_side(slot, side, now, |f| end(f, kind))
+    }
+
+    /// True for a node that an update brought and that never passed its liveness probe. That speaks of its revision,
+    /// as a startup probe does, and a brake would bar the way back.
+    fn fails_its_update(&self, record: &NodeRecord) -> bool {
+        let Some(rollout) = self.rollout(&record.slot.group) else { return false };
+        // What a way back ends is what the failed update brought.
+        record.never_lived() && (rollout.target == record.revision || rollout.reverts)
     }
 
     /// An operator believes the signs: every node whose liveness probe fails is replaced.

@@ -22,7 +22,7 @@ impl ClusterState {
     ) -> Verdict {
         match change {
             RolloutChange::Begin { target, prior, reverts, patience } => {
-                let done = self.group(group).map_or(0, |state| state.ready_at(target));
+                let done = self.group(group).map_or(0, |state| state.proven_at(target));
                 let prior = prior.map(|prior| *prior);
                 let mut rollout = Rollout {
                     target,

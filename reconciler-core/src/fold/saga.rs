@@ -16,7 +16,7 @@ use crate::{
 pub(super) struct Before {
     failures: u32,
     had_workload: bool,
-    was_ready: bool,
+    was_proven: bool,
 }
 
 impl Before {
@@ -24,15 +24,15 @@ impl Before {
         Self {
             failures: record.backoff.failures,
             had_workload: record.stage.has_workload(),
-            was_ready: record.stage.is_ready() && !record.is_unready(),
+            was_proven: record.stage.is_ready() && !record.is_unready() && !record.never_lived(),
         }
     }
 
     /// What went wrong, if the fold ended the attempt's way up for good as far as its update goes.
     ///
-    /// A node that had been ready was verified: that it is lost later is no failure of the update.
+    /// A node that had passed every probe was verified: that it is lost later is no failure of the update.
     pub(super) fn turned(self, record: &NodeRecord) -> Option<Redacted> {
-        let failed = record.backoff.failures > self.failures && !self.was_ready;
+        let failed = record.backoff.failures > self.failures && !self.was_proven;
         let job = record.policy.kind == GroupKind::Job;
         if !failed || job || record.policy.update.on_failure != OnFailure::Rollback {
             return None;

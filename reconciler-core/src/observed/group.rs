@@ -254,6 +254,16 @@ impl GroupState {
         self.share(revision).map_or(0, |share| share.ready)
     }
 
+    /// How many of those have a liveness probe that does not pass.
+    pub(crate) fn on_trial_at(&self, revision: RevisionDigest) -> u32 {
+        self.share(revision).map_or(0, |share| share.on_trial)
+    }
+
+    /// How many nodes of `revision` are ready and pass every probe: how far an update to it has come.
+    pub(crate) fn proven_at(&self, revision: RevisionDigest) -> u32 {
+        self.ready_at(revision).saturating_sub(self.on_trial_at(revision))
+    }
+
     /// How many workloads of `revision` were started, and run or ended well.
     pub fn started_at(&self, revision: RevisionDigest) -> u32 {
         self.share(revision).map_or(0, |share| share.started)

@@ -140,6 +140,9 @@ pub struct Health {
     /// True once a person said that the failing liveness probe is to be believed (C9).
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub believed: bool,
+    /// True while the liveness probe fails and has never passed.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub never_passed: bool,
 }
 
 impl Health {

@@ -40,6 +40,21 @@ impl NodeRecord {
         self.stage.is_ready() && !self.stage.is_completed() && !self.passes(ProbeKind::Readiness)
     }
 
+    /// True if it serves, and its liveness probe does not pass: an update does not count on it (R172).
+    pub(crate) fn is_on_trial(&self) -> bool {
+        !self.passes(ProbeKind::Liveness) && self.is_ready() && !self.stage.is_completed()
+    }
+
+    /// True if it has a liveness probe that its workload has never passed.
+    pub(crate) fn never_lived(&self) -> bool {
+        self.policy.probes.liveness.is_some()
+            && match self.verdict(ProbeKind::Liveness) {
+                ProbeVerdict::Unproven => true,
+                ProbeVerdict::Passing => false,
+                ProbeVerdict::Failing => self.health.as_ref().is_some_and(|all| all.never_passed),
+            }
+    }
+
     /// Since when the node serves, in the stages in which it does.
     pub fn ready_since(&self) -> Option<Timestamp> {
         match &self.stage {

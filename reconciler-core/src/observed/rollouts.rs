@@ -29,6 +29,13 @@ impl ClusterState {
         rollout.paused.then_some(Freeze::Paused)
     }
 
+    /// True while the update of a group waits for the liveness probe of a node that serves: it may fail yet.
+    pub fn is_on_trial(&self, group: &GroupId) -> bool {
+        self.rollout(group).is_some_and(|rollout| {
+            self.group(group).is_some_and(|state| state.on_trial_at(rollout.target) > 0)
+        })
+    }
+
     /// Every update under way, in the order of the groups.
     pub fn rollouts(&self) -> impl Iterator<Item = (&GroupId, &Rollout)> {
         self.rollouts.iter()

@@ -33,6 +33,8 @@ pub(super) enum Count {
     OwningSeconds,
     /// The second attempt is held because it failed too often or was refused.
     StuckSeconds,
+    /// It serves, and its liveness probe does not pass.
+    OnTrial,
     /// Nothing of the present attempt is left.
     Gone,
     /// The present attempt is held because it failed too often or was refused.
@@ -88,6 +90,7 @@ fn own_bits(record: &NodeRecord) -> u16 {
         | bit(Count::Doubted, is_doubted(record))
         | bit(Count::Started, record.is_started())
         | bit(Count::Completed, record.is_completed())
+        | bit(Count::OnTrial, record.is_on_trial())
         | bit(Count::Gone, record.is_destroyed())
         | bit(Count::Stuck, record.is_stuck())
 }
@@ -121,6 +124,7 @@ pub(super) struct Share {
     pub(super) ready: u32,
     pub(super) started: u32,
     pub(super) completed: u32,
+    pub(super) on_trial: u32,
     pub(super) gone: u32,
     pub(super) stuck: u32,
 }
@@ -185,6 +189,7 @@ impl Tally {
                 ready: 0,
                 started: 0,
                 completed: 0,
+                on_trial: 0,
                 gone: 0,
                 stuck: 0,
             });
@@ -195,6 +200,7 @@ impl Tally {
         share.ready = step(share.ready, u32::from(marks.has(Count::Ready)));
         share.started = step(share.started, u32::from(marks.has(Count::Started)));
         share.completed = step(share.completed, u32::from(marks.has(Count::Completed)));
+        share.on_trial = step(share.on_trial, u32::from(marks.has(Count::OnTrial)));
         share.gone = step(share.gone, u32::from(marks.has(Count::Gone)));
         share.stuck = step(share.stuck, u32::from(marks.has(Count::Stuck)));
         if share.records == 0 {

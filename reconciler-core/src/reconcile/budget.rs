@@ -179,14 +179,17 @@ fn gives_way(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
 /// How many ready nodes of the wanted revision have not proved themselves yet; they count as missing.
 pub(super) fn young(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> u32 {
     let observation = wanted.policy.update.observation;
+    let on_trial = state.on_trial_at(wanted.revision);
     if observation.get() == 0 {
-        return 0;
+        return on_trial;
     }
     let unproven = |record: &NodeRecord| {
         record.is_ready()
             && record.revision == wanted.revision
+            && !record.is_on_trial()
             && record.ready_since().is_some_and(|since| since.after(observation) > now)
     };
     let records = state.records().take_while(|record| record.slot.index < wanted.count);
-    u32::try_from(records.filter(|record| unproven(record)).count()).unwrap_or(u32::MAX)
+    let observed = records.filter(|record| unproven(record)).count();
+    on_trial.saturating_add(u32::try_from(observed).unwrap_or(u32::MAX))
 }

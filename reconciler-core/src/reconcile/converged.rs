@@ -91,7 +91,8 @@ pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> Standing {
         standing.gated = standing.gated.saturating_add(u32::from(gated));
         let ready = seen.map_or(0, |seen| ready_on(seen, spec));
         standing.ready = standing.ready.saturating_add(ready);
-        standing.converged &= group_converged(seen, Some(spec));
+        standing.converged &=
+            group_converged(seen, Some(spec)) && !observed.is_on_trial(&spec.group);
         // Of what cannot be looked at nothing is claimed (R162).
         let provider = observed.providers().get(&spec.spec.provider);
         standing.converged &= spec.count == 0 || !provider.is_some_and(ProviderState::is_blind);

@@ -10,6 +10,7 @@ use super::{
     budget::young,
     converged::group_converged,
     pass::ReconcilePlan,
+    probes,
     reason::{Reason, Rung},
 };
 use crate::{
@@ -120,7 +121,8 @@ struct Group<'a> {
 impl Group<'_> {
     fn outstanding(&self, plan: &ReconcilePlan) -> Vec<Outstanding> {
         let mut rows: Vec<Outstanding> = self.unobserved().into_iter().collect();
-        if group_converged(self.seen, self.wanted) {
+        let on_trial = self.wanted.is_some() && self.observed.is_on_trial(self.name);
+        if group_converged(self.seen, self.wanted) && !on_trial {
             return rows;
         }
         let hold = self.seen.and_then(GroupState::hold);
@@ -142,6 +144,9 @@ impl Group<'_> {
         for record in records.filter(|record| record.is_working() && quiet(&record.slot)) {
             self.add(&mut rows, &record.slot, &Rung::Working);
         }
+        if on_trial {
+            self.add_trials(&mut rows);
+        }
         let orphans = self.seen.into_iter().flat_map(GroupState::orphans);
         let taking = orphans.filter(|(_, owned)| !owned.site.spent);
         let mut orphans: Vec<&ProviderName> = taking.map(|(name, _)| name).collect();
@@ -158,6 +163,17 @@ impl Group<'_> {
             }
         }
         rows
+    }
+
+    /// The nodes that ask for nothing themselves, and whose liveness probe their update waits for.
+    fn add_trials(&self, rows: &mut Vec<Outstanding>) {
+        let target = self.observed.rollout(self.name).map(|rollout| rollout.target);
+        let records = self.seen.into_iter().flat_map(GroupState::records);
+        for record in records.filter(|one| Some(one.revision) == target && one.is_on_trial()) {
+            if record.hold.is_none() && !record.is_working() {
+                self.add(rows, &record.slot, &probes::awaited(record, ProbeKind::Liveness));
+            }
+        }
     }
 
     /// True for a node that rests as it is to, but at the revision that a paused update keeps it at.
@@ -222,8 +238,8 @@ impl Group<'_> {
                 Some(WaitsFor::Person)
             }
             Rung::AwaitTurn { .. } if self.observes() => Some(WaitsFor::Itself),
-            // Readiness has no deadline but that of the update, which is over.
-            Rung::AwaitProbe(ProbeKind::Readiness, ..) if self.is_stalled() => {
+            // These have no deadline but that of the update, which does not run under a hold.
+            Rung::AwaitProbe(ProbeKind::Readiness | ProbeKind::Liveness, ..) if self.is_held() => {
                 Some(WaitsFor::Person)
             }
             Rung::Gate(_)
@@ -265,11 +281,11 @@ impl Group<'_> {
         }
     }
 
-    fn is_stalled(&self) -> bool {
-        self.seen.and_then(GroupState::hold).is_some_and(|hold| hold.code.is_of_update())
+    fn is_held(&self) -> bool {
+        self.seen.and_then(GroupState::hold).is_some()
     }
 
-    /// True while a node of the wanted revision has not been ready for its observation time.
+    /// True while a node of the wanted revision has yet to prove itself.
     fn observes(&self) -> bool {
         self.seen.zip(self.wanted).is_some_and(|(seen, wanted)| young(seen, wanted, self.now) > 0)
     }

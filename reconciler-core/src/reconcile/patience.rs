@@ -50,7 +50,8 @@ fn has_no_place(group: &GroupContext<'_>, state: &GroupState, wanted: &RunNodeGr
 /// True if a workload of the new revision runs and has yet to prove itself: nothing outside excuses that one.
 fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
     let runs = |one: &NodeRecord| one.revision == wanted.revision && one.may_run();
-    state.unsettled_as(wanted).any(|record| {
-        (runs(record) && !record.is_ready()) || record.side(Side::Second).is_some_and(runs)
-    })
+    state.on_trial_at(wanted.revision) > 0
+        || state.unsettled_as(wanted).any(|record| {
+            (runs(record) && !record.is_ready()) || record.side(Side::Second).is_some_and(runs)
+        })
 }

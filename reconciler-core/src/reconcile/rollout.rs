@@ -89,7 +89,7 @@ pub(super) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
         let prior = prior.filter(|prior| prior.revision != target).map(Box::new);
         return Some(RolloutChange::Begin { target, prior, reverts, patience });
     };
-    let ready = state.ready_at(target);
+    let ready = state.proven_at(target);
     // A slot whose name is taken waits for a person, and not for the update.
     let reached = ready.saturating_add(state.occupied());
     // The update is what tells the gates that its revision is new, so it lasts while they bar that.
@@ -129,6 +129,8 @@ fn failed(
         format!("{slot}: {why}")
     } else if state.stuck(known.target) > 0 {
         String::from("a node of the new revision is held")
+    } else if late && state.on_trial_at(known.target) > 0 {
+        String::from("a node of the new revision did not pass its liveness probe in time")
     } else if late {
         String::from("no further node of the new revision became ready in time")
     } else {

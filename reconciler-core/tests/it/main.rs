@@ -66,6 +66,7 @@ mod rollout_begins;
 mod rollout_clock;
 mod rollout_ends;
 mod rollout_frozen;
+mod rollout_liveness;
 mod rollout_observed;
 mod saga;
 mod shapes;

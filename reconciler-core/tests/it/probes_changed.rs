@@ -27,7 +27,7 @@ fn passing() -> Trial {
 fn serving(shape: &ClusterShape) -> NodeRecord {
     let (session, startup, liveness, readiness) =
         (SessionId::new(1), passing(), passing(), passing());
-    let health = Health { session, startup, liveness, readiness, believed: false };
+    let health = Health { session, startup, liveness, readiness, ..Health::default() };
     let health = Some(Box::new(health));
     with(in_stage(shape, "web-0", stage(StageName::Dormant)), |r| r.health = health)
 }

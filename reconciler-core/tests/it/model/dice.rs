@@ -260,7 +260,8 @@ impl Dice {
         if self.one_in(2) {
             let (startup, liveness, readiness) = (self.trial(), self.trial(), self.trial());
             let session = SessionId::new(self.of(&[1, 1, 1, 2]));
-            let health = Health { session, startup, liveness, readiness, believed: self.one_in(4) };
+            let (believed, never_passed) = (self.one_in(4), false);
+            let health = Health { session, startup, liveness, readiness, believed, never_passed };
             record.health = Some(Box::new(health));
         }
         let seal = reconciler_core::id::AgentSeal::from_bytes([1; 32]);

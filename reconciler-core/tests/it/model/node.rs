@@ -139,6 +139,10 @@ pub(super) fn serves(record: &NodeRecord) -> bool {
     has_joined(record) && !is_deleting(record) && !is_unready(record)
 }
 
+pub(super) fn is_on_trial(record: &NodeRecord) -> bool {
+    serves(record) && !has_ended_well(record) && lacks(record, ProbeKind::Liveness)
+}
+
 pub(super) fn is_working(record: &NodeRecord) -> bool {
     let job = record.policy.kind == reconciler_core::desired::GroupKind::Job;
     job && serves(record) && !has_ended_well(record)

@@ -13,8 +13,8 @@ use super::{
     group::{Sight, count, second, to_run},
     node::{
         Answer, act, backs_off, by_stage, forbidden, gives_up, has_ended_well, is_deleting,
-        is_destroyed, is_held, is_in, is_live, is_untouchable, may_own, open, ready_since, serves,
-        unproven, wait,
+        is_destroyed, is_held, is_in, is_live, is_on_trial, is_untouchable, may_own, open,
+        ready_since, serves, unproven, wait,
     },
 };
 
@@ -83,7 +83,8 @@ impl Update {
             serves(r) && !other(r) && ready_since(r).is_some_and(|at| proven(at) > sight.now)
         };
         let may_add = surge_max.saturating_sub(beside) as usize;
-        let taken = missing + count(within(), young);
+        let on_trial = count(sight.records(), |r| !other(r) && is_on_trial(r));
+        let taken = missing + on_trial + count(within(), |r| young(r) && !is_on_trial(r));
         let free = if sight.unfollowed().is_some() { 0 } else { unavailable_max };
         let may_take = free.saturating_sub(taken) as usize;
         let gives_way =
