@@ -72,15 +72,11 @@ impl ClusterState {
                 Verdict::Applied
             }),
             Transition::GiveUp(kind) => self.give_up(slot, side, kind, now),
-            Transition::Retune(spec) => self.with_side(slot, side, now, |f| {
-                probe::retuned(f, &spec.policy.probes, side);
-                f.record.policy = spec.policy;
-                if !f.record.may_run() {
-                    // What is started from now on is of that round; what runs is of an earlier one.
-                    f.record.round = spec.round;
-                }
-                Verdict::Applied
-            }),
+            Transition::Retune(spec) => {
+                let verdict = self.with_side(slot, side, now, |f| retune(f, *spec, side));
+                self.heal_mass(&slot.group, now);
+                verdict
+            }
             Transition::Hold(hold) => self.with_side(slot, side, now, |f| {
                 f.tell(NoteKind::Held(hold.code, hold.text.clone()));
                 f.record.hold = Some(hold);
@@ -164,6 +160,16 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
         next.revived.clone_from(&record.revived);
     }
     next
+}
+
+fn retune(f: &mut Folding<'_>, spec: LogicalNodeSpec, side: Side) -> Verdict {
+    probe::retuned(f, &spec.policy.probes, side);
+    f.record.policy = spec.policy;
+    if !f.record.may_run() {
+        // What is started from now on is of that round; what runs is of an earlier one.
+        f.record.round = spec.round;
+    }
+    Verdict::Applied
 }
 
 fn begin_beside(f: &mut Folding<'_>, spec: LogicalNodeSpec) -> Verdict {

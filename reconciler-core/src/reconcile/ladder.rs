@@ -198,7 +198,9 @@ pub(super) fn group_held(
     if going && wanted.is_none() {
         return None;
     }
-    unresolved(record, now).or_else(|| Some(wait(Rung::GroupHeld(hold.code), None)))
+    unresolved(record, now)
+        .or_else(|| probes::withdrawn(record, group))
+        .or_else(|| Some(wait(Rung::GroupHeld(hold.code), None)))
 }
 
 /// What is unwanted, of another revision or failed is to go; an open outcome does not delay that mark.

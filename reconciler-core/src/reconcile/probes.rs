@@ -1,12 +1,15 @@
 //! What the probes of a workload hold up, and when one of them ends its attempt.
 
+use alloc::{boxed::Box, sync::Arc};
+
 use super::{
     decision::{Decision, GroupContext, wait},
     reason::Rung,
 };
 use crate::{
-    desired::ProbeKind,
+    desired::{LogicalNodeSpec, ProbeKind},
     fold::{Transition, is_believed},
+    hold::HoldCode,
     observed::{Freeze, NodeRecord},
     redact::Redacted,
     time::Timestamp,
@@ -38,4 +41,18 @@ pub(super) fn gives_up(
         }
     }
     Some(Decision::Move(Transition::GiveUp(kind)))
+}
+
+/// A failing liveness probe that is declared no more is taken off its node, also of another revision: it would keep
+/// the group held against the very change that mends it.
+pub(super) fn withdrawn(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Decision> {
+    let (hold, wanted) = (group.hold?, group.desired?);
+    let sign = hold.code == HoldCode::MassUnhealthy && record.gives_up()? == ProbeKind::Liveness;
+    if !sign || record.policy.probes.liveness == wanted.policy.probes.liveness {
+        return None;
+    }
+    let mut policy = Arc::clone(&record.policy);
+    Arc::make_mut(&mut policy).probes.liveness = None;
+    let spec = group.shape.stamp(wanted, record.slot.clone(), record.born, record.attempt.ordinal);
+    Some(Decision::Move(Transition::Retune(Box::new(LogicalNodeSpec { policy, ..spec }))))
 }

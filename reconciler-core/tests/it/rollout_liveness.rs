@@ -104,3 +104,19 @@ fn a_node_that_had_passed_liveness_does_not_fail_its_update() {
     assert!(serves(&world, "v2"));
     assert_eq!(records(&world.state)[0].revived.len(), 1);
 }
+
+#[test]
+fn a_probe_holds_its_group_only_while_it_is_declared() {
+    let plain = policy(0, 1);
+    for image in ["v1", "v2"] {
+        let mut world = up(&asked(&plain));
+        live(&mut world, 10, &failed());
+        world.reshape(web(2, 2, image, &asked(&plain)));
+        live(&mut world, 10, &failed());
+        assert_eq!(held(&world), Some(HoldCode::MassUnhealthy));
+        world.reshape(web(3, 2, image, &plain));
+        assert_eq!(plan_of(&world.state, &world.shape, Scope::All, world.now).blocked, []);
+        live(&mut world, 60, &failed());
+        assert!(serves(&world, image));
+    }
+}

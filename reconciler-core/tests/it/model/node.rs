@@ -319,9 +319,12 @@ fn joins(record: &NodeRecord, settle_at: Timestamp, now: Timestamp) -> Answer {
 
 /// A failing startup or liveness probe ends the attempt.
 pub(super) fn gives_up(record: &NodeRecord) -> Option<Answer> {
+    failing(record).filter(|_| !is_deleting(record)).map(|kind| act(Rung::GiveUp(kind)))
+}
+
+pub(super) fn failing(record: &NodeRecord) -> Option<ProbeKind> {
     let fails = |kind: &ProbeKind| {
         is_asked(record, *kind) && trial(record, *kind).verdict == ProbeVerdict::Failing
     };
-    let kind = [ProbeKind::Startup, ProbeKind::Liveness].into_iter().find(fails)?;
-    (!is_deleting(record)).then(|| act(Rung::GiveUp(kind)))
+    [ProbeKind::Startup, ProbeKind::Liveness].into_iter().find(fails)
 }

@@ -1,7 +1,8 @@
 //! What the model says the present attempt of a slot does: the first rule that has something to say (R35 to R46).
 
 use reconciler_core::{
-    desired::{GroupKind, RunNodeGroupSpec},
+    desired::{GroupKind, ProbeKind, RunNodeGroupSpec},
+    hold::HoldCode,
     observed::{DeleteReason, NodeRecord, StageName},
     reconcile::Rung,
 };
@@ -9,9 +10,9 @@ use reconciler_core::{
 use super::{
     group::{Sight, count, is_off, round, second},
     node::{
-        Answer, act, backs_off, by_stage, forbidden, gives_up, has_ended_well, has_workload,
-        holds_cleanup, is_deleting, is_destroyed, is_held, is_in, is_live, may_run, open,
-        post_stop, serves, stop, wait,
+        Answer, act, backs_off, by_stage, failing, forbidden, gives_up, has_ended_well,
+        has_workload, holds_cleanup, is_deleting, is_destroyed, is_held, is_in, is_live, may_run,
+        open, post_stop, serves, stop, wait,
     },
     update::{Turn, Update},
 };
@@ -72,7 +73,12 @@ impl Sight<'_> {
     pub(super) fn held_group(&self, record: &NodeRecord, wanted: bool) -> Option<Answer> {
         let hold = self.holds()?;
         let leaves = self.wanted() == 0 && !wanted;
-        (!leaves).then(|| open(record, self.now).unwrap_or(hold))
+        let sign = hold.why.rung == Rung::GroupHeld(HoldCode::MassUnhealthy)
+            && failing(record) == Some(ProbeKind::Liveness);
+        let own = &record.policy.probes.liveness;
+        let withdrawn = self.spec.is_some_and(|spec| spec.policy.probes.liveness != *own);
+        let answer = if sign && withdrawn { act(Rung::Retune) } else { hold };
+        (!leaves).then(|| open(record, self.now).unwrap_or(answer))
     }
 
     /// What is unwanted, failed, of another revision, to run again, or to be treated otherwise.
