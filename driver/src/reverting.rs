@@ -104,7 +104,7 @@ impl State {
                 let message = format!("the update of `{group}` cannot be taken back: {none}");
                 refuse(RefusalKind::Invalid, message)
             })?;
-            shape = shape.with_probes(group, &prior.probes);
+            shape = shape.with_own(group, &prior.probes, &prior.hooks);
             specs.push((group.clone(), Arc::clone(&prior.spec)));
         }
         Ok(shape.with_specs(specs))

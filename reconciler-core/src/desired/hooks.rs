@@ -1,7 +1,7 @@
 //! Hooks: commands of the operator's own that run on a node before and after its workload starts or stops.
 //!
-//! They say how a node is *treated*: another hook replaces no node (C13), and is the one that runs next. What a hook
-//! did cannot be taken back (R138).
+//! They say how a node is *treated*: another hook replaces no node (C13), and is the one that runs next on the
+//! declared revision. What a hook did cannot be taken back (R138).
 
 use alloc::{string::String, vec::Vec};
 

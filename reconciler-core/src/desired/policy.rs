@@ -159,13 +159,13 @@ impl Policy {
         Canon::object(members.into_iter().chain(hooks).chain(probes))
     }
 
-    /// The same policy with `probes`.
+    /// The same policy with what is written for one revision, and so stays with it.
     #[must_use]
-    pub fn with_probes(self: &Arc<Self>, probes: &Probes) -> Arc<Self> {
-        if self.probes == *probes {
+    pub fn with_own(self: &Arc<Self>, probes: &Probes, hooks: &Hooks) -> Arc<Self> {
+        if self.probes == *probes && self.hooks == *hooks {
             return Arc::clone(self);
         }
-        Arc::new(Self { probes: probes.clone(), ..Self::clone(self) })
+        Arc::new(Self { probes: probes.clone(), hooks: hooks.clone(), ..Self::clone(self) })
     }
 
     /// How many of `count` nodes may vanish unproven at once before the listing is not believed (D6).

@@ -9,8 +9,8 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Brief, GateError, Guardrail, LogicalNodeSpec, NodeSpec, Power, Probes, RunNodeGroupSpec, gate,
-    groups::Groups,
+    Brief, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Power, Probes, RunNodeGroupSpec,
+    gate, groups::Groups,
 };
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
@@ -201,13 +201,13 @@ impl ClusterShape {
         Self { groups, generation: self.generation.next(), ..self.clone() }
     }
 
-    /// The same generation with other probes in one group.
+    /// The same generation with other probes and hooks in one group.
     #[must_use]
-    pub fn with_probes(&self, name: &GroupId, probes: &Probes) -> Self {
+    pub fn with_own(&self, name: &GroupId, probes: &Probes, hooks: &Hooks) -> Self {
         let groups = self.groups.changed(|groups| {
             if let Some(group) = groups.get_mut(name) {
                 let group = Arc::make_mut(group);
-                group.policy = group.policy.with_probes(probes);
+                group.policy = group.policy.with_own(probes, hooks);
             }
         });
         Self { groups, ..self.clone() }

@@ -8,7 +8,7 @@ use alloc::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{HookPoint, NodeSpec, Probes},
+    desired::{HookPoint, Hooks, NodeSpec, Probes},
     hold::HoldCode,
     id::{LogicalNodeId, RevisionDigest},
     redact::Redacted,
@@ -25,6 +25,9 @@ pub struct Prior {
     /// What was asked of them.
     #[serde(default, skip_serializing_if = "Probes::is_empty")]
     pub probes: Probes,
+    /// What ran around their starts and stops.
+    #[serde(default, skip_serializing_if = "Hooks::is_empty")]
+    pub hooks: Hooks,
 }
 
 /// A hook that completed, or may have, while an update was under way: there is no way back past it (R138).

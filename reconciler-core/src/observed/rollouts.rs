@@ -92,7 +92,7 @@ impl GroupState {
     pub fn serving_beside(&self, target: RevisionDigest) -> Option<Prior> {
         let other = |record: &&Arc<NodeRecord>| record.is_ready() && record.revision != target;
         let record = self.records().find(other)?;
-        let probes = record.policy.probes.clone();
-        Some(Prior { revision: record.revision, spec: Arc::clone(&record.spec), probes })
+        let (probes, hooks) = (record.policy.probes.clone(), record.policy.hooks.clone());
+        Some(Prior { revision: record.revision, spec: Arc::clone(&record.spec), probes, hooks })
     }
 }

@@ -60,12 +60,12 @@ pub(super) fn next(
     LogicalNodeSpec { spec: Arc::clone(&record.spec), revision: record.revision, policy, ..spec }
 }
 
-/// How a node is to be treated: as its group says, but what is asked of another revision says nothing of it (C10).
+/// How a node is to be treated: as its group says, but the probes and hooks of another revision do not fit it (C10).
 pub(super) fn treatment(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Arc<Policy> {
     if record.revision == wanted.revision {
         return Arc::clone(&wanted.policy);
     }
-    wanted.policy.with_probes(&record.policy.probes)
+    wanted.policy.with_own(&record.policy.probes, &record.policy.hooks)
 }
 
 /// Has a node take over its treatment, and the present round.

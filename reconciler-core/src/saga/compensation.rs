@@ -38,14 +38,14 @@ impl Compensation {
             };
             let mut before = RunNodeGroupSpec::clone(declared);
             (before.revision, before.spec) = (prior.revision, Arc::clone(&prior.spec));
-            before.policy = before.policy.with_probes(&prior.probes);
+            before.policy = before.policy.with_own(&prior.probes, &prior.hooks);
             Arc::new(before)
         });
         Self { before }
     }
 
     /// The shape in which `group` is what it was before; how nodes are treated stays as it is declared now, but
-    /// another revision comes back with its probes.
+    /// another revision comes back with its probes and hooks.
     ///
     /// # Errors
     /// Refuses to take away what another group waits for, and to bring back what waits for a group that is gone.
@@ -62,7 +62,7 @@ impl Compensation {
             before.policy = if before.revision == present.revision {
                 Arc::clone(&present.policy)
             } else {
-                present.policy.with_probes(&before.policy.probes)
+                present.policy.with_own(&before.policy.probes, &before.policy.hooks)
             };
         }
         live.with_group(before)

@@ -2,7 +2,7 @@
 
 use reconciler_core::{
     checkpoint::Direction,
-    desired::Probes,
+    desired::{Hooks, Probes},
     hold::HoldCode,
     observed::{NoWayBack, Prior, Respite, Rollout},
     saga::{Cover, Touched},
@@ -41,7 +41,12 @@ fn there_is_no_way_back_from_a_way_back() {
         target: new,
         prior: prior.map(|image| {
             let spec = node_spec(image);
-            Prior { revision: spec.revision(), spec: spec.into(), probes: Probes::default() }
+            Prior {
+                revision: spec.revision(),
+                spec: spec.into(),
+                probes: Probes::default(),
+                hooks: Hooks::default(),
+            }
         }),
         reverts,
         since: T0,

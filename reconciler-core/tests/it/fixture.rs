@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use reconciler_core::{
     canonical,
-    desired::{ClusterShape, Policy, Probes},
+    desired::{ClusterShape, Hooks, Policy, Probes},
     effect::{CommandKind, ExitStatus, FailureClass},
     fixture::{Catalogue, FixtureError, parse, print, print_slot},
     fold::Fact,
@@ -87,7 +87,12 @@ fn a_kind_has_one_name() {
     let web = shape_with(1, &[("web", 1, "v1")], &patient);
     for (image, kinds) in [("v1", 1), ("v2", 2)] {
         let spec = std::sync::Arc::new(node_spec(image));
-        let prior = Some(Prior { revision: spec.revision(), spec, probes: Probes::default() });
+        let prior = Some(Prior {
+            revision: spec.revision(),
+            spec,
+            probes: Probes::default(),
+            hooks: Hooks::default(),
+        });
         let rollout = Rollout { prior, ..rollout() };
         let state = state([in_stage(&web, "web-0", stage(StageName::Dormant))])
             .with_rollouts([(group("web"), rollout)], T0);

@@ -1,7 +1,7 @@
 //! What was handed over to be taken back: what is looked at first, and what is left to a person (R129, R138, R145).
 
 use reconciler_core::{
-    desired::{HookPoint, Policy, Probes},
+    desired::{HookPoint, Hooks, Policy, Probes},
     effect::CommandKind,
     fold::Fact,
     hold::{Hold, HoldCode},
@@ -35,8 +35,12 @@ fn begin() -> RolloutChange {
         let shape = web(1, 1, image, &Policy::default());
         shape.group(&group("web")).expect("a group").revision
     };
-    let prior =
-        Prior { revision: of("v1"), spec: node_spec("v1").into(), probes: Probes::default() };
+    let prior = Prior {
+        revision: of("v1"),
+        spec: node_spec("v1").into(),
+        probes: Probes::default(),
+        hooks: Hooks::default(),
+    };
     let patience = Millis::from_secs(60);
     RolloutChange::Begin {
         target: of("v2"),

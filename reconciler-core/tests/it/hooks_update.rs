@@ -1,4 +1,4 @@
-//! R138: an update under which a hook completed is not taken back by itself.
+//! R138: an update under which a hook completed is not taken back by itself. Hooks stay with their revision.
 
 use reconciler_core::{
     desired::{HookPoint, Policy},
@@ -13,6 +13,7 @@ use crate::fleet::{T0, group, slot};
 use crate::hooks::{ALL, POST_START, PRE_START, START};
 use crate::rollout::{policy, web};
 use crate::rollout_ends::{refuse, run};
+use crate::rollout_liveness::{serves, up, ways};
 use crate::trace::hooks;
 use crate::world::{Fate, World};
 
@@ -112,4 +113,29 @@ fn a_person_may_go_back() {
     run(&mut world, 400, |_, _| Fate::Succeed);
     assert!(standing(&world.state, &world.shape).converged);
     assert_eq!(held(&world), None);
+}
+
+#[test]
+fn a_way_back_leaves_the_hooks_of_the_failed_revision_behind() {
+    for way in ways() {
+        let mut world = up(&way);
+        world.reshape(web(2, 2, "v2", &Policy { hooks: hooks(1), ..way.clone() }));
+        run(&mut world, 200, |_, kind| refuse(kind == PRE_START));
+        assert!(serves(&world, "v1"), "{way:?}");
+    }
+}
+
+/// It cannot be mended for them, so one that is broken is tried and then passed by.
+#[test]
+fn nodes_that_give_way_are_stopped_by_their_own_hooks_and_in_spite_of_them() {
+    let pre_stop = ActionKind::Hook(HookPoint::PreStop);
+    for way in ways() {
+        for (old, new, broken, tries) in [(0, 2, false, 0), (2, 0, false, 1), (2, 0, true, 3)] {
+            let mut world = up(&Policy { hooks: hooks(old), ..way.clone() });
+            world.reshape(web(2, 2, "v2", &Policy { hooks: hooks(new), ..way.clone() }));
+            run(&mut world, 120, |_, kind| refuse(broken && kind == pre_stop));
+            assert_eq!(world.log.iter().filter(|(.., kind)| *kind == pre_stop).count(), 2 * tries);
+            assert!(serves(&world, "v2"));
+        }
+    }
 }

@@ -43,7 +43,7 @@ impl World {
     pub(crate) fn update(&mut self, group: GroupId, change: RolloutChange) {
         if let RolloutChange::Revert { to, .. } = &change {
             let back = self.shape.with_specs([(group.clone(), to.spec.clone())]);
-            let back = back.with_probes(&group, &to.probes);
+            let back = back.with_own(&group, &to.probes, &to.hooks);
             self.reverts += 1;
             return self.reshape(back);
         }

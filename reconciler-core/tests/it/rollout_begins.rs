@@ -2,7 +2,7 @@
 //! D10).
 
 use reconciler_core::{
-    desired::{ClusterShape, Policy, ProbeKind, Probes},
+    desired::{ClusterShape, Hooks, Policy, ProbeKind, Probes},
     effect::CommandKind,
     fold::{Fact, Transition, Verdict},
     hold::HoldCode,
@@ -31,6 +31,7 @@ fn known(target: &ClusterShape) -> Rollout {
         revision: of(&web(1, 1, "v1", &policy(1, 0))),
         spec: node_spec("v1").into(),
         probes: Probes::default(),
+        hooks: Hooks::default(),
     };
     Rollout {
         target: of(target),

@@ -1,7 +1,7 @@
 //! The saga: its table, the priority within a wave, what is taken back, and when an update turns back (R102 to R105).
 
 use reconciler_core::{
-    desired::{ClusterShape, OnFailure, Policy, ProbeKind, Probes, RunNodeGroupSpec},
+    desired::{ClusterShape, Hooks, OnFailure, Policy, ProbeKind, Probes, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind, ExitStatus, FailureClass},
     fold::{Fact, Verdict},
     hold::HoldCode,
@@ -287,6 +287,7 @@ fn only_who_never_served_turns_an_update_back() {
             revision: revision(&old),
             spec: node_spec("v1").into(),
             probes: Probes::default(),
+            hooks: Hooks::default(),
         };
         let (target, patience) = (revision(&new), Millis::from_secs(60));
         let change =

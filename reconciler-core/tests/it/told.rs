@@ -247,6 +247,7 @@ fn an_update_is_told_from_its_beginning_to_its_end() {
             revision: of("v1"),
             spec: node_spec("v1").into(),
             probes: Probes::default(),
+            hooks: Hooks::default(),
         })
     };
     let begin = |prior, reverts| {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use reconciler_core::{
     desired::{
-        ClusterShape, GateCondition, GroupKind, HookPoint, JoinMode, NodeSpec, Policy, Power,
-        ProbeKind, Probes, RunNodeGroupSpec,
+        ClusterShape, GateCondition, GroupKind, HookPoint, Hooks, JoinMode, NodeSpec, Policy,
+        Power, ProbeKind, Probes, RunNodeGroupSpec,
     },
     effect::{ActionKind, CommandKind, FailureClass, Listing, OwnedLease, Site, WorkloadState},
     fold::{Fact, Verdict},
@@ -373,6 +373,7 @@ impl Dice {
             revision: before.revision(),
             spec: Arc::new(before),
             probes: Probes::default(),
+            hooks: Hooks::default(),
         };
         let hooked = Hooked { slot: slot.clone(), point: self.of(&HookPoint::ALL) };
         Rollout {

@@ -117,6 +117,7 @@ impl Sight<'_> {
                 let mut policy = wanted.policy.as_ref().clone();
                 if record.revision != wanted.revision {
                     policy.probes = record.policy.probes.clone();
+                    policy.hooks = record.policy.hooks.clone();
                 }
                 (*record.policy != policy).then(|| act(Rung::Retune))
             }
