@@ -5,7 +5,11 @@ use std::sync::Arc;
 
 use checkpoint::store::Commit;
 use reconciler_core::{
-    desired::ClusterShape, fold::Fact, id::GroupId, observed::Rollout, redact::Redacted,
+    desired::ClusterShape,
+    fold::Fact,
+    id::GroupId,
+    observed::{NoWayBack, Rollout},
+    redact::Redacted,
     time::Timestamp,
 };
 
@@ -102,7 +106,9 @@ impl State {
             };
             let prior = rollout.way_back(live.revision).map_err(|none| {
                 let message = format!("the update of `{group}` cannot be taken back: {none}");
-                refuse(RefusalKind::Invalid, message)
+                let hint = "declare in the file what is to run, and apply it".to_owned();
+                let hint = (none == NoWayBack::NothingServed).then_some(hint);
+                Refusal { hint, ..refuse(RefusalKind::Invalid, message) }
             })?;
             shape = shape.with_own(group, &prior.probes, &prior.hooks);
             specs.push((group.clone(), Arc::clone(&prior.spec)));

@@ -43,6 +43,7 @@ pub(super) fn member(session: SessionFacts, joined_at: Timestamp, now: Timestamp
 
 /// The workload was ended on purpose: what its stop still owes comes before the next start.
 pub(super) fn stopped(f: &mut Folding<'_>, stage: NodeStage) {
+    f.record.served |= f.record.is_ready();
     if f.record.policy.hooks.post_stop.is_some() {
         f.record.hooks.stopped = stage.session().or(f.record.hooks.stopped);
     }

@@ -121,6 +121,9 @@ pub struct NodeRecord {
     /// True if the record itself asks for nothing; derived, so not stored.
     #[serde(skip)]
     pub(crate) settled: bool,
+    /// True if a workload of this attempt served until it was stopped: its revision is one to go back to.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub served: bool,
     /// The digest of `spec`.
     pub revision: RevisionDigest,
     /// The slot.
@@ -234,6 +237,7 @@ impl NodeRecord {
             revived: Vec::new(),
             due: None,
             settled: false,
+            served: false,
         }
     }
 

@@ -7,6 +7,7 @@ use super::{
     group::GroupState,
     record::NodeRecord,
     rollout::{Freeze, Prior, Rollout},
+    stage::NodeStage,
 };
 use crate::{
     id::{GroupId, LogicalNodeId, RevisionDigest},
@@ -88,10 +89,14 @@ impl ClusterState {
 }
 
 impl GroupState {
-    /// The revision that serves beside `target`: that of the first ready node of another one.
+    /// The revision that serves beside `target`: that of the first ready node of another one, or else of the first
+    /// that served until it was stopped, or was stable before its readiness failed.
     pub fn serving_beside(&self, target: RevisionDigest) -> Option<Prior> {
-        let other = |record: &&Arc<NodeRecord>| record.is_ready() && record.revision != target;
-        let record = self.records().find(other)?;
+        let others = || self.records().filter(|record| record.revision != target);
+        let served = |record: &&Arc<NodeRecord>| {
+            record.is_live() && (record.served || matches!(record.stage, NodeStage::Dormant { .. }))
+        };
+        let record = others().find(|record| record.is_ready()).or_else(|| others().find(served))?;
         let (probes, hooks) = (record.policy.probes.clone(), record.policy.hooks.clone());
         Some(Prior { revision: record.revision, spec: Arc::clone(&record.spec), probes, hooks })
     }

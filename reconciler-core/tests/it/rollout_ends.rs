@@ -18,6 +18,7 @@ use reconciler_core::{
 use crate::fleet::{RUN, T0, group, node_spec, powered, slot};
 use crate::plan_steps::plan_of;
 use crate::rollout::{policy, rung, web, with};
+use crate::rollout_liveness::{serves, ways};
 use crate::trace::updates;
 use crate::world::{Fate, World};
 
@@ -276,4 +277,23 @@ fn a_candidate_behind_a_gate_goes_on_when_it_opens() {
         "{:?}",
         world.state.rollout(&group("web"))
     );
+}
+
+/// D4: a stop takes no proof away from a revision, and gives none to one that was never ready.
+#[test]
+fn what_served_until_it_was_stopped_is_gone_back_to() {
+    for (way, settle) in ways().iter().flat_map(|way| [(way, 1), (way, 50)]) {
+        let way = Policy { settle: Millis::from_secs(settle), ..way.clone() };
+        let mut world = World::new(web(1, 2, "v1", &way), T0);
+        run(&mut world, 30, |_, _| Fate::Succeed);
+        world.reshape(powered(&world.shape, "web", |power| power.switched(true)));
+        run(&mut world, 5, |_, _| Fate::Succeed);
+        world.restart();
+        world.reshape(web(3, 2, "v2", &way));
+        for _ in 0..150 {
+            let bad = world.reverts == 0;
+            run(&mut world, 1, |_, kind| refuse(bad && kind == CommandKind::StartBootstrap));
+        }
+        assert_eq!((world.reverts == 1, serves(&world, "v1")), (settle == 1, settle == 1));
+    }
 }
