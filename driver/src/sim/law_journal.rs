@@ -2,7 +2,7 @@
 
 use checkpoint::record::RecordWrite;
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition},
+    desired::{ClusterShape, GateCondition, GroupKind},
     effect::{ActionKind, CommandKind},
     id::{AttemptId, GroupId, LogicalNodeId},
     observed::{NodeRecord, NodeStage},
@@ -140,6 +140,9 @@ pub(super) fn gates_shut(scene: &Scene, event: &Event<'_>) -> Verdict {
     for intent in intents {
         let Some(group) = row.shape.group(&intent.slot.group) else { continue };
         for (on, condition) in &group.policy.after {
+            if *condition == GateCondition::Completed && is_repaired(scene, &intent.slot) {
+                continue;
+            }
             let (have, want) = opened(scene, written, &row.shape, on, *condition);
             unless(have < want, || {
                 format!(
@@ -151,6 +154,13 @@ pub(super) fn gates_shut(scene: &Scene, event: &Event<'_>) -> Verdict {
         }
     }
     Ok(())
+}
+
+/// True for a slot of a service whose node failed or was lost: it waits for no job again.
+fn is_repaired(scene: &Scene, slot: &LogicalNodeId) -> bool {
+    let records = scene.disk.records().filter(|record| record.slot == *slot);
+    let mut attempts = records.flat_map(|record| record.attempts());
+    attempts.any(|one| one.policy.kind == GroupKind::Service && one.backoff.failures > 0)
 }
 
 /// How many nodes of a group had come to a gate's condition before a commit, or have with it; and how many must.

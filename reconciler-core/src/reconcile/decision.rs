@@ -128,7 +128,14 @@ impl<'a> GroupContext<'a> {
 
     /// The gates that keep an attempt from getting a lease and from starting, if any does.
     pub(super) fn closed_to(&mut self, record: &NodeRecord) -> Option<Rung> {
-        self.closed(self.passage.bars_new() && self.desired?.revision == record.revision)
+        let new = self.passage.bars_new() && self.desired?.revision == record.revision;
+        let closed = self.closed(new)?;
+        if new || !gates::is_repair(record) {
+            return Some(closed);
+        }
+        let lacks = self.lacks_of_any.as_deref()?.iter();
+        let lacks: Arc<[Lack]> = lacks.filter(|lack| !lack.is_of_job()).cloned().collect();
+        (!lacks.is_empty()).then_some(Rung::Gate(lacks))
     }
 
     fn closed(&mut self, as_wanted: bool) -> Option<Rung> {

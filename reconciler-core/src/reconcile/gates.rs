@@ -2,6 +2,7 @@
 //!
 //! A revision that is new to its group may need what is new in those that it waits for, so for it only their nodes of
 //! the wanted revision count. What has run before needs no more than it had, and is content with any.
+//! A node of a service that is repaired has been let through before, and waits for no job again.
 
 use alloc::{sync::Arc, vec::Vec};
 use core::fmt;
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     desired::{ClusterShape, GateCondition, Gates, GroupKind, RunNodeGroupSpec},
     id::{GroupId, RevisionDigest},
-    observed::{ClusterState, GroupState},
+    observed::{ClusterState, GroupState, NodeRecord},
 };
 
 /// What one group lacks before those that wait for it may go on.
@@ -41,7 +42,7 @@ pub(crate) enum Passage {
     Open,
     /// Something is lacking, whichever revisions count.
     Closed,
-    /// A group that is waited for has yet to come to its wanted revision.
+    /// A group that is waited for has yet to come to its wanted revision, or an update waits for a job.
     Behind {
         /// True if the revision of who waits has passed before, and so may start beside any.
         passed: bool,
@@ -55,10 +56,17 @@ impl Passage {
         desired: &ClusterShape,
         spec: &RunNodeGroupSpec,
     ) -> Self {
-        match lacking(observed, desired, spec, true).map(|lack| lack.outdated).max() {
+        // Nothing need be left of the old job, if there was one, while the nodes that ran without the new one are.
+        let has_old = || {
+            let seen = observed.group(&spec.group);
+            spec.policy.kind == GroupKind::Service
+                && seen.is_some_and(|seen| seen.outdated(spec.revision).0 > 0)
+        };
+        let behind = |lack: Lack| lack.outdated > 0 || (lack.is_of_job() && has_old());
+        match lacking(observed, desired, spec, true).map(behind).max() {
             None => Self::Open,
-            Some(0) => Self::Closed,
-            Some(_) => Self::Behind { passed: has_passed(observed, spec) },
+            Some(false) => Self::Closed,
+            Some(true) => Self::Behind { passed: has_passed(observed, spec) },
         }
     }
 
@@ -75,6 +83,13 @@ impl Passage {
     /// True if a lost node comes back at the revision that it had. A job does not: nobody asked for the old one.
     pub(crate) fn keeps_old(self, spec: &RunNodeGroupSpec) -> bool {
         self.bars_new() && spec.policy.kind == GroupKind::Service
+    }
+}
+
+impl Lack {
+    /// True if the end of a job is waited for.
+    pub(super) fn is_of_job(&self) -> bool {
+        self.condition == GateCondition::Completed
     }
 }
 
@@ -142,6 +157,11 @@ pub fn held_back(
         return Arc::default();
     }
     lacking(observed, desired, spec, Passage::of(observed, desired, spec).bars_new()).collect()
+}
+
+/// True for a node of a service that follows a failed or lost one of its own revision and round.
+pub(super) fn is_repair(record: &NodeRecord) -> bool {
+    record.policy.kind == GroupKind::Service && record.backoff.failures > 0
 }
 
 /// How many nodes of a group have come to what a gate waits for: all, or `only` those of one revision.

@@ -9,7 +9,7 @@ use alloc::{
 use core::ops::Bound;
 
 use super::{
-    gates::{self, Passage},
+    gates::{self, Lack, Passage},
     power,
     reason::Rung,
     serving,
@@ -23,8 +23,10 @@ use crate::{
 /// What a slot is parked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Parking {
-    /// The gates of its group.
+    /// The gates of its group, but for the ends of jobs: a repair does not wait for those.
     Gate,
+    /// All gates of its group, the end of a job among them.
+    Job,
     /// The update of a group that its own waits for.
     Update,
     /// The end of those that depend on its group.
@@ -38,7 +40,8 @@ impl Parking {
     pub(super) fn of(rung: &Rung) -> Option<Self> {
         if let Rung::Gate(lacks) = rung {
             let behind = lacks.iter().any(|lack| lack.outdated > 0);
-            return Some(if behind { Self::Update } else { Self::Gate });
+            let gate = if lacks.iter().any(Lack::is_of_job) { Self::Job } else { Self::Gate };
+            return Some(if behind { Self::Update } else { gate });
         }
         if matches!(rung, Rung::Dependents(_)) {
             return Some(Self::Dependents);
@@ -85,6 +88,9 @@ impl Parked {
             let spec = desired.group(group);
             let free = match parking {
                 Parking::Gate => spec.is_none_or(|spec| {
+                    gates::lacking(observed, desired, spec, false).all(|lack| lack.is_of_job())
+                }),
+                Parking::Job => spec.is_none_or(|spec| {
                     gates::lacking(observed, desired, spec, false).next().is_none()
                 }),
                 Parking::Update => {

@@ -15,7 +15,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    fleet::{RUN, T0, group, node_spec, powered, slot},
+    fleet::{Gated, RUN, T0, gated, group, node_spec, powered, slot},
     laws_single::records,
     plan_steps::plan_of,
     rollout::{policy, rung, web},
@@ -173,4 +173,52 @@ fn a_job_that_becomes_a_service_is_shown_as_replaced() {
     let plan = plan_of(&world.state, &service, Scope::All, world.now);
     assert_eq!(plan.changes[0].kind, ChangeKind::Replace);
     assert!(!standing(&world.state, &service).converged);
+}
+
+fn lose(world: &mut World, name: &str) -> Arc<NodeRecord> {
+    let lost = record(world, name);
+    world.things.remove(&lost.attempt.uuid);
+    world.look(&lost.slot, Side::Present);
+    lost
+}
+
+/// R167, C10: whether the job is changed or new, runs or is held, and whether the service is changed with it.
+#[test]
+fn no_job_keeps_a_lost_node_from_coming_back_as_it_was() {
+    let of = |images| pair(GateCondition::Completed, 1, 0, images);
+    for before in [of(["v1"; 2]), web(1, 1, "v1", &Policy::default())] {
+        for (image, code) in [("v1", None), ("v2", None), ("v1", Some(1)), ("v2", Some(1))] {
+            let mut world = up(before.clone());
+            world.reshape(of(["v2", image]));
+            live(&mut world, 120, code);
+            let lost = lose(&mut world, "web-0");
+            live(&mut world, 30, code);
+            let back = record(&world, "web-0");
+            assert!(back.is_ready() && back.attempt != lost.attempt, "{image} {code:?}");
+            assert_eq!(back.revision, lost.revision);
+            world.release_all();
+            converges(&mut world);
+        }
+    }
+}
+
+/// R167: what has to run beside it is waited for all the same, and nothing more.
+#[test]
+fn a_repair_waits_for_services_alone() {
+    let of = |image| {
+        let after = [("db", GateCondition::Ready), ("mig", GateCondition::Completed)];
+        let service = GroupKind::Service;
+        let groups: [Gated<'_>; 3] =
+            [("db", 1, service, &[]), ("mig", 1, GroupKind::Job, &[]), ("web", 1, service, &after)];
+        let shape = gated(1, "v1", &groups).expect("a shape");
+        shape.with_specs([(group("mig"), node_spec(image).into())])
+    };
+    let mut world = up(of("v1"));
+    world.reshape(of("v2"));
+    live(&mut world, 30, None);
+    world.log.clear();
+    let _lost = ["db-0", "web-0"].map(|name| lose(&mut world, name));
+    live(&mut world, 40, None);
+    assert!(world.log.iter().map(|(at, ..)| at).is_sorted(), "{:?}", world.log);
+    assert!(record(&world, "web-0").is_ready());
 }

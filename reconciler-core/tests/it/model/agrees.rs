@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, GateCondition},
     fold::Transition,
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, DeleteReason, NodeRecord},
-    reconcile::{Parking, Reason, ReconcilePlan, Rung},
+    reconcile::{Lack, Parking, Reason, ReconcilePlan, Rung},
     time::Timestamp,
 };
 
@@ -176,6 +176,10 @@ fn waits(plan: &ReconcilePlan, present: &Said, beside: &Said, now: Timestamp) {
     let parking = |answer: &Answer| {
         if matches!(&answer.why.rung, Rung::Gate(lacks) if lacks.iter().any(|l| l.outdated > 0)) {
             return Some(Parking::Update);
+        }
+        let job = |lack: &Lack| lack.condition == GateCondition::Completed;
+        if matches!(&answer.why.rung, Rung::Gate(lacks) if lacks.iter().any(job)) {
+            return Some(Parking::Job);
         }
         let name = answer.why.rung.name();
         parkings.into_iter().find(|(rung, _)| *rung == name).map(|(_, parking)| parking)

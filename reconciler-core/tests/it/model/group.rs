@@ -215,14 +215,23 @@ impl<'a> Sight<'a> {
         after.filter_map(|(on, what)| self.lack(on, *what, as_wanted)).collect()
     }
 
-    /// A revision that is new needs the wanted revisions of others; any other takes what there is.
+    /// A revision that is new needs the wanted revisions of others; any other takes what there is, and a repair no job.
     pub(super) fn closed_to(&self, record: &NodeRecord) -> Option<Answer> {
         let spec = self.spec?;
-        self.lacks(record.revision == spec.revision && self.is_new(spec))
+        if record.revision == spec.revision && self.is_new(spec) && self.awaits_update() {
+            return self.lacks(true);
+        }
+        let repair = record.policy.kind == GroupKind::Service && record.backoff.failures > 0;
+        let mut lacks = self.lacking(false);
+        lacks.retain(|lack| !repair || lack.condition != GateCondition::Completed);
+        (!lacks.is_empty()).then(|| wait(Rung::Gate(lacks.into()), None))
     }
 
     pub(super) fn awaits_update(&self) -> bool {
-        self.lacking(true).iter().any(|lack| lack.outdated > 0)
+        let service = self.spec.filter(|spec| spec.policy.kind == GroupKind::Service);
+        let old = service.is_some_and(|spec| self.records().any(|r| r.revision != spec.revision));
+        let job = |lack: &Lack| lack.condition == GateCondition::Completed;
+        self.lacking(true).iter().any(|lack| lack.outdated > 0 || (old && job(lack)))
     }
 
     /// True if each node stays at the revision that it has.
