@@ -25,6 +25,8 @@ impl Published {
         let plan = self.decided();
         let reasons: BTreeMap<&LogicalNodeId, &Reason> =
             plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+        let beside: BTreeMap<&LogicalNodeId, &Reason> =
+            plan.second_reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
         let asked = |node: &NodeView| {
             node.slot.group.as_str() == subject || node.slot.to_string() == subject
         };
@@ -33,7 +35,10 @@ impl Published {
         let view = |node: NodeView| {
             let slot = &node.slot;
             let reason = reasons.get(slot).copied();
-            let explained = explain(slot, reason, &self.cluster, &self.shape, self.at);
+            let mut explained = explain(slot, reason, &self.cluster, &self.shape, self.at);
+            if let Some(beside) = beside.get(slot) {
+                explained.add_beside(beside, &self.cluster, &self.shape);
+            }
             let line = reason.map_or(explained.line, |reason| spoken(self, &reason.rung));
             let explained = Explanation { line, ..explained };
             let own = |subject: &DriftSubject| match subject {

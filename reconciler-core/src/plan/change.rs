@@ -77,12 +77,20 @@ pub(super) fn of_slot(
             };
             if frozen && record.revision != wanted.revision {
                 as_it_was(of_its_revision(record, wanted)?)
+            } else if record.revision != wanted.revision && ends_pause(observed, wanted) {
+                (ChangeKind::Replace, "another revision is wanted, which ends the pause")
             } else {
                 existing(record, wanted)?
             }
         }
     };
     Some(Change { slot: slot.clone(), kind, ready, why })
+}
+
+/// A pause is of one update, and does not pass on to the next.
+fn ends_pause(observed: &ClusterState, wanted: &RunNodeGroupSpec) -> bool {
+    let known = observed.rollout(&wanted.group);
+    known.is_some_and(|known| known.paused && known.target != wanted.revision)
 }
 
 fn existing(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Option<(ChangeKind, &'static str)> {

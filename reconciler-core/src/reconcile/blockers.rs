@@ -46,6 +46,7 @@ impl Rung {
         matches!(
             self,
             Self::UpdatePaused
+                | Self::Working
                 | Self::GroupHeld(_)
                 | Self::Gate(_)
                 | Self::Overshoot { .. }

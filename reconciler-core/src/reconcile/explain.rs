@@ -58,13 +58,7 @@ pub fn explain(
     let record = observed.record(slot).map(AsRef::as_ref);
     let steady = Reason { rung: record.map_or(Rung::Steady, Rung::at_rest), until: None };
     let reason = reason.unwrap_or(&steady);
-    let sight = Sight {
-        record,
-        state: observed.group(&slot.group).map(AsRef::as_ref),
-        group: desired.group(&slot.group).map(AsRef::as_ref),
-        slot,
-        observed,
-    };
+    let sight = Sight::of(slot, Side::Present, observed, desired);
     let mut facts = sight.common();
     sight.of_rung(&reason.rung, &mut facts);
     let by_itself = record.and_then(|record| next_due(record, now));
@@ -75,6 +69,17 @@ pub fn explain(
         facts,
         blockers: sight.blockers(&reason.rung),
         due: reason.until.or(by_itself),
+    }
+}
+
+impl Explanation {
+    /// Adds why the attempt beside the present one stands where it does, and what is in its way.
+    pub fn add_beside(&mut self, reason: &Reason, observed: &ClusterState, desired: &ClusterShape) {
+        self.facts.push(("beside because", text(reason)));
+        let sight = Sight::of(&self.slot, Side::Second, observed, desired);
+        let mut more = sight.blockers(&reason.rung);
+        more.retain(|blocker| !self.blockers.contains(blocker));
+        self.blockers.append(&mut more);
     }
 }
 

@@ -130,16 +130,18 @@ impl Group<'_> {
             way_out: Some(Hold::way_out(self.name.as_str())),
             ..self.about(Why::Hold(hold.clone()), WaitsFor::Person, 1)
         }));
-        let reasons = self.of_group(&plan.reasons).chain(self.of_group(&plan.second_reasons));
-        for (slot, reason) in reasons {
+        let quiet = |slot: &LogicalNodeId| of(&plan.reasons, slot).is_none();
+        let beside = self.of_group(&plan.second_reasons).filter(|(slot, _)| quiet(slot));
+        for (slot, reason) in self.of_group(&plan.reasons).chain(beside) {
             let rung = if self.rests_outdated(slot, &reason.rung) {
                 &Rung::UpdatePaused
             } else {
                 &reason.rung
             };
-            self.add(&mut rows, slot, rung);
+            let second = of(&plan.second_reasons, slot).map(|second| &second.rung);
+            let second = second.filter(|second| self.speaks_for(second, rung));
+            self.add(&mut rows, slot, second.unwrap_or(rung));
         }
-        let quiet = |slot: &LogicalNodeId| of(&plan.reasons, slot).is_none();
         let records = self.seen.into_iter().flat_map(GroupState::records);
         for record in records.filter(|record| record.is_working() && quiet(&record.slot)) {
             self.add(&mut rows, &record.slot, &Rung::Working);
@@ -163,6 +165,15 @@ impl Group<'_> {
             }
         }
         rows
+    }
+
+    /// A slot is told once: by its second attempt where that moves, or is all that the present one lacks.
+    fn speaks_for(&self, second: &Rung, present: &Rung) -> bool {
+        let awaited = matches!(present, Rung::AwaitCandidate(_) | Rung::AwaitSecondGone(_));
+        let told = self.waits_for(second).filter(|_| !matches!(second, Rung::GroupHeld(_)));
+        told.is_some_and(|whom| {
+            whom == WaitsFor::Itself || awaited || self.waits_for(present).is_none()
+        })
     }
 
     /// The nodes that ask for nothing themselves, and whose liveness probe their update waits for.

@@ -10,7 +10,7 @@ use reconciler_core::{
     id::Generation,
     observed::{Handle, NodeRecord, Side},
     plan::{ChangeKind, Scope},
-    reconcile::{reconcile, standing},
+    reconcile::{explain, outlook, reconcile, standing},
     redact::Redacted,
 };
 
@@ -221,4 +221,37 @@ fn a_repair_waits_for_services_alone() {
     live(&mut world, 40, None);
     assert!(world.log.iter().map(|(at, ..)| at).is_sorted(), "{:?}", world.log);
     assert!(record(&world, "web-0").is_ready());
+}
+
+/// P7: what keeps a candidate back is what its slot waits for.
+#[test]
+fn a_slot_with_a_gated_candidate_is_told_once_and_by_that_gate() {
+    let of = |image| {
+        let policy = Policy { after: [(group("db"), GateCondition::Ready)].into(), ..policy(1, 0) };
+        let web = RunNodeGroupSpec::new(group("web"), 3, node_spec(image), policy);
+        pair(GateCondition::Ready, 1, 0, ["v1"; 2]).with_group(web).expect("a shape")
+    };
+    let mut world = up(of("v1"));
+    for image in ["v1", "v2"] {
+        world.reshape(powered(&of(image), "db", |power| power.switched(true)));
+        live(&mut world, 10, None);
+    }
+    let (state, shape, now) = (&world.state, &world.shape, world.now);
+    let plan = reconcile(state, shape, now);
+    let rows = outlook(state, shape, &plan, now).outstanding;
+    let rows: Vec<_> = rows.into_iter().map(|row| (row.slot, row.count)).collect();
+    assert_eq!(rows, [(Some(slot("web-0")), 3)]);
+    let (at, beside) = &plan.second_reasons[0];
+    let mut told = explain(at, None, state, shape, now);
+    told.add_beside(beside, state, shape);
+    assert_eq!(told.blockers[0].to_string(), "db (0 of 1 ready, 1 off); levelhead start db");
+}
+
+/// P7: nobody knows when a job ends.
+#[test]
+fn no_time_is_left_of_a_job_that_runs() {
+    let mut world = World::new(pair(GateCondition::Completed, 1, 0, ["v1"; 2]), T0);
+    live(&mut world, 10, None);
+    let why = rung(&reconcile(&world.state, &world.shape, world.now), "db-0");
+    assert!(record(&world, "db-0").is_working() && why.is_open_ended(), "{why:?}");
 }

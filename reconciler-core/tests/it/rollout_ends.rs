@@ -18,7 +18,7 @@ use reconciler_core::{
 use crate::fleet::{RUN, T0, group, node_spec, powered, slot};
 use crate::plan_steps::plan_of;
 use crate::rollout::{policy, rung, web, with};
-use crate::rollout_liveness::{serves, ways};
+use crate::rollout_liveness::{serves, up, ways};
 use crate::trace::updates;
 use crate::world::{Fate, World};
 
@@ -295,5 +295,19 @@ fn what_served_until_it_was_stopped_is_gone_back_to() {
             run(&mut world, 1, |_, kind| refuse(bad && kind == CommandKind::StartBootstrap));
         }
         assert_eq!((world.reverts == 1, serves(&world, "v1")), (settle == 1, settle == 1));
+    }
+}
+
+/// P3: a pause does not pass on to another revision.
+#[test]
+fn a_plan_that_ends_a_pause_says_so() {
+    let of = |image| web(2, 2, image, &policy(0, 1));
+    let mut world = up(&policy(0, 1));
+    world.reshape(of("v2"));
+    run(&mut world, 12, |_, _| Fate::Succeed);
+    assert_eq!(world.state.fold(Fact::Paused(group("web"), true), world.now), Verdict::Applied);
+    for (image, ends) in [("v1", true), ("v2", false), ("v3", true)] {
+        let changes = plan_of(&world.state, &of(image), Scope::All, world.now).changes;
+        assert_eq!(changes.iter().any(|one| one.why.contains("ends the pause")), ends, "{image}");
     }
 }
