@@ -7,7 +7,7 @@ use driver::{
     api::CallError,
     view::{Edit, GroupView, OutstandingView, RunState, RunView, WaitsForView},
 };
-use reconciler_core::id::Generation;
+use reconciler_core::{id::Generation, reconcile::Rung};
 
 use super::{
     attach::Session,
@@ -73,7 +73,7 @@ pub(crate) async fn run(
         match view.state {
             RunState::Converged | RunState::Held => {
                 let view = if taken_back { short_of(edit, &view) } else { view };
-                return summary(context, session, &view);
+                return summary(context, session, edit, &view);
             }
             // What only a look under way keeps from being held may be so without another pass.
             RunState::Converging if nobody_moves(&view) => seen = None,
@@ -145,12 +145,28 @@ fn short_of(edit: &Edit, view: &RunView) -> Arc<RunView> {
     Arc::new(RunView { state: RunState::Held, outstanding, ..view.clone() })
 }
 
-fn summary(context: &Context, session: &Session, view: &RunView) -> Outcome {
+/// True if workloads did what was asked of them, and all that is left is an update that a person paused.
+fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
+    let paused = Rung::UpdatePaused.to_string();
+    matches!(edit, Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. })
+        && view.state == RunState::Held
+        && view.holds.is_empty()
+        && view.outstanding.iter().all(|one| one.why == paused)
+}
+
+fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) -> Outcome {
     if context.global.json {
         out::json(&context.place.run(view.clone()))?;
     }
-    let held = view.state == RunState::Held;
-    let word = if held { "held" } else { "converged" };
+    let done = is_done_in_pause(edit, view);
+    let held = view.state == RunState::Held && !done;
+    let word = if held {
+        "held"
+    } else if done {
+        "done"
+    } else {
+        "converged"
+    };
     out::note(format!(
         "{word}: {} of {} nodes ready, generation {}, pass {}",
         view.ready, view.want, view.generation, view.pass

@@ -63,13 +63,23 @@ fn a_restart_in_a_pause_keeps_the_revision() {
     let rows = |view: &Value| node(view, "web-2")["attempt"].clone();
     let dry = world.expect(0, &["restart", "web-2", "--dry-run", "--file", "FILE"]);
     assert!(dry.out.contains("restart  web-2  (it begins anew as it was"), "{dry:?}");
-    world.expect(72, &["restart", "web-2", "--yes", "--file", "FILE"]);
+    world.expect(0, &["restart", "web-2", "--yes", "--file", "FILE"]);
     assert_eq!(rows(&world.status()), rows(&view));
     assert_ne!(world.pids()["web-2"], pids["web-2"]);
     let explained = world.json(&["explain", "web-2", "--file", "FILE"]);
     let blocker = &explained[0]["blockers"][0];
     let way_out = blocker["way_out"].as_str().unwrap();
     assert!(way_out.contains("--state-dir") && way_out.contains("--file"), "{explained}");
+}
+
+/// A pause fails no verb that did all that it was asked for, and is named all the same.
+#[test]
+fn a_stop_and_a_start_in_a_pause_are_done() {
+    let world = paused();
+    for verb in ["stop", "start"] {
+        let done = world.expect(0, &[verb, "web", "--yes", "--file", "FILE"]);
+        assert!(done.err.contains("done: ") && done.err.contains("is paused"), "{done:?}");
+    }
 }
 
 /// P6: a stalled update bars neither fewer nodes nor a stop, and the way out that is printed works as it stands.
