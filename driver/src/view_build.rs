@@ -10,6 +10,7 @@ use reconciler_core::{
     reconcile::{
         Outstanding, Reason, ReconcilePlan, Rung, WaitsFor, Why, held_back, ready_on, reconcile,
     },
+    redact::arguments,
 };
 
 use crate::{
@@ -118,7 +119,7 @@ fn declared(published: &Published, spec: &RunNodeGroupSpec) -> GroupView {
         after: spec.policy.after.clone(),
         waits_for: lacks.iter().map(ToString::to_string).collect(),
         revision: spec.revision.short(),
-        command: spec.spec.boot.command.clone(),
+        command: arguments(spec.spec.boot.command.iter().map(String::as_str)).collect(),
         stages: Vec::new(),
         update: None,
     }
@@ -142,7 +143,7 @@ fn undeclared(name: &GroupId, group: &GroupState) -> Option<GroupView> {
         after: record.policy.after.clone(),
         waits_for: Vec::new(),
         revision: record.revision.short(),
-        command: record.spec.boot.command.clone(),
+        command: arguments(record.spec.boot.command.iter().map(String::as_str)).collect(),
         stages: Vec::new(),
         update: None,
     })

@@ -87,6 +87,33 @@ pub fn is_secret_key(key: &str) -> bool {
             .any(|part| ["key", "keys"].iter().any(|key| part.eq_ignore_ascii_case(key)))
 }
 
+/// One line of a workload's output, cleaned by the same rule; it is not kept, so its length and its tabs stay.
+pub fn output_line(text: &str) -> String {
+    let seen: String =
+        text.chars().filter_map(|c| if c == '\t' { Some(c) } else { plain(c) }).collect();
+    let (mut out, mut next) = (String::with_capacity(seen.len()), Next::Free);
+    for piece in seen.split_inclusive([' ', '\t']) {
+        let word = piece.trim_end_matches([' ', '\t']);
+        next = push_word(&mut out, word, next);
+        out.push_str(piece.get(word.len()..).unwrap_or_default());
+    }
+    out
+}
+
+/// The arguments of a command as they may be shown: one may announce that the next is a secret.
+pub fn arguments<'a>(all: impl IntoIterator<Item = &'a str>) -> impl Iterator<Item = String> {
+    let mut announced = false;
+    all.into_iter().map(move |one| {
+        let hidden = core::mem::replace(&mut announced, is_secret_option(one));
+        Redacted::new(if hidden { MARK } else { one }).as_str().into()
+    })
+}
+
+/// True for an option of a command whose value, which comes next, is a secret.
+pub(crate) fn is_secret_option(text: &str) -> bool {
+    text.starts_with('-') && !text.contains(['=', ':', ' ']) && is_secret_key(text)
+}
+
 /// True for what is there to be read: neither white space nor a sign that nobody sees.
 pub fn shows(c: char) -> bool {
     plain(c).is_some_and(|c| c != ' ')

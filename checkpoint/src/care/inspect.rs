@@ -7,7 +7,7 @@ use std::{
 
 use reconciler_core::{
     id::Uuid,
-    redact::{MARK, Redacted, is_secret_key},
+    redact::{MARK, Redacted, arguments, is_secret_key},
 };
 use rusqlite::{Connection, Row, types::ValueRef};
 use serde_json::{Map, Value};
@@ -178,6 +178,9 @@ fn clean(json: Value) -> Value {
     match json {
         Value::Null | Value::Bool(_) | Value::Number(_) => json,
         Value::String(text) => Redacted::new(&text).as_str().into(),
+        Value::Array(items) if items.iter().all(Value::is_string) => {
+            arguments(items.iter().filter_map(Value::as_str)).collect()
+        }
         Value::Array(items) => Value::Array(items.into_iter().map(clean).collect()),
         Value::Object(fields) => Value::Object(
             fields

@@ -8,7 +8,7 @@ use alloc::{
 };
 use core::cmp::Ordering;
 
-use crate::redact::{MARK, Redacted, is_secret_key};
+use crate::redact::{MARK, Redacted, is_secret_key, is_secret_option};
 
 /// A value that has exactly one text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,8 +105,7 @@ impl Canon {
 
     /// True for an option of a command whose value, which comes next, is a secret.
     fn announces_a_secret(&self) -> bool {
-        let Self::Text(text) = self else { return false };
-        text.starts_with('-') && !text.contains(['=', ':', ' ']) && is_secret_key(text)
+        matches!(self, Self::Text(text) if is_secret_option(text))
     }
 
     pub(super) fn push(&self, out: &mut String) {
