@@ -8,6 +8,7 @@
 pub mod agent;
 pub mod conformance;
 pub mod dispatch;
+pub mod output;
 mod probe;
 pub mod provider;
 pub mod seam;

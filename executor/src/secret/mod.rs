@@ -2,13 +2,14 @@
 
 mod forms;
 mod gate;
+mod lines;
 mod needles;
 mod scan;
 mod source;
 mod stream;
 mod vault;
 
+pub use lines::Lines;
 pub(crate) use needles::Needles;
 pub use source::Secret;
-pub use stream::Cleaner;
 pub use vault::{Missing, SecretEnv, Secrets};

@@ -6,7 +6,7 @@ use reconciler_core::redact::MARK;
 
 use super::{
     forms,
-    scan::{Forms, Found, search},
+    scan::{Forms, Found, rest, search},
 };
 
 /// The beginning of a value at the end of a text is taken for the value from this many signs on.
@@ -53,6 +53,16 @@ impl Needles {
     /// `text` without the values, also without one that its end cuts off.
     pub(crate) fn cleaned(&self, text: &str) -> String {
         without(&self.to_the_end(text), text, 0..text.len())
+    }
+
+    /// Takes the rest of a value out of the beginning of `text`, before which something was cut off.
+    pub(crate) fn hide_rest(&self, text: &mut String) {
+        let Some(end) = rest(text, &self.forms, CUT_MIN) else { return };
+        // A whole value that reaches as far is found as any other is, and what stands before it may stay.
+        let whole = self.search(text).whole.first().filter(|span| span.start < end).cloned();
+        if whole.as_ref().is_none_or(|span| span.end != end) {
+            text.replace_range(..whole.map_or(end, |span| span.end.max(end)), MARK);
+        }
     }
 
     /// What of `text` has to go if nothing follows it.

@@ -92,7 +92,7 @@ fn begins_at(text: &str, at: usize, forms: &Forms, escapes: Escapes, begun: &mut
         None => return,
     };
     for form in forms.get(&first).into_iter().flatten() {
-        match at_place(text, at, form, escapes) {
+        match at_place(text, at, form, 0, escapes) {
             Match::Whole(to, open) => {
                 begun.end = begun.end.max(Some(to));
                 begun.cut = begun.cut.max(open.then_some(form.signs.len()));
@@ -104,9 +104,31 @@ fn begins_at(text: &str, at: usize, forms: &Forms, escapes: Escapes, begun: &mut
     }
 }
 
-/// Compares `form` with what stands at `at`.
-fn at_place(text: &str, at: usize, form: &Form, escapes: Escapes) -> Match {
-    let (mut place, mut count) = (at, 0);
+/// Where the rest of a form ends, of `least` signs or more, that `text` begins with.
+pub(super) fn rest(text: &str, forms: &Forms, least: usize) -> Option<usize> {
+    /// What a cut may leave of an escaped sign, in bytes.
+    const TORN_MAX: usize = 11;
+    let mut end = None;
+    for form in forms.values().flatten() {
+        for from in 1..=form.signs.len().saturating_sub(least) {
+            let ways = [(Escapes::None, 0), (Escapes::Url, TORN_MAX), (Escapes::Json, TORN_MAX)];
+            for (escapes, at) in
+                ways.into_iter().flat_map(|(way, most)| (0..=most).map(move |at| (way, at)))
+            {
+                end = end.max(match at_place(text, at, form, from, escapes) {
+                    Match::Whole(to, _) => Some(to),
+                    Match::Cut(count) => (count - from >= least).then_some(text.len()),
+                    Match::No => None,
+                });
+            }
+        }
+    }
+    end
+}
+
+/// Compares `form`, from its sign `from` on, with what stands at `at`.
+fn at_place(text: &str, at: usize, form: &Form, from: usize, escapes: Escapes) -> Match {
+    let (mut place, mut count) = (at, from);
     while let Some(want) = form.signs.get(count) {
         let rest = text.get(place..).unwrap_or_default();
         match unit(rest, escapes) {

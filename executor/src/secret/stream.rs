@@ -6,7 +6,7 @@ use super::needles::{CUT_MIN, Needles, without};
 
 /// Takes a text in pieces and gives it back without known values, each piece as soon as it is sure.
 #[derive(Debug)]
-pub struct Cleaner {
+pub(super) struct Cleaner {
     needles: Arc<Needles>,
     /// The beginning of a sign whose rest is still to come.
     torn: Vec<u8>,
@@ -14,21 +14,48 @@ pub struct Cleaner {
     text: String,
     /// How much of it was given back already: too little of a value to hold it up.
     shown: usize,
+    /// True if something may be missing before the next piece.
+    is_cut: bool,
 }
 
 impl Cleaner {
     pub(super) fn new(needles: Arc<Needles>) -> Self {
-        Self { needles, torn: Vec::new(), text: String::new(), shown: 0 }
+        Self { needles, torn: Vec::new(), text: String::new(), shown: 0, is_cut: false }
     }
 
-    /// How many bytes before a piece it should see first, where the text begins earlier than what is shown.
-    pub fn reach(&self) -> usize {
-        self.needles.reach()
+    /// Takes notice that something may be missing before the next piece, which may so begin within a value.
+    pub(super) const fn cut(&mut self) {
+        self.is_cut = true;
     }
 
     /// Takes the next piece; gives what is sure of the text by now.
-    pub fn push(&mut self, piece: &[u8]) -> String {
+    pub(super) fn push(&mut self, piece: &[u8]) -> String {
+        let border = self.text.len();
         self.take(piece);
+        let is_cut = self.text.len() > border && std::mem::take(&mut self.is_cut);
+        let before = if is_cut { self.part_at(border) } else { String::new() };
+        before + &self.sure()
+    }
+
+    /// Ends the text at `border` and begins it anew there, unless a value goes on across it.
+    fn part_at(&mut self, border: usize) -> String {
+        if border > 0 {
+            let found = self.needles.search(&self.text);
+            let crosses = found.whole.iter().any(|span| span.start < border && border < span.end);
+            if crosses || found.cut.is_some_and(|(from, _)| from < border) {
+                return String::new();
+            }
+        }
+        let mut after = self.text.split_off(border);
+        self.needles.hide_rest(&mut after);
+        let torn = std::mem::take(&mut self.torn);
+        let before = self.finish();
+        (self.text, self.torn) = (after, torn);
+        before
+    }
+
+    /// Gives up what cannot turn out to belong to a value any more.
+    fn sure(&mut self) -> String {
         if self.needles.is_empty() {
             return std::mem::take(&mut self.text);
         }
@@ -50,7 +77,7 @@ impl Cleaner {
     }
 
     /// Gives what is left, without a value that was only begun.
-    pub fn finish(&mut self) -> String {
+    pub(super) fn finish(&mut self) -> String {
         if !self.torn.is_empty() {
             self.torn.clear();
             self.text.push(char::REPLACEMENT_CHARACTER);
@@ -112,6 +139,25 @@ mod tests {
                     assert!(after.ends_with(" and é; go on\n"), "{first} {second}: {out}");
                 }
             }
+        }
+    }
+
+    /// R91: whether nothing is lost at a cut, or a part of the value, or all before it.
+    #[test]
+    fn no_cut_shows_a_part_of_a_value() {
+        for (before, after, want) in [
+            ("a grün-sec", "ret-9 b", "a # b"),
+            ("a grün-se", "t-99-long b", "a ## b"),
+            ("", "n-secret-9 b", "# b"),
+            ("", "3%BCn-secret-9 b", "# b"),
+            ("a ", "is grün-secret-9 b", "a is # b"),
+            ("a ", "b", "a b"),
+        ] {
+            let mut cleaner = cleaner();
+            let out = cleaner.push(before.as_bytes());
+            cleaner.cut();
+            let out = out + &cleaner.push(after.as_bytes()) + &cleaner.finish();
+            assert_eq!(out.replace(MARK, "#"), want);
         }
     }
 

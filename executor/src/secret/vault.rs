@@ -13,6 +13,7 @@ use reconciler_core::{
 };
 
 use super::{
+    lines::Lines,
     needles::Needles,
     source::{self, Secret},
     stream::Cleaner,
@@ -141,8 +142,8 @@ impl Secrets {
     }
 
     /// A cleaner for one text that comes in pieces; it knows what is known now.
-    pub fn cleaner(&self) -> Cleaner {
-        Cleaner::new(self.needles())
+    pub fn cleaner(&self) -> Lines {
+        Lines::new(Cleaner::new(self.needles()))
     }
 
     pub(crate) fn needles(&self) -> Arc<Needles> {

@@ -1,17 +1,13 @@
 //! `levelhead logs`: a node's own output, from files of this machine or, where its provider keeps it elsewhere, from
 //! there (`logs_elsewhere`); where it keeps none, from the node's agent (`logs_agent`).
 
-use std::{
-    fs::File,
-    io::{self, Read as _, Seek as _, SeekFrom},
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use driver::{Offline, config::ProviderDecl};
 use executor::{
+    output::{More, OutputReader, older},
     seam::ProviderPlace,
-    secret::{Cleaner, Secrets},
+    secret::Secrets,
 };
 use reconciler_core::id::{LogicalNodeId, ProviderName};
 
@@ -28,13 +24,6 @@ use super::{
 /// Time between two looks at the files.
 const PERIOD: Duration = Duration::from_millis(200);
 
-/// One file as far as it was printed.
-struct Read {
-    path: PathBuf,
-    end: u64,
-    cleaner: Cleaner,
-}
-
 /// Prints the output of `slot`, without the secrets of its group.
 pub(crate) async fn run(context: &Context, slot: &str, follow: bool, lines: usize) -> Outcome {
     let slot: LogicalNodeId = slot.parse().map_err(|error: reconciler_core::id::IdError| {
@@ -42,7 +31,7 @@ pub(crate) async fn run(context: &Context, slot: &str, follow: bool, lines: usiz
     })?;
     let secrets = known_secrets(context, &slot)?;
     let mut stops = Stops::listen()?;
-    let mut read: Vec<Read> = Vec::new();
+    let mut read: BTreeMap<PathBuf, (OutputReader, bool)> = BTreeMap::new();
     if paths(context, &slot).is_empty() {
         let elsewhere = logs_elsewhere::run(context, &slot, Wish { follow, lines }, &secrets);
         let printed = tokio::select! {
@@ -63,20 +52,22 @@ pub(crate) async fn run(context: &Context, slot: &str, follow: bool, lines: usiz
     let mut wrote = false;
     loop {
         let paths = paths(context, &slot);
-        for path in paths {
-            let at = read.iter().position(|known| known.path == path);
-            let known = at.map(|at| read.swap_remove(at));
-            let first = known.is_none();
-            let cannot = |error: io::Error| {
-                let text = format!("cannot read {}: {error}", path.display());
-                Failure::new(Exit::Unavailable, text)
-            };
-            let (mut file, text) = more(&path, known, lines, &secrets).map_err(cannot)?;
-            let last = if follow { String::new() } else { file.cleaner.finish() };
-            let text = text + &last;
+        // What a rotation kept is read with the file that it was a part of.
+        for path in paths.iter().filter(|path| paths.iter().all(|other| older(other) != **path)) {
+            let is_new = !read.contains_key(path);
+            let begin = || (OutputReader::new(path.clone(), &secrets), false);
+            let (file, is_named) = read.entry(path.clone()).or_insert_with(begin);
+            let More { text, missed } = file.more().map_err(|error| {
+                Failure::new(Exit::Unavailable, format!("cannot read {}: {error}", path.display()))
+            })?;
+            if missed {
+                out::note(format!("== {}: lines were rotated away unread", path.display()));
+            }
+            let text = if follow { text } else { text + &file.finish() };
             wrote |= !text.is_empty();
-            show(context, &path, &text, first);
-            read.push(file);
+            let text = if is_new { last_lines(&text, lines) } else { &text };
+            show(context, path, text, !*is_named);
+            *is_named |= !text.is_empty();
         }
         if !follow && !wrote {
             nothing_written(&slot);
@@ -116,48 +107,8 @@ fn paths(context: &Context, slot: &LogicalNodeId) -> Vec<PathBuf> {
     context.loaded.providers.iter().flat_map(of).collect()
 }
 
-/// What a file holds beyond what was printed of it, or its last lines.
-fn more(
-    path: &Path,
-    known: Option<Read>,
-    lines: usize,
-    secrets: &Secrets,
-) -> io::Result<(Read, String)> {
-    let mut file = File::open(path)?;
-    let length = file.metadata()?.len();
-    let (mut cleaner, start) = if let Some(Read { end, cleaner, .. }) = known {
-        // A file that shrank was rotated: it is read from its beginning.
-        (cleaner, if end <= length { end } else { 0 })
-    } else {
-        let start = last_lines(&mut file, length, lines)?;
-        let mut cleaner = secrets.cleaner();
-        let reach = u64::try_from(cleaner.reach()).unwrap_or(u64::MAX);
-        // What stands before is read only to recognise a secret that began there.
-        let _before = cleaner.push(&part(&mut file, start.saturating_sub(reach), start)?);
-        (cleaner, start)
-    };
-    let bytes = part(&mut file, start, length)?;
-    let text = cleaner.push(&bytes);
-    let end = start + u64::try_from(bytes.len()).unwrap_or(0);
-    Ok((Read { path: path.to_owned(), end, cleaner }, text))
-}
-
-/// The bytes of a file between two places.
-fn part(file: &mut File, start: u64, end: u64) -> io::Result<Vec<u8>> {
-    file.seek(SeekFrom::Start(start))?;
-    let mut bytes = Vec::new();
-    file.take(end.saturating_sub(start)).read_to_end(&mut bytes)?;
-    Ok(bytes)
-}
-
-/// Where the last `lines` lines of a file begin; looks at its last mebibyte at most.
-fn last_lines(file: &mut File, length: u64, lines: usize) -> io::Result<u64> {
-    let start = length.saturating_sub(1 << 20);
-    file.seek(SeekFrom::Start(start))?;
-    let mut bytes = Vec::new();
-    file.take(length - start).read_to_end(&mut bytes)?;
-    let ends = bytes.iter().enumerate().rev().filter(|(_, byte)| **byte == b'\n');
-    let cut =
-        ends.map(|(at, _)| at + 1).filter(|at| *at < bytes.len()).nth(lines.saturating_sub(1));
-    Ok(start + u64::try_from(cut.unwrap_or(0)).unwrap_or(0))
+/// The last `lines` lines of `text`.
+fn last_lines(text: &str, lines: usize) -> &str {
+    let len: usize = text.split_inclusive('\n').rev().take(lines).map(str::len).sum();
+    text.get(text.len() - len..).unwrap_or_default()
 }

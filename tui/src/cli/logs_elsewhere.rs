@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use driver::config::ProviderDecl;
 use executor::{
     seam::{OutputAsk, ProviderFactory, ProviderPlace},
-    secret::{Cleaner, Secrets},
+    secret::{Lines, Secrets},
 };
 use reconciler_core::id::{LogicalNodeId, ProviderName};
 
@@ -83,7 +83,7 @@ impl Source<'_> {
             let text = one.cleaner.finish();
             one.show(context, source, &text);
         }
-        if !sources.is_empty() && sources.values().all(|one| !one.is_named) {
+        if wish.lines > 0 && !sources.is_empty() && sources.values().all(|one| !one.is_named) {
             nothing_written(slot);
         }
         read.map(|()| !sources.is_empty()).map_err(|why| {
@@ -94,7 +94,7 @@ impl Source<'_> {
 
 /// What was printed of one source so far.
 struct Shown {
-    cleaner: Cleaner,
+    cleaner: Lines,
     /// True once its name stands before its text.
     is_named: bool,
 }

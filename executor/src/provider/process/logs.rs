@@ -14,6 +14,7 @@ use reconciler_core::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
 
 use super::files::{LeaseDir, STREAMS, hook_log_name, parse_lease_name};
 use crate::{
+    output::begins_within_a_line,
     provider::last_lines::clean,
     secret::{Needles, Secrets},
 };
@@ -89,12 +90,17 @@ fn last_part(path: &Path, needles: &Needles) -> io::Result<(String, bool)> {
     file.seek(SeekFrom::Start(start))?;
     let mut bytes = Vec::new();
     file.take(most).read_to_end(&mut bytes)?;
-    let mut text = needles.cleaned(&String::from_utf8_lossy(&bytes));
+    let mut text = String::from_utf8_lossy(&bytes).into_owned();
+    let rotated = if start == 0 { begins_within_a_line(path) } else { None };
+    if rotated.is_some() {
+        needles.hide_rest(&mut text);
+    }
+    let mut text = needles.cleaned(&text);
     let surplus = u64::try_from(text.len()).unwrap_or(u64::MAX).saturating_sub(TAIL_READ);
     let mut cut = usize::try_from(surplus).unwrap_or(0);
     while !text.is_char_boundary(cut) {
         cut = cut.saturating_add(1);
     }
     text.drain(..cut);
-    Ok((text, start == 0 && cut == 0))
+    Ok((text, start == 0 && cut == 0 && rotated != Some(true)))
 }

@@ -1,15 +1,13 @@
 //! How output is kept from filling the disk, by copy and truncate: the only way that needs nothing of the node.
 //!
-//! The last part of a file over its cap, up to the cap, moves to `NAME.1`, and the file begins anew. What a node wrote
-//! before that part since the last rotation is lost, and so is what it writes between copy and truncation.
+//! The last lines of a file over its cap, up to the cap, move to `NAME.1`, and the file begins anew. What a node wrote
+//! before them since the last rotation is lost, and so is what it writes between copy and truncation.
 //! Files are looked at with each listing. One that may go over its cap before the next is looked at every second
 //! meanwhile, so that a busy node loses little and an idle one costs nothing more.
 
 use std::{
     collections::BTreeMap,
-    fs::{self, OpenOptions},
-    io::{self, Read, Seek, SeekFrom},
-    os::unix::fs::OpenOptionsExt,
+    fs, io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
     time::Duration,
@@ -19,7 +17,7 @@ use super::{
     files::{LeaseDir, STREAMS},
     problem::Problem,
 };
-use crate::provider::lock::locked;
+use crate::{output, provider::lock::locked};
 
 /// How often a busy file is looked at.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -138,7 +136,7 @@ impl Rotation {
         }
         let _guard = locked(&self.one_at_a_time);
         if length(path)?.is_some_and(|len| len > self.cap) {
-            rotate_one(path, self.cap)?;
+            output::rotate(path, self.cap).map_err(Problem::io("rotate", path))?;
         }
         Ok(Some(len))
     }
@@ -151,30 +149,6 @@ fn length(path: &Path) -> Result<Option<u64>, Problem> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Problem::io("look at", path)(error)),
     }
-}
-
-fn rotate_one(path: &Path, cap: u64) -> Result<(), Problem> {
-    let fails = |error| Problem::io("rotate", path)(error);
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).custom_flags(libc::O_NOFOLLOW);
-    let mut from = options.open(path).map_err(fails)?;
-    let len = from.metadata().map_err(fails)?.len();
-    from.seek(SeekFrom::Start(len.saturating_sub(cap))).map_err(fails)?;
-    let old = suffixed(path, ".1");
-    let temporary = suffixed(path, ".1.new");
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600).custom_flags(libc::O_NOFOLLOW);
-    let mut to = options.open(&temporary).map_err(fails)?;
-    // No more than was there: a node that writes as fast as it is copied would never be done with.
-    io::copy(&mut (&from).take(cap), &mut to).map_err(fails)?;
-    from.set_len(0).map_err(fails)?;
-    fs::rename(&temporary, &old).map_err(fails)
-}
-
-fn suffixed(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
 }
 
 #[cfg(test)]
