@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind},
     id::{GroupId, LogicalNodeId, ProviderName},
     observed::{ClusterState, NodeRecord, Side},
@@ -57,22 +57,33 @@ pub(crate) fn refuse_beyond(
     let asking: BTreeSet<&GroupId> =
         plan.steps.iter().filter(|step| step.action == create).map(|s| &s.slot.group).collect();
     let mut ledger = Ledger::new(declared.clone());
-    let demand = |group: &reconciler_core::desired::RunNodeGroupSpec| {
+    let peak = |group: &RunNodeGroupSpec| {
         let peak = plan.impacts.iter().find(|impact| impact.group == group.group);
-        let count = peak.map_or(group.count, |impact| impact.peak.max(group.count));
-        Demand::of(&group.spec.shape).times(count.into())
+        peak.map_or(group.count, |impact| impact.peak.max(group.count))
     };
+    let demand = |group: &RunNodeGroupSpec| Demand::of(&group.spec.shape).times(peak(group).into());
     for group in target.groups().filter(|group| !asking.contains(&group.group)) {
         ledger.hold(&group.spec.provider, &group.group, demand(group));
     }
     for group in target.groups().filter(|group| asking.contains(&group.group)) {
         let fits = ledger.admit(&group.spec.provider, &group.group, demand(group), Timestamp::ZERO);
-        fits.map_err(|short| Refusal {
-            hint: Some(HINT.to_owned()),
-            ..refuse(RefusalKind::Forbidden, format!("group {}: {short}", group.group))
-        })?;
+        fits.map_err(|short| beyond(group, peak(group), &short))?;
     }
     Ok(())
+}
+
+/// The refusal of a group that has `peak` nodes at once; says why where that is more than it declares.
+fn beyond(group: &RunNodeGroupSpec, peak: u32, short: &Shortage) -> Refusal {
+    let (name, count) = (&group.group, group.count);
+    let surge = peak.saturating_sub(count).min(group.policy.update.surge(count));
+    let (message, hint) = if surge == 0 {
+        (format!("group {name}: {short}"), HINT.to_owned())
+    } else {
+        let needs = format!("its update runs {peak} nodes at once, {surge} of them as surge");
+        let hint = format!("lower `max_surge` (with `max_unavailable` above 0), or {HINT}");
+        (format!("group {name}: {needs}; counting its own as free, {short}"), hint)
+    };
+    Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) }
 }
 
 /// Which leases of one pass fit.

@@ -70,8 +70,28 @@ impl State {
             }
         };
         self.refuse_stranding(&target)?;
+        // A way back is never barred.
+        if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
+            self.refuse_misfits(&target)?;
+        }
         live.may_become(&target).map_err(|error| invalid(&error))?;
         Ok(if live.same_content(&target) { Arc::clone(live) } else { Arc::new(target) })
+    }
+
+    /// Refuses what a file would be refused for, of the groups that grow or change: what is amiss already can shrink.
+    fn refuse_misfits(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        let asks_more = |group: &RunNodeGroupSpec| {
+            let live = self.shape.group(&group.group);
+            live.is_none_or(|live| live.count < group.count || live.revision != group.revision)
+        };
+        let (asking, others): (Vec<_>, Vec<_>) =
+            target.groups().partition(|group| asks_more(group));
+        let found = self.fit.problems(others.into_iter().chain(asking).map(Arc::as_ref), false);
+        let Some((group, problem)) = found.into_iter().find(|(group, _)| asks_more(group)) else {
+            return Ok(());
+        };
+        let message = format!("group `{}`: {}", group.group, problem.message);
+        Err(Refusal { hint: problem.hint, ..refuse(RefusalKind::Invalid, message) })
     }
 
     /// Refuses to change a group with nodes at a provider that is not declared: nobody could end them (C4).

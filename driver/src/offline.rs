@@ -26,6 +26,7 @@ use reconciler_core::{
 
 use crate::{
     capacity::{self, Declared},
+    config::Fit,
     listings::FIRST_ROUND_BOUND,
     observing::unsaid,
     orphans,
@@ -36,7 +37,10 @@ use crate::{
     secrets, shown,
     start::{Options, StartError, build_providers, capabilities},
     state::{Mode, State, millis},
-    view::{Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ShownOperationView},
+    view::{
+        Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ReleaseView,
+        ShownOperationView,
+    },
 };
 
 /// How long one look by id may take beside a driver; as long as a driver's own.
@@ -213,23 +217,7 @@ impl Offline {
     pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
         let providers = build_providers(options)?;
         let mut state = self.stand_in(options, &providers, true);
-        let mut open = BTreeSet::new();
-        for (name, provider) in &providers {
-            open.extend(self.look(&mut state, options, name, provider.as_ref()).await);
-        }
-        // A driver looks at these before it acts; a plan that did not would show other steps than are taken (P3).
-        open.extend(state.cluster.missing());
-        open.extend(state.recovery_looks(edit));
-        let open: Vec<_> = open.into_iter().collect();
-        let looking = async {
-            for some in open.chunks(LOOKS_AT_ONCE) {
-                let looks = some.iter().map(|one| look_by_id(&state, options, &providers, one));
-                for fact in join_all(looks).await.into_iter().flatten() {
-                    state.fold(fact, (options.clock)());
-                }
-            }
-        };
-        let _as_unknown_as_it_was = tokio::time::timeout(FIRST_ROUND_BOUND, looking).await;
+        self.observe(&mut state, options, &providers, |state| state.recovery_looks(edit)).await;
         let mut planner = state.planner(edit, (options.clock)())?;
         let mut found = Vec::new();
         for ask in planner.images.looks() {
@@ -255,6 +243,55 @@ impl Offline {
         Ok(PlanView { offline: true, ..view })
     }
 
+    /// What a release would come to after a fresh look; takes no lock and writes nothing. Nothing where the look changes
+    /// what is held, which only a driver can write down.
+    ///
+    /// # Errors
+    /// Fails if a provider cannot be made, and refuses as a driver would.
+    pub async fn try_release(
+        &self,
+        options: &Options,
+        subject: &str,
+        confirm: Option<PlanHash>,
+    ) -> Result<Option<ReleaseView>, OfflineError> {
+        let (providers, now) = (build_providers(options)?, (options.clock)());
+        let mut state = self.stand_in(options, &providers, true);
+        let subject = state.release_subject(subject)?;
+        self.observe(&mut state, options, &providers, |state| state.release_looks(&subject)).await;
+        let hash = |state: &mut State| Some(state.release(&subject, None, now).ok()?.0.hash);
+        if hash(&mut state) != hash(&mut self.stand_in(options, &providers, false)) {
+            return Ok(None);
+        }
+        Ok(Some(state.release(&subject, confirm, now)?.0))
+    }
+
+    /// Lists every provider, and looks by id at what that leaves open and at what `more` names.
+    async fn observe(
+        &self,
+        state: &mut State,
+        options: &Options,
+        providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
+        more: impl FnOnce(&State) -> Vec<(LogicalNodeId, AttemptId)>,
+    ) {
+        let mut open = BTreeSet::new();
+        for (name, provider) in providers {
+            open.extend(self.look(state, options, name, provider.as_ref()).await);
+        }
+        // A driver looks at these before it acts; a plan that did not would show other steps than are taken (P3).
+        open.extend(state.cluster.missing());
+        open.extend(more(state));
+        let open: Vec<_> = open.into_iter().collect();
+        let looking = async {
+            for some in open.chunks(LOOKS_AT_ONCE) {
+                let looks = some.iter().map(|one| look_by_id(state, options, providers, one));
+                for fact in join_all(looks).await.into_iter().flatten() {
+                    state.fold(fact, (options.clock)());
+                }
+            }
+        };
+        let _as_unknown_as_it_was = tokio::time::timeout(FIRST_ROUND_BOUND, looking).await;
+    }
+
     /// What a driver with these options would have in mind; with `doubt`, before its first look.
     fn stand_in(
         &self,
@@ -267,6 +304,7 @@ impl Offline {
             capabilities: capabilities(providers),
             secrets: options.secrets.clone(),
             declared: capacity::declared(&options.providers),
+            fit: Fit::new(&options.providers, &options.catalogue),
             parallelism: options.parallelism,
             ..self.given(&options.run, options.uuid)
         };
@@ -300,6 +338,7 @@ impl Offline {
             capabilities: BTreeMap::new(),
             secrets: Secrets::default(),
             declared: Declared::new(),
+            fit: Fit::default(),
             parallelism: limits::PARALLELISM_DEFAULT,
             plan_fence: self.recovered.fence,
             mode: Mode::Waiting,

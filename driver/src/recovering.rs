@@ -18,7 +18,7 @@ use crate::{
     operations::{Health, Open, Unread},
     refusing::refuse,
     source::{Face, Source},
-    state::State,
+    state::{Mode, State},
     view::{Edit, RecoveryVerb, Refusal, RefusalKind},
 };
 
@@ -149,8 +149,12 @@ impl State {
             }
             let id = open.id;
             let (message, hint) = if open.goes_back() {
-                let hint =
-                    format!("wait for it; `levelhead recovery show {id}` says how far it is");
+                let hint = match self.mode {
+                    Mode::Driving => {
+                        format!("wait for it; `levelhead recovery show {id}` says how far it is")
+                    }
+                    Mode::Waiting => format!("levelhead recovery resume {id}"),
+                };
                 (format!("`{group}` is being taken back by operation {id}"), hint)
             } else {
                 let hint = format!("`levelhead recovery show {id}` says what leads on");

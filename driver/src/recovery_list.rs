@@ -17,9 +17,13 @@ use reconciler_core::{
     saga::{Compensation, audit},
 };
 
-use crate::view::{
-    CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryVerb, RecoveryView,
-    UnreadOperationView, VIEW_SCHEMA,
+use crate::{
+    resume::handed_over,
+    taking_over::awaits,
+    view::{
+        CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryVerb,
+        RecoveryView, UnreadOperationView, VIEW_SCHEMA,
+    },
 };
 
 /// Everything that is open, with who owns the run.
@@ -200,7 +204,10 @@ fn modes(of: &OpenOperation, whole: bool) -> Vec<RecoveryVerb> {
 fn holds(row: &OperationRow, recovered: &Recovered) -> Vec<String> {
     let line = |at: &str, hold: &Hold| format!("{at}: {}: {}", hold.code.as_str(), hold.text);
     let of_group = recovered.group_holds.iter().filter(|(group, _)| *group == row.group);
-    let of_group = of_group.map(|(group, hold)| line(group.as_str(), hold));
+    // No row has this hold: it follows from the lease, and gives way to one that a row has.
+    let waits = of_group.clone().next().is_none() && handed_over(recovered).contains(&row.id);
+    let handed = waits.then(|| awaits(row, row.updated_at));
+    let of_group = of_group.chain(&handed).map(|(group, hold)| line(group.as_str(), hold));
     let attempts = recovered.records.iter().flat_map(NodeRecord::attempts);
     let of_slots = attempts.filter(|one| one.slot.group == row.group);
     let of_slots = of_slots.filter_map(|one| Some(line(&one.slot.to_string(), one.hold.as_ref()?)));

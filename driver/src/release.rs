@@ -6,7 +6,7 @@ use checkpoint::store::Commit;
 use reconciler_core::{
     canonical::Canon,
     fold::Fact,
-    hold::Hold,
+    hold::{Hold, HoldCode},
     id::{AttemptId, GroupId, LogicalNodeId, PlanHash, Uuid},
     observed::{GroupState, NodeRecord},
     time::Timestamp,
@@ -45,14 +45,22 @@ fn token(run: Uuid, subject: &str, holds: &[&Hold]) -> PlanHash {
         (
             "holds",
             Canon::list(holds.iter().map(|hold| {
-                Canon::object([
-                    ("code", Canon::text(hold.code.as_str())),
-                    ("since-ms", Canon::num(hold.since.as_millis())),
-                ])
+                Canon::object([("code", Canon::text(hold.code.as_str())), which(hold)])
             })),
         ),
     ]);
     PlanHash::of(canon.write().as_bytes())
+}
+
+/// What tells a hold from another of its code. One that each reader of the journal finds anew has no time that two of
+/// them would agree on; its text names the operation or the row.
+fn which(hold: &Hold) -> (&'static str, Canon) {
+    let found_anew = [HoldCode::HandedOver, HoldCode::PlanningIncomplete, HoldCode::Unrecognised];
+    if found_anew.contains(&hold.code) {
+        ("text", Canon::text(hold.text.as_str()))
+    } else {
+        ("since-ms", Canon::num(hold.since.as_millis()))
+    }
 }
 
 /// The hold of a slot as it is shown, with the exact command that leaves it.

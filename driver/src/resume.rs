@@ -29,6 +29,7 @@ use reconciler_core::{
 
 use crate::{
     capacity::Declared,
+    config::Fit,
     history::History,
     operations::{Operations, Unread},
     shown::Shown,
@@ -45,6 +46,7 @@ pub(crate) struct Given {
     pub(crate) capabilities: BTreeMap<ProviderName, Capabilities>,
     pub(crate) secrets: Secrets,
     pub(crate) declared: Declared,
+    pub(crate) fit: Fit,
     pub(crate) parallelism: u32,
     pub(crate) plan_fence: Fence,
     pub(crate) mode: Mode,
@@ -95,6 +97,7 @@ impl State {
             capabilities: given.capabilities,
             secrets: given.secrets,
             declared: given.declared,
+            fit: given.fit,
             short: BTreeMap::new(),
             parallelism: given.parallelism,
             mode: given.mode,
@@ -201,7 +204,7 @@ fn unread(unreadable: &[Unreadable]) -> BTreeMap<OperationId, Unread> {
 }
 
 /// The operations that were handed over to be taken back and were not yet (R145).
-fn handed_over(recovered: &Recovered) -> BTreeSet<OperationId> {
+pub(crate) fn handed_over(recovered: &Recovered) -> BTreeSet<OperationId> {
     let to_go_back = recovered.leases.iter().filter(|l| l.target == Some(HandoffTarget::Rollback));
     let handed: BTreeSet<OperationId> = to_go_back.map(|lease| lease.operation).collect();
     let forward = recovered.open_operations.iter().map(|open| &open.row);

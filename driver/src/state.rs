@@ -21,8 +21,8 @@ use reconciler_core::{
 };
 
 use crate::{
-    capacity::Declared, history::History, operations::Operations, shown::Shown, told::Told,
-    totals::Totals,
+    capacity::Declared, config::Fit, history::History, operations::Operations, shown::Shown,
+    told::Told, totals::Totals,
 };
 
 /// How a driver confirms what nobody confirmed yet.
@@ -91,6 +91,8 @@ pub(crate) struct State {
     pub(crate) secrets: Secrets,
     /// What the providers are declared to have.
     pub(crate) declared: Declared,
+    /// What the providers make of groups.
+    pub(crate) fit: Fit,
     /// Slots whose lease waits for something to become free at its provider, and for what.
     pub(crate) short: BTreeMap<LogicalNodeId, Shortage>,
     /// Effects on their way at once, at most.

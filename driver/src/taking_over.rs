@@ -28,12 +28,14 @@ use crate::{
 
 /// The hold of a group whose operation waits for a driver that takes it back.
 pub(crate) fn awaits(row: &OperationRow, now: Timestamp) -> (GroupId, Hold) {
-    let text = said(row.id, "; a driver does it as it takes the run");
+    let text = said(row.id, "; `levelhead driver` does it as it takes the run");
     (row.group.clone(), Hold { code: HoldCode::HandedOver, text, since: now })
 }
 
 fn said(id: OperationId, then: &str) -> Redacted {
-    let text = format!("operation {id} was handed over to be taken back{then}");
+    let text = format!(
+        "operation {id} was handed over to be taken back{then}; a release sends it forward instead"
+    );
     Redacted::new(&text)
 }
 

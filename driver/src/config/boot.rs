@@ -9,6 +9,7 @@ use reconciler_core::{
 use toml::de::DeValue;
 
 use super::{
+    credential,
     diagnostic::{Diagnostic, Report},
     env, keys,
     placeholder::{self, Placeholder},
@@ -130,6 +131,7 @@ pub(super) fn command_at<'d>(
     } else if let Some(program) = command.value.first().filter(|program| program.value.is_empty()) {
         out.push(Diagnostic::new(program.span.clone(), "the program is empty").hint(hint));
     }
+    credential::check(&command.value, out);
     command.value
 }
 

@@ -10,6 +10,7 @@ use reconciler_core::{
 };
 
 use super::{
+    credential,
     diagnostic::{Diagnostic, Report},
     placeholder,
     reader::{At, Section},
@@ -89,7 +90,7 @@ fn check_name(name: &At<&str>, out: &mut Report) {
 
 fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
     if !is_secret_key(name.value) || placeholder::is_all_placeholders(value.value) {
-        return;
+        return credential::check(std::slice::from_ref(value), out);
     }
     let message = format!("`{}` looks like a credential written into the file", name.value);
     let hint = format!(

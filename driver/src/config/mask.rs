@@ -6,14 +6,19 @@ use std::ops::Range;
 
 use reconciler_core::redact::is_secret_key;
 
-use super::keys;
+use super::{credential, keys};
 
 /// `text` with the values of secret-looking keys and the spans `known` starred out.
 pub(super) fn mask(text: &str, known: impl IntoIterator<Item = Range<usize>>) -> String {
     let mut spans: Vec<Range<usize>> = known.into_iter().collect();
     let mut offset = 0;
+    let mut before = ["", ""];
     for line in text.split_inclusive('\n') {
-        let found = secrets(line).into_iter();
+        let by_key = secrets(line);
+        // Where a key tells which part of a word is the value, the key stays readable.
+        let mut words = credential::find(line, &mut before);
+        words.retain(|word| !by_key.iter().any(|span| word.contains(&span.start)));
+        let found = by_key.into_iter().chain(words);
         spans.extend(found.map(|span| offset + span.start..offset + span.end));
         offset += line.len();
     }

@@ -5,6 +5,7 @@ use reconciler_core::desired::RunNodeGroupSpec;
 use super::{
     catalogue::Catalogue,
     diagnostic::{Diagnostic, Report},
+    fit::Fit,
     provider::Providers,
     reader::Section,
 };
@@ -20,23 +21,18 @@ pub(super) fn check(
     out: &mut Report,
 ) {
     let loopback = agents.address.is_none() && agents.listen.ip().is_loopback();
-    for group in groups {
-        let Some(decl) = providers.sound.get(&group.spec.provider) else { continue };
-        let Some(factory) = catalogue.get(&decl.kind) else { continue };
-        for problem in factory.misfits(&decl.options, group, loopback) {
-            // The sections were read before; what is wrong with them was said then.
-            let mut said = Report::default();
-            let all = root.sub_free("group", "groups by name", &mut said);
-            let section =
-                all.raw(group.group.as_str()).map(|at| Section::free(at, "a group", &mut said));
-            let span =
-                section.and_then(|section| section.raw(&problem.key).map(toml::Spanned::span));
-            let message = format!("group `{}`: {}", group.group, problem.message);
-            let found = Diagnostic::new(span.unwrap_or_else(|| root.span.clone()), message);
-            out.push(match problem.hint {
-                Some(hint) => found.hint(hint),
-                None => found,
-            });
-        }
+    for (group, problem) in Fit::new(&providers.sound, catalogue).problems(groups, loopback) {
+        // The sections were read before; what is wrong with them was said then.
+        let mut said = Report::default();
+        let all = root.sub_free("group", "groups by name", &mut said);
+        let section =
+            all.raw(group.group.as_str()).map(|at| Section::free(at, "a group", &mut said));
+        let span = section.and_then(|section| section.raw(&problem.key).map(toml::Spanned::span));
+        let message = format!("group `{}`: {}", group.group, problem.message);
+        let found = Diagnostic::new(span.unwrap_or_else(|| root.span.clone()), message);
+        out.push(match problem.hint {
+            Some(hint) => found.hint(hint),
+            None => found,
+        });
     }
 }

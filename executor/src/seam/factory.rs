@@ -95,6 +95,11 @@ pub trait ProviderFactory: Send + Sync {
         Vec::new()
     }
 
+    /// What a node of `group` needs for itself alone, each in words that are equal where the thing is the same.
+    fn claims(&self, _options: &ProviderOptions, _group: &RunNodeGroupSpec) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Fits `options` to the nodes of the battery, and its command `once`, which succeeds once as a hook of a node.
     fn fit_to_battery(&self, _options: &mut ProviderOptions, _once: &mut Vec<String>) {}
 

@@ -55,3 +55,42 @@ fn a_provider_that_hands_no_secrets_on_is_a_gap() {
     assert!(found[0].message.contains("capability gap"), "{found:?}");
     assert!(found[0].hint.as_deref().is_some_and(|hint| hint.contains("`secrets` to true")));
 }
+
+/// P8: wherever a command or a value stands, and also where the syntax around it is broken.
+#[test]
+fn a_credential_that_is_written_out_is_refused_and_never_shown() {
+    let commands = [
+        r#""--password=hunter2""#,
+        r#""--token", "hunter2""#,
+        r#""-c", "PGPASSWORD='hunter2' psql""#,
+        r#""-H", "Authorization: Bearer hunter2""#,
+        r#""--db=redis://:hunter2@h""#,
+    ];
+    let boots = commands.map(|words| web("").replace("\"x\"", &format!("\"x\", {words}")));
+    let checks = commands.map(|words| web(&format!("verify = [{{ command = [\"x\", {words}] }}]")));
+    let env = web(r#"env = { DATABASE_URL = "postgres://u:hunter2@h/d" }"#);
+    for text in boots.into_iter().chain(checks).chain([env]) {
+        let found = problems(&text);
+        assert!(
+            matches!(&found[..], [one] if one.message.contains("credential")),
+            "{text}{found:?}"
+        );
+        for text in [format!("{} ]", text.trim_end()), text] {
+            let shown = checked(&text).expect_err("it is refused").render(false);
+            assert!(!shown.contains("hunter2"), "{shown}");
+        }
+    }
+}
+
+#[test]
+fn what_only_speaks_of_a_credential_is_taken() {
+    for words in [
+        r#""--token-file", "token.txt", "--auth", "none", "--key", "tls.key""#,
+        r#""--no-password", "db", "--password", "--verbose", "--password", "", "db""#,
+        r#""--eos-token", "end", "--secret", "name", "--token={attempt}", "--auth=password", "db""#,
+        r#""-c", "x --password \"$PW\" postgres://u:${PW}@h ssh://git@h:22/a@b""#,
+    ] {
+        let found = problems(&web("").replace("\"x\"", &format!("\"x\", {words}")));
+        assert!(found.is_empty(), "{words}: {found:?}");
+    }
+}

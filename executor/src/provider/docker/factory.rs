@@ -44,6 +44,10 @@ impl ProviderFactory for DockerFactory {
         agent.into_iter().chain(misfit::fixed_port(&options, group)).collect()
     }
 
+    fn claims(&self, options: &ProviderOptions, group: &RunNodeGroupSpec) -> Vec<String> {
+        misfit::claims(&options::read(options).0, group)
+    }
+
     fn fit_to_battery(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {
         options.remove("entrypoint");
         // A hook shares the node's processes and not its files; through them it reaches a place that anybody may write.

@@ -33,3 +33,10 @@ pub(super) fn fixed_port(options: &Options, group: &RunNodeGroupSpec) -> Option<
         hint: Some(hint.to_owned()),
     })
 }
+
+/// The fixed ports of a group, each with the address and the engine that it is of.
+pub(super) fn claims(options: &Options, group: &RunNodeGroupSpec) -> Vec<String> {
+    let engine = options.host.as_ref().map(|host| format!(" at {host}")).unwrap_or_default();
+    let ports = group.spec.boot.ports.iter().filter_map(|name| options.ports.get(name)?.outside);
+    ports.map(|port| format!("the fixed port {port} of {}{engine}", options.publish)).collect()
+}

@@ -4,7 +4,7 @@ use bollard::query_parameters::{RemoveImageOptions, TagImageOptions};
 
 use super::{
     engine::load,
-    fleet::{Fleet, IMAGE, sleepers},
+    fleet::{Fleet, IMAGE, group, provider, sleepers},
 };
 use crate::world::until_true;
 
@@ -110,5 +110,25 @@ fn what_can_never_come_up_is_not_valid() {
         let done = crate::world::World::new(&file).run(&["validate", "FILE"]);
         assert_eq!(done.code == 0, words.is_none(), "{file}{}", done.err);
         assert!(done.err.contains(words.unwrap_or_default()), "{}", done.err);
+    }
+}
+
+/// P7: a fixed port is one node's, whichever group asks for it, and in a file as well as live.
+#[test]
+fn a_fixed_port_is_not_shared() {
+    let file = |web, api| {
+        let groups =
+            [("web", web), ("api", api)].map(|(name, count)| group(name, count, "[\"x\"]", ""));
+        provider("ports.http = \"19872:80\"")
+            + &groups.concat().replace("settle", "ports = [\"http\"]\nsettle")
+    };
+    let told = crate::world::World::new(&file(1, 1)).expect(65, &["validate"]).err;
+    assert!(told.contains("cannot share the fixed port 19872"), "{told}");
+    let Some(fleet) = Fleet::new("a_fixed_port_is_not_shared", &file(0, 0)) else { return };
+    fleet.world.expect(0, &UP);
+    fleet.world.expect(0, &["scale", "web=1", "--dry-run"]);
+    for counts in [["web=2", "api=0"], ["web=1", "api=1"]] {
+        let told = fleet.world.expect(65, &["scale", counts[0], counts[1], "--yes"]).err;
+        assert!(told.contains("cannot share the fixed port 19872"), "{told}");
     }
 }

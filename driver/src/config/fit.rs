@@ -1,0 +1,53 @@
+//! Whether groups can work as they and their providers are declared: one judgement for a file and for a live edit.
+
+use std::collections::BTreeMap;
+
+use executor::seam::OptionProblem;
+use reconciler_core::{
+    desired::RunNodeGroupSpec,
+    id::{GroupId, ProviderName},
+};
+
+use super::{catalogue::Catalogue, provider::ProviderDecl};
+
+/// The providers of a run, with those who know their options.
+#[derive(Default)]
+pub(crate) struct Fit {
+    providers: BTreeMap<ProviderName, ProviderDecl>,
+    catalogue: Catalogue,
+}
+
+impl Fit {
+    pub(crate) fn new(
+        providers: &BTreeMap<ProviderName, ProviderDecl>,
+        catalogue: &Catalogue,
+    ) -> Self {
+        Self { providers: providers.clone(), catalogue: catalogue.clone() }
+    }
+
+    /// What keeps each of `groups` from working, alone or beside those before it; `loopback` if agents are sent there.
+    pub(crate) fn problems<'g>(
+        &self,
+        groups: impl IntoIterator<Item = &'g RunNodeGroupSpec>,
+        loopback: bool,
+    ) -> Vec<(&'g RunNodeGroupSpec, OptionProblem)> {
+        let mut claimed: BTreeMap<String, &GroupId> = BTreeMap::new();
+        let mut found = Vec::new();
+        for group in groups {
+            let Some(decl) = self.providers.get(&group.spec.provider) else { continue };
+            let Some(factory) = self.catalogue.get(&decl.kind) else { continue };
+            let alone = factory.misfits(&decl.options, group, loopback);
+            let claims = factory.claims(&decl.options, group).into_iter();
+            let shared = claims.filter(|_| group.count > 0).filter_map(|claim| {
+                let other = claimed.insert(claim.clone(), &group.group)?;
+                Some(OptionProblem {
+                    key: "count".to_owned(),
+                    message: format!("it cannot share {claim} with group `{other}`"),
+                    hint: Some("give each its own, or keep one of them at count = 0".to_owned()),
+                })
+            });
+            found.extend(alone.into_iter().chain(shared).map(|problem| (group, problem)));
+        }
+        found
+    }
+}
