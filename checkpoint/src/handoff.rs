@@ -28,7 +28,7 @@ use crate::{
     ownership,
     paths::StatePaths,
     schema,
-    store::{OpenError, lock, open_kept},
+    store::{OpenError, check_modes, lock, open_kept},
 };
 
 /// How long to wait for effects under way of the operation.
@@ -100,6 +100,7 @@ impl Handoff<'_> {
         if !paths.lock().exists() {
             return Err(OpenError::Missing { dir: self.dir.to_owned() }.into());
         }
+        check_modes(&paths)?;
         let _run = lock(&paths)?;
         succeed::finish(&paths)?;
         let id = self.asked.operation;

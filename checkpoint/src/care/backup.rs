@@ -26,6 +26,15 @@ pub enum BackupError {
     /// The file cannot be made.
     #[error(transparent)]
     File(#[from] PartError),
+    /// The copy was begun and cannot be written to its end.
+    #[error("{} cannot be written", path.display())]
+    Unwritten {
+        /// The backup.
+        path: PathBuf,
+        /// Why.
+        #[source]
+        source: Box<dyn std::error::Error + Send + Sync>,
+    },
     /// What would be copied is not worth it.
     #[error("{} is {}", .0.file.display(), .0.integrity.as_str())]
     Unsound(Box<Report>),
@@ -54,7 +63,12 @@ pub fn make(dir: &Path, target: &Path, now: Timestamp) -> Result<Manifest, Backu
     let journal = paths.present_journal().unwrap_or_else(|| paths.journal());
     schema::check(&source).map_err(|error| OpenError::schema(&journal, error))?;
     let part = Part::begin(target)?;
-    let manifest = fill(&source, &journal, &part, now)?;
+    let manifest = match fill(&source, &journal, &part, now) {
+        Err(OpenError::Io { path, source }) if path == part.path() => {
+            return Err(BackupError::Unwritten { path: target.to_owned(), source });
+        }
+        filled => filled?,
+    };
     let report = verify::backup(part.path())?;
     if report.integrity == Integrity::Unrecoverable {
         return Err(BackupError::Unsound(Box::new(report)));

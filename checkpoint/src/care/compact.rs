@@ -27,7 +27,7 @@ use crate::{
     paths::StatePaths,
     retention::{Bound, History},
     schema,
-    store::{OpenError, WAL, beside, lock, make_dir, open_kept, prune},
+    store::{OpenError, WAL, beside, check_modes, lock, make_dir, open_kept, prune},
 };
 
 /// Why a journal was not made smaller.
@@ -108,15 +108,19 @@ impl Compaction<'_> {
     /// Shows what would go.
     ///
     /// # Errors
-    /// Refuses a run that is driven and a damaged journal.
+    /// Refuses a run that is driven, a damaged journal, and a backup of anything else.
     pub fn preview(&self) -> Result<Preview, CompactError> {
-        Ok(self.hold()?.preview)
+        let held = self.hold()?;
+        if self.backup.is_some() {
+            self.backed_up(&held.sha256)?;
+        }
+        Ok(held.preview)
     }
 
     /// Drops what `confirmed` showed, once a backup of all of it stands.
     ///
     /// # Errors
-    /// As [`preview`](Self::preview); refuses if something moved since, and a backup of anything else.
+    /// As [`preview`](Self::preview); refuses if something moved since.
     pub fn confirm(&self, confirmed: PlanHash) -> Result<Compacted, CompactError> {
         let mut held = self.hold()?;
         if held.preview.hash != confirmed {
@@ -146,6 +150,7 @@ impl Compaction<'_> {
     /// Takes the run, checks the journal, and counts what would go in a transaction that is undone.
     fn hold(&self) -> Result<Held, CompactError> {
         let paths = StatePaths::new(self.dir);
+        check_modes(&paths)?;
         let report = verify::journal(self.dir)?;
         if report.integrity == Integrity::Unrecoverable {
             return Err(CompactError::Unsound(Box::new(report)));

@@ -25,7 +25,7 @@ mod writer;
 pub use error::OpenError;
 pub use memory::MemoryStore;
 
-pub use rights::make_dir;
+pub use rights::{check_modes, make_dir};
 pub use seam::{Commit, Committed, Shortfall, Store, StoreError, StoreStats, Ticket};
 pub use sqlite::{Journal, JournalLimits};
 

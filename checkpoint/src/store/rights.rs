@@ -38,17 +38,34 @@ pub fn make_dir(dir: &Path) -> Result<(), OpenError> {
     narrow(dir, DIR)
 }
 
-/// Takes everybody else's rights on a thing of our own, and never gives its owner any.
+/// Checks that the owner lets us write in a state directory and its journal, as far as they are there; changes nothing.
+///
+/// # Errors
+/// Refuses what bars its own owner.
+pub fn check_modes(paths: &StatePaths) -> Result<(), OpenError> {
+    let files = files(paths).into_iter().chain([paths.lock()]).map(|path| (path, FILE));
+    let all = [(paths.dir().to_owned(), DIR)].into_iter().chain(files);
+    all.filter(|(path, _)| path.exists())
+        .try_for_each(|(path, wanted)| mode(&path, wanted).map(drop))
+}
+
+/// The mode of a thing of our own, if it gives its owner what is `wanted`.
 ///
 /// Who took the owner's rights away did so on purpose: that is refused, also for a user whom no mode stops.
-fn narrow(path: &Path, wanted: u32) -> Result<(), OpenError> {
+fn mode(path: &Path, wanted: u32) -> Result<u32, OpenError> {
     let fail = |error| OpenError::io(path, error);
     let mode = fs::symlink_metadata(path).map_err(fail)?.permissions().mode() & 0o7777;
     if mode & wanted != wanted {
         let found = mode & 0o777;
         return Err(OpenError::Narrow { path: path.to_owned(), found, wanted });
     }
-    if mode & 0o077 != 0 {
+    Ok(mode)
+}
+
+/// Takes everybody else's rights on a thing of our own, and never gives its owner any.
+fn narrow(path: &Path, wanted: u32) -> Result<(), OpenError> {
+    let fail = |error| OpenError::io(path, error);
+    if mode(path, wanted)? & 0o077 != 0 {
         fs::set_permissions(path, fs::Permissions::from_mode(wanted)).map_err(fail)?;
     }
     Ok(())

@@ -1,18 +1,28 @@
 //! `levelhead doctor`: checks the surroundings, or puts a provider through the conformance battery.
 
-use driver::Offline;
+use std::{io, path::Path};
+
+use checkpoint::store::{OpenError, check_modes};
+use driver::{Offline, StartError};
 use executor::{
     conformance::{self, BatteryOptions, Outcome as CheckOutcome, Report},
     seam::ProviderPlace,
     secret::Secrets,
 };
 use reconciler_core::id::{GroupId, ProviderName, Uuid};
+use rustix::{
+    fs::{Access, access, statvfs},
+    io::Errno,
+};
 
 use super::{
     context::Context,
     exit::{Exit, Failure, Outcome},
     out,
 };
+
+/// Bytes that must be free: less does not hold a new journal with its log.
+const ROOM_MIN: u64 = 256 * 1024;
 
 /// Checks the run's surroundings, or one provider.
 pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
@@ -22,7 +32,24 @@ pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
     }
 }
 
+/// Whether something could be written in `dir`, or where it would be made; asked without writing.
+fn takes_writes(dir: &Path) -> io::Result<()> {
+    let there = dir.ancestors().find(|dir| dir.exists()).unwrap_or(dir);
+    access(there, Access::WRITE_OK)?;
+    let disk = statvfs(there)?;
+    let free = if rustix::process::geteuid().is_root() { disk.f_bfree } else { disk.f_bavail };
+    // A file system without a bound tells none.
+    let is_full = (disk.f_blocks > 0 && free.saturating_mul(disk.f_frsize) < ROOM_MIN)
+        || (disk.f_files > 0 && disk.f_ffree == 0);
+    if is_full { Err(Errno::NOSPC.into()) } else { Ok(()) }
+}
+
 fn surroundings(context: &Context) -> Outcome {
+    let dir = context.paths.dir();
+    check_modes(&context.paths).map_err(StartError::Journal)?;
+    takes_writes(dir).map_err(|error| {
+        StartError::Journal(OpenError::Io { path: dir.to_owned(), source: error.into() })
+    })?;
     let driven = context.is_driven()?;
     if context.global.json {
         let providers: Vec<_> = context
@@ -55,7 +82,11 @@ fn surroundings(context: &Context) -> Outcome {
     for (name, decl) in &context.loaded.providers {
         out::line(format!("provider  {name} of kind {}", decl.kind));
     }
-    out::line("next: levelhead doctor --provider NAME puts a provider through its battery");
+    out::line(
+        context
+            .place
+            .text("next: `levelhead doctor --provider NAME` puts a provider through its battery"),
+    );
     Ok(Exit::Done)
 }
 

@@ -63,7 +63,7 @@ impl Exit {
 }
 
 /// What helps a journal that cannot be written.
-const ROOM_HINT: &str =
+pub(super) const ROOM_HINT: &str =
     "free space on the disk or make the state directory writable, then start again";
 
 /// Why a verb failed: the code, the message, and what to do.
@@ -217,7 +217,7 @@ impl From<StartError> for Failure {
 }
 
 /// What helps a journal that cannot be opened, where nothing is to be said beside it.
-fn unopened(error: &OpenError) -> String {
+pub(super) fn unopened(error: &OpenError) -> String {
     match error {
         OpenError::Missing { .. } => {
             "`levelhead up` or `levelhead driver` begins the run".to_owned()
@@ -226,7 +226,9 @@ fn unopened(error: &OpenError) -> String {
             "give this run's own directory with --state-dir DIR".to_owned()
         }
         OpenError::NewerSchema { .. } => "use the program that wrote it, or a newer one".to_owned(),
-        OpenError::OlderSchema { .. } => "`levelhead driver` brings it up".to_owned(),
+        OpenError::OlderSchema { .. } => {
+            "`levelhead up` or `levelhead driver` brings it up".to_owned()
+        }
         OpenError::Unsafe { .. } => {
             "see who put it there, and take it away, or give another --state-dir".to_owned()
         }

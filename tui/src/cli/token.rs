@@ -1,6 +1,6 @@
 //! `levelhead token`: who may call the driver over the network.
 
-use std::path::Path;
+use std::{io::ErrorKind, path::Path};
 
 use clap::Subcommand;
 use driver::{
@@ -10,7 +10,7 @@ use driver::{
 
 use super::{
     context::Context,
-    exit::{Exit, Failure, Outcome, chain},
+    exit::{Exit, Failure, Outcome, ROOM_HINT, chain, unopened},
     flags::FileFlag,
     out, style,
 };
@@ -95,9 +95,16 @@ fn secret() -> String {
 }
 
 fn failure(error: &TokenError) -> Failure {
-    let exit = match error {
-        TokenError::File { .. } => Exit::Journal,
-        TokenError::Refused(_) => Exit::Invalid,
+    let message = format!("{}; nothing was changed", chain(error));
+    let TokenError::File { source, .. } = error else {
+        return Failure::new(Exit::Invalid, message);
     };
-    Failure::new(exit, format!("{}; nothing was changed", chain(error)))
+    let hint = match source.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(of_directory) => unopened(of_directory),
+        None if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {
+            "remove that file, which takes every token back, and add them anew".to_owned()
+        }
+        None => ROOM_HINT.to_owned(),
+    };
+    Failure::new(Exit::Journal, message).hint(hint)
 }

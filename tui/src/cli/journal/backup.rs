@@ -31,6 +31,7 @@ pub(super) fn run(place: &Place, target: &Path) -> Outcome {
     ));
     out::line(format!("sha256 {}", manifest.sha256));
     let words = format!("restore {}", quoted(target));
-    out::note(format!("next: {} puts it in the journal's place", place.command(&words)));
+    out::note("should the journal be lost, this puts the backup in its place");
+    out::note(format!("next: {}", place.command(&words)));
     Ok(Exit::Done)
 }

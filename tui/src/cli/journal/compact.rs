@@ -25,6 +25,12 @@ pub(super) struct Scope {
 
 /// Shows what would go, or drops it.
 pub(super) fn run(place: &Place, what: &Scope, confirm: Option<PlanHash>) -> Outcome {
+    if let Some(missing) = what.backup.as_deref().filter(|backup| !backup.exists()) {
+        let file = quoted(missing);
+        let message = format!("{file} does not exist, and --backup names one that was made before");
+        let failure = Failure::new(Exit::Journal, format!("{message}; nothing was changed"));
+        return Err(failure.hint(place.command(&format!("backup {file}"))));
+    }
     let named = what.backup.as_deref().map(|backup| format!(" --backup {}", quoted(backup)));
     let again = place.command(&format!(
         "compact --older-than {}s --keep {}{}",

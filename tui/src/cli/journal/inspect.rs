@@ -22,7 +22,11 @@ pub(super) fn export(place: &Place, target: Option<&Path>) -> Outcome {
     let dir = place.paths.dir();
     if let Some(target) = target {
         let rows = inspect::export_to(dir, target)?;
-        out::note(format!("wrote {rows} rows to {}", target.display()));
+        if place.global.json {
+            out::json(&serde_json::json!({"file": target.to_string_lossy(), "rows": rows}))?;
+        } else {
+            out::note(format!("wrote {rows} rows to {}", target.display()));
+        }
         return Ok(Exit::Done);
     }
     let print = |row: Value| {

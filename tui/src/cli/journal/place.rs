@@ -29,6 +29,9 @@ use super::{
 
 use crate::place::quoted;
 
+/// What helps a copy that finds no room.
+const NO_ROOM: &str = "free space on the disk of that file, or name one on another disk";
+
 /// A journal, and what is known of it without reading it.
 pub(super) struct Place {
     pub(super) global: Global,
@@ -137,6 +140,7 @@ impl From<BackupError> for Failure {
         match error {
             BackupError::Journal(error) => of_file(error),
             BackupError::File(error) => error.into(),
+            BackupError::Unwritten { .. } => Self::new(Exit::Journal, chain(&error)).hint(NO_ROOM),
             BackupError::Unsound(report) => unsound(&report),
             BackupError::OtherRun { .. } => {
                 Self::new(Exit::Journal, format!("{error}; nothing was changed"))
@@ -152,6 +156,9 @@ impl From<PartError> for Failure {
         match error {
             PartError::Exists(_) => failure.hint("name a file that does not exist yet"),
             PartError::Swapped(_) => failure.hint("see who else writes there"),
+            PartError::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
+                Self { exit: Exit::Journal, ..failure }.hint(NO_ROOM)
+            }
             PartError::Io { .. } => failure.hint("name a file in a directory that can be written"),
         }
     }
