@@ -41,6 +41,7 @@ pub(crate) async fn run(context: &Context, confirm: Confirm, going: &Going) -> O
     let Some((path, kept)) = kept else {
         return converge::confirmed(&way, edit, hash).await;
     };
+    context.bring_up()?;
     let present = way.planned(&edit).await?;
     if present.hash == hash && !kept.is_shown_as(&present) {
         return Err(edited(format!(

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use checkpoint::paths::StatePaths;
+use checkpoint::{paths::StatePaths, reader::Reader, store::OpenError};
 use driver::{
     AgentPlace, Begin, Content, Driver, Followed, Link, Offline, Options,
     api::{CallError, Client},
@@ -231,6 +231,20 @@ impl Context {
         }
         let Some(link) = self.attached().await? else { return Ok(None) };
         Ok(Some(ask(&link).await))
+    }
+
+    /// Takes the run for a moment if its journal has an older schema, which nothing can be planned on; true if it had.
+    pub(crate) fn bring_up(&self) -> Result<bool, Failure> {
+        if self.is_driven()? {
+            return Ok(false);
+        }
+        let Err(OpenError::OlderSchema { found, known, .. }) = Reader::open(self.paths.dir())
+        else {
+            return Ok(false);
+        };
+        drop(self.take(Begin::Waiting, Duration::ZERO)?);
+        out::note(format!("brought the journal from schema {found} to {known}"));
+        Ok(true)
     }
 
     /// Takes the run with a driver of this process.

@@ -35,7 +35,10 @@ struct Shown {
 pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome {
     let mut log = None;
     loop {
-        let plan = way.planned(&edit).await?;
+        let plan = match way.planned(&edit).await {
+            Err(failure) if failure.exit == Exit::Journal && way.context.bring_up()? => continue,
+            plan => plan?,
+        };
         for line in plan_text::lines(&plan) {
             out::note(line);
         }
@@ -74,6 +77,7 @@ pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome
 
 /// Carries out `edit` under a plan that was shown before.
 pub(crate) async fn confirmed(way: &Way<'_>, edit: Edit, hash: PlanHash) -> Outcome {
+    way.context.bring_up()?;
     let done = plan::is_done(way.context, &edit, hash);
     if way.patience.wait(&way.context.first_look("a plan"), done).await?? {
         out::note("already succeeded: this plan was carried out before; nothing was changed");

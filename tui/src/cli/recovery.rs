@@ -53,7 +53,7 @@ fn list(context: &Context) -> Outcome {
         return Ok(Exit::Done);
     }
     for line in listed(&view) {
-        out::line(line);
+        out::line(context.place.text(&line));
     }
     let first = view.operations.first().map(|one| one.id);
     let Some(first) = first.or(view.unread.first().map(|one| one.id)) else {
@@ -152,7 +152,9 @@ fn show(context: &Context, id: OperationId) -> Outcome {
         }
         ShownOperationView::Unread(one) => (unread(one), &one.modes),
     };
-    lines.into_iter().for_each(out::line);
+    for line in lines {
+        out::line(context.place.text(&line));
+    }
     for mode in modes {
         let words = format!("recovery {} {id} --dry-run", mode.as_str());
         out::line(format!("next: {}", context.command(&words)));

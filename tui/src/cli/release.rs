@@ -1,6 +1,6 @@
 //! `levelhead release`: the way out of a hold.
 
-use driver::{Begin, StopReason, view::ReleaseView};
+use driver::{Begin, Offline, StopReason, view::ReleaseView};
 use reconciler_core::id::PlanHash;
 
 use super::{
@@ -12,6 +12,17 @@ use super::{
 
 /// Looks anew at `subject`, and ends its holds if `confirm` is their hash.
 pub(crate) async fn run(context: &Context, subject: &str, confirm: Option<PlanHash>) -> Outcome {
+    if confirm.is_some() {
+        context.bring_up()?;
+    }
+    if !context.is_driven()? {
+        // Taking the run raises the fence and takes the leases; what is only shown, or refused, does neither.
+        let options = context.options(Begin::Waiting, std::time::Duration::ZERO);
+        let tried = Offline::open(&context.paths)?.try_release(&options, subject, confirm).await?;
+        if let Some(view) = tried.filter(|view| !view.released) {
+            return answer(context, &view, true);
+        }
+    }
     let _guard = context.log()?;
     let mut session = Session::open(context, Begin::Waiting, std::time::Duration::ZERO).await?;
     let released = tokio::select! {
@@ -22,17 +33,21 @@ pub(crate) async fn run(context: &Context, subject: &str, confirm: Option<PlanHa
     let closed = session.close(StopReason::Done).await;
     let view = released?;
     closed?;
+    answer(context, &view, own)
+}
+
+fn answer(context: &Context, view: &ReleaseView, own: bool) -> Outcome {
     if context.global.json {
-        out::json(&view)?;
+        out::json(view)?;
     } else {
-        show(context, &view, own);
+        show(context, view, own);
     }
     Ok(Exit::Done)
 }
 
 fn show(context: &Context, view: &ReleaseView, own: bool) {
     for hold in &view.holds {
-        out::line(format!("hold {hold}"));
+        out::line(context.place.text(&format!("hold {hold}")));
     }
     for seen in &view.seen {
         out::line(format!("seen {seen}"));
