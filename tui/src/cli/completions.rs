@@ -1,5 +1,7 @@
 //! `levelhead completions`: a completion script for a shell, which asks for live names.
 
+use std::collections::BTreeSet;
+
 use clap::{Command, CommandFactory as _};
 use clap_complete::Shell;
 
@@ -9,8 +11,18 @@ use super::{args::Cli, out};
 pub(crate) fn run(shell: Shell) {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut shown(&Cli::command()), "levelhead", &mut script);
-    script.extend_from_slice(live(shell).as_bytes());
+    let valued: Vec<String> = valued(&Cli::command()).into_iter().collect();
+    script.extend_from_slice(live(shell).replace("@VALUED@", &valued.join(" | ")).as_bytes());
     out::raw(&script);
+}
+
+/// The options that take a value: the word behind one is neither a verb nor a name.
+fn valued(command: &Command) -> BTreeSet<String> {
+    let args = command.get_arguments().filter(|arg| arg.get_action().takes_values());
+    let names = args.filter(|arg| !arg.is_hide_set()).flat_map(|arg| {
+        [arg.get_long().map(|long| format!("--{long}")), arg.get_short().map(|c| format!("-{c}"))]
+    });
+    names.flatten().chain(command.get_subcommands().flat_map(valued)).collect()
 }
 
 /// The command without what its help hides: a shell offers what a person is told of.

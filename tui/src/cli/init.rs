@@ -16,7 +16,11 @@ use crate::place::Place;
 pub(crate) fn run(file: &Path, run: &str, uuid_only: bool, global: &Global) -> Outcome {
     let uuid = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
     if uuid_only {
-        out::line(uuid.to_string());
+        if global.json {
+            out::json(&serde_json::json!({"uuid": uuid}))?;
+        } else {
+            out::line(uuid.to_string());
+        }
         return Ok(Exit::Done);
     }
     let run: RunName = run.parse().map_err(|error: reconciler_core::id::IdError| {

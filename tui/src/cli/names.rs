@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use driver::Offline;
+
 use super::{
     context::Context,
     exit::{Exit, Outcome},
@@ -26,6 +28,13 @@ pub(crate) async fn run(context: &Context, what: Named) -> Outcome {
         Named::Nodes => nodes.collect(),
         Named::Subjects => groups.chain(nodes).collect(),
         Named::Holds => view.holds.iter().map(|hold| hold.subject.clone()).collect(),
+        // The journal here says nothing of a driver that was named.
+        Named::Operations if context.named.is_some() => Vec::new(),
+        Named::Operations => {
+            let open = Offline::open(&context.paths)?.recovery(false);
+            let read = open.operations.iter().map(|one| one.id.to_string());
+            read.chain(open.unread.iter().map(|one| one.id.to_string())).collect()
+        }
     };
     for name in names {
         out::line(name);

@@ -2,8 +2,8 @@
 
 use std::{fs, time::Duration};
 
-use checkpoint::paths::StatePaths;
-use driver::{Offline, api::Client, system_clock, view::RunState};
+use checkpoint::{paths::StatePaths, store::OpenError};
+use driver::{Offline, OfflineError, api::Client, system_clock, view::RunState};
 use reconciler_core::id::{RunName, Uuid};
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use super::{
     exit::{Exit, Failure, Outcome, chain},
     global::Global,
     greet::is_stopped,
-    out,
+    out, visible,
 };
 
 /// How long a driver may take to say how it stands; all are asked at once.
@@ -25,6 +25,8 @@ struct Line {
     state: String,
     counts: Option<(u32, u32, usize)>,
     dir: String,
+    /// Why it cannot be read.
+    problem: Option<String>,
 }
 
 /// Shows all runs; one that cannot be read is a line like the others, and hides none of them.
@@ -57,22 +59,31 @@ pub(crate) async fn run(global: &Global) -> Outcome {
         "RUN", "UUID", "DRIVER", "STATE", "READY", "HELD"
     ));
     for line in &lines {
-        out::line(line.text());
+        out::line(visible::line(&line.text()));
     }
+    lines.iter().filter_map(|line| line.problem.as_ref()).for_each(out::note);
     Ok(Exit::Done)
 }
 
 async fn line(paths: &StatePaths) -> Line {
     let dir = paths.dir().display().to_string();
-    let unread = |why: String| {
+    let unread = |state: &str, problem| {
         let (run, uuid) = ("?".to_owned(), String::new());
-        Line { run, uuid, driver: None, state: why, counts: None, dir: dir.clone() }
+        Line {
+            run,
+            uuid,
+            driver: None,
+            state: state.to_owned(),
+            counts: None,
+            problem,
+            dir: dir.clone(),
+        }
     };
     let offline = match Offline::open(paths) {
         Ok(offline) => offline,
-        Err(error) => return unread(chain(&error)),
+        Err(error) => return unread(in_a_word(&error), Some(chain(&error))),
     };
-    let Some((run, uuid)) = offline.identity() else { return unread("no shape yet".to_owned()) };
+    let Some((run, uuid)) = offline.identity() else { return unread("no shape yet", None) };
     let driven = Offline::is_driven(paths).unwrap_or(false);
     let owner = offline.recovery(driven).owner.filter(|owner| owner.drives).map(|owner| owner.pid);
     let stopped = owner.is_some_and(is_stopped);
@@ -95,6 +106,19 @@ async fn line(paths: &StatePaths) -> Line {
         state: state.to_owned(),
         counts: Some((view.ready, view.want, view.holds.len())),
         dir,
+        problem: None,
+    }
+}
+
+/// Why a run cannot be read, as it fits a column.
+const fn in_a_word(error: &OfflineError) -> &'static str {
+    match error {
+        OfflineError::Journal(OpenError::Damaged { .. }) => "damaged",
+        OfflineError::Journal(OpenError::NewerSchema { .. }) => "newer-schema",
+        OfflineError::Journal(OpenError::OlderSchema { .. }) => "older-schema",
+        OfflineError::Journal(_) | OfflineError::Start(_) | OfflineError::Refused(_) => {
+            "unreadable"
+        }
     }
 }
 
@@ -126,7 +150,7 @@ impl Line {
         });
         json!({
             "run": self.run, "uuid": self.uuid, "driver": self.driver, "state": self.state,
-            "ready": ready, "want": want, "held": held, "dir": self.dir,
+            "ready": ready, "want": want, "held": held, "dir": self.dir, "problem": self.problem,
         })
     }
 }

@@ -124,6 +124,8 @@ pub(crate) enum Named {
     Subjects,
     /// What is held.
     Holds,
+    /// The numbers of open operations.
+    Operations,
 }
 
 /// What is waited for.
