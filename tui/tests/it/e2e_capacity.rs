@@ -74,3 +74,15 @@ fn a_lease_waits_until_there_is_room() {
     });
     assert_eq!(world.end_driver(Signal::TERM), 143);
 }
+
+/// P7: where the count fits and the surge does not, the surge is named.
+#[test]
+fn a_surge_beyond_the_capacity_is_named() {
+    let file = with_capacity(2, &servers("web", 2)) + "update = { max_surge = 1 }\n";
+    let world = World::new(&file);
+    world.expect(0, &["up", "--yes"]);
+    world.write(&file.replace("settle", "env = { NEW = \"1\" }\nsettle"));
+    let done = world.expect(71, &["up", "--yes"]);
+    assert!(done.err.contains("3 nodes at once, 1 of them as surge"), "{done:?}");
+    assert!(done.next().contains("max_surge"), "{done:?}");
+}

@@ -222,3 +222,20 @@ fn a_backup_without_room_names_its_own_file() {
     refused_clearly(&done, "copy.db");
     assert!(!done.err.contains("journal.db"), "{done:?}");
 }
+
+/// P7: whatever finds no room says so.
+#[test]
+fn a_full_disk_is_named_by_all_that_would_write() {
+    let Some((world, mount)) = mounted("a_full_disk_is_named_by_all_that_would_write") else {
+        return;
+    };
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world.expect(0, &["doctor"]);
+    let filler = mount.fill();
+    for words in ["doctor", "journal backup disk/a", "journal export disk/b", "token add c"] {
+        let done = world.expect(66, &words.split(' ').collect::<Vec<_>>());
+        assert!(done.next().starts_with("free space"), "{done:?}");
+    }
+    fs::remove_file(filler).unwrap();
+    world.expect(0, &["down", "--yes", "FILE"]);
+}

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     census::Census,
-    world::{World, group, node, until_true},
+    world::{World, group, kill, node, until_true},
 };
 
 /// Two nodes; what is new hears no polite end, so that the way back takes its time, and has a hook if one is asked for.
@@ -115,4 +115,49 @@ fn a_handover_past_a_hook_is_held_by_every_driver_until_a_person_leads_on() {
     world.expect(0, &["recovery", "release", &id, "--yes", "--file", "FILE"]);
     assert_eq!(shown(&world, &id)["status"], "interrupted");
     assert_eq!(left_of(&before, &world.alive()), before);
+}
+
+/// P7: the way out that is shown works without a driver, and only it takes the run.
+#[test]
+fn a_handover_is_released_without_a_driver() {
+    let (world, _, id) = handed_over(false);
+    let hold = world.status()["holds"][0].clone();
+    assert!(hold["text"].as_str().unwrap().contains("sends it forward"), "{hold}");
+    assert!(shown(&world, &id)["holds"][0].as_str().unwrap().contains("rollback.handed-over"));
+    assert_eq!(world.expect(0, &["names", "operations"]).out.trim(), id);
+    let owner = || world.json(&["recovery"])["owner"].clone();
+    let (before, way_out) = (owner(), hold["way_out"].as_str().unwrap());
+    assert!(way_out.contains(world.json(&["release", "web"])["hash"].as_str().unwrap()));
+    world.expect(70, &["release", "web", "--confirm", &"0".repeat(64)]);
+    assert_eq!(owner(), before);
+    let done = world.paste(way_out);
+    assert_eq!(done.code, 0, "{done:?}");
+    assert_eq!(world.status()["holds"], json!([]));
+    assert!(!goes_back(&world, &id));
+}
+
+/// P7: nobody is told to wait for a way back that nobody drives.
+#[test]
+fn a_way_back_without_a_driver_names_what_goes_on() {
+    // The candidate outlasts the test, so the way back is open whenever its driver is killed.
+    let file = |is_new| web(is_new, false).replace("\"1s\"", "\"100s\"");
+    let mut world = World::new(&file(false));
+    world.drive();
+    world.until_state("converged");
+    let before = world.pids();
+    world.write(
+        &file(true).replace("; exec", &format!("; : > {}/deaf; exec", world.dir().display())),
+    );
+    until_true("a candidate is watched, and hears no polite end", || {
+        world.dir().join("deaf").exists()
+            && node(&world.status(), "web-0")["second"]["stage"] == "handed-off"
+    });
+    let id = world.json(&["recovery"])["operations"][0]["id"].to_string();
+    world.expect(0, &["recovery", "rollback", &id, "--yes", "--detach"]);
+    world.end_driver(Signal::KILL);
+    let refused = world.expect(71, &["up", "--yes"]);
+    let all = world.alive().into_values().flatten();
+    all.filter(|pid| !before.values().any(|old| old == pid)).for_each(kill);
+    let done = world.paste(&format!("{} --yes", refused.next()));
+    assert_eq!(shown(&world, &id)["status"], "compensated", "{done:?}");
 }

@@ -94,3 +94,32 @@ fn a_shell_completes_live_names() {
         assert!(said.contains(wanted), "{typed}: {said} {output:?}");
     }
 }
+
+/// The verb says which names are offered, whatever options and names stand around it.
+#[test]
+fn bash_asks_for_the_names_that_the_verb_takes() {
+    let world = World::new("");
+    let script = world.dir().join("live.bash");
+    fs::write(&script, world.expect(0, &["completions", "bash"]).out).unwrap();
+    for (typed, wanted) in [
+        ("restart --yes", "subjects"),
+        ("--file = run logs --lines 3 --follow", "nodes"),
+        ("logs --lines", ""),
+        ("rm logs", "groups"),
+        ("recovery", ""),
+        ("recovery rollback --yes", "operations"),
+        ("recovery release 3", ""),
+        ("ownership handoff", "operations"),
+    ] {
+        let line = format!(
+            ". {}; _levelhead() {{ :; }}; levelhead() {{ echo $2; }}; COMP_WORDS=(levelhead {typed} ''); \
+             COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _levelhead_live; printf %s \"${{COMPREPLY[@]}}\"",
+            script.display()
+        );
+        let Ok(output) = Command::new("bash").args(["--norc", "-c", &line]).output() else {
+            eprintln!("skipped: bash is not installed");
+            return;
+        };
+        assert_eq!(String::from_utf8_lossy(&output.stdout), wanted, "{typed}: {output:?}");
+    }
+}

@@ -146,7 +146,8 @@ fn every_run_in_the_usual_place_is_listed() {
         .map(|run| run["state"].as_str().unwrap())
         .collect();
     assert_eq!(&states[..2], ["converged", "unattended"]);
-    assert!(states[2].contains("damaged"), "{states:?}");
+    assert_eq!(states[2], "damaged");
+    assert!(found["runs"][2]["problem"].as_str().unwrap().contains("journal.db"), "{found}");
     assert!(found["runs"][0]["driver"].is_u64() && found["runs"][1]["driver"].is_null());
     assert_eq!(all(&["status", "--all"]).lines().count(), 4);
 }

@@ -33,6 +33,14 @@ pub(crate) struct Done {
     pub(crate) err: String,
 }
 
+impl Done {
+    /// What it said on stderr is to be done next.
+    pub(crate) fn next(&self) -> &str {
+        let next = self.err.lines().find_map(|line| line.strip_prefix("next: "));
+        next.unwrap_or_else(|| panic!("nothing leads on: {self:?}"))
+    }
+}
+
 /// A run in a directory of its own.
 pub(crate) struct World {
     drivers: Vec<Child>,
