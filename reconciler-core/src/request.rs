@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     command::CommandKind,
-    desired::{NodeSpec, Policy},
+    desired::{NodeSpec, Policy, terse},
     id::{AttemptId, LogicalNodeId, RevisionDigest, SessionId, Uuid},
     lease::{Endpoint, Handle, LeaseFacts},
     time::Millis,
@@ -109,5 +109,6 @@ pub struct NodeRequest {
     /// The revision that the attempt implements.
     pub revision: RevisionDigest,
     /// What the node is.
+    #[serde(with = "terse")]
     pub spec: Arc<NodeSpec>,
 }

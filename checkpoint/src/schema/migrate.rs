@@ -14,7 +14,7 @@ pub(crate) const APPLICATION_ID: i32 = 0x4c76_4864;
 pub(crate) const BACKUP_ID: i32 = 0x4c76_426b;
 
 /// Every migration in order; an entry is never edited once released.
-const MIGRATIONS: [&str; 7] = [
+const MIGRATIONS: [&str; 8] = [
     include_str!("0001_journal.sql"),
     include_str!("0002_rollout.sql"),
     include_str!("0003_sums.sql"),
@@ -22,6 +22,7 @@ const MIGRATIONS: [&str; 7] = [
     include_str!("0005_recovery.sql"),
     include_str!("0006_failure.sql"),
     include_str!("0007_plain_history.sql"),
+    include_str!("0008_terse_records.sql"),
 ];
 
 const MIGRATION_TABLE: &str = "CREATE TABLE migration (

@@ -11,6 +11,7 @@ mod probe;
 pub mod revision;
 mod secret;
 mod shape;
+pub(crate) mod terse;
 mod update;
 
 pub use gate::{GateCondition, GateError, Gates, find_cycle};

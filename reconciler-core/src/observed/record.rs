@@ -12,7 +12,7 @@ use super::{
     stage::NodeStage,
 };
 use crate::{
-    desired::{GroupKind, HookPoint, LogicalNodeSpec, NodeSpec, Policy, revision},
+    desired::{GroupKind, HookPoint, LogicalNodeSpec, NodeSpec, Policy, revision, terse},
     effect::{ActionKind, CommandKind, NodeRequest},
     hold::{Hold, HoldCode},
     id::{
@@ -117,6 +117,7 @@ impl Second {
 #[repr(C)]
 pub struct NodeRecord {
     /// How it is treated: as of the attempt's start, renewed when the shape is.
+    #[serde(with = "terse")]
     pub policy: Arc<Policy>,
     /// True if the record itself asks for nothing; derived, so not stored.
     #[serde(skip)]
@@ -134,12 +135,13 @@ pub struct NodeRecord {
     #[serde(default)]
     pub born: Generation,
     /// What this attempt implements.
+    #[serde(with = "terse")]
     pub spec: Arc<NodeSpec>,
     /// The version of that digest; a digest of another version is made anew from `spec` (C13).
     #[serde(default = "revision::first_version", skip_serializing_if = "revision::is_first")]
     pub revision_version: u32,
     /// How often its slot had been asked to begin anew when its workload was last to be started.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "terse::is_default")]
     pub round: u32,
     /// Where it is in its life.
     pub stage: NodeStage,
@@ -163,6 +165,7 @@ pub struct NodeRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
     /// How failures are followed up.
+    #[serde(default, skip_serializing_if = "terse::is_default")]
     pub backoff: Backoff,
     /// When a complete listing first lacked its lease, if the last one did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -174,7 +177,7 @@ pub struct NodeRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<Box<Second>>,
     /// The highest ordinal of an attempt that stood beside and is gone: no ordinal is used twice.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "terse::is_default")]
     pub spent: AttemptOrdinal,
     /// The fence under which the slot first asked for a resource: nothing of it that this journal knows is older.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -197,11 +200,6 @@ pub struct NodeRecord {
     /// Where the due index has it; derived, so not stored.
     #[serde(skip)]
     pub(crate) due: Option<Timestamp>,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "the form that serde asks for")]
-const fn is_zero(round: &u32) -> bool {
-    *round == 0
 }
 
 impl NodeRecord {

@@ -1,0 +1,1 @@
+-- No table changes. Records leave out what nobody set, and an older program would take them for damaged.
