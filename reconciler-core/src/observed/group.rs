@@ -251,12 +251,12 @@ impl GroupState {
 
     /// How many nodes of `revision` are ready.
     pub fn ready_at(&self, revision: RevisionDigest) -> u32 {
-        self.share(revision).map_or(0, |share| share.ready)
+        self.share(revision).map_or(0, |share| share.get(Count::Ready))
     }
 
     /// How many of those have a liveness probe that does not pass.
     pub(crate) fn on_trial_at(&self, revision: RevisionDigest) -> u32 {
-        self.share(revision).map_or(0, |share| share.on_trial)
+        self.share(revision).map_or(0, |share| share.get(Count::OnTrial))
     }
 
     /// How many nodes of `revision` are ready and pass every probe: how far an update to it has come.
@@ -266,26 +266,26 @@ impl GroupState {
 
     /// How many workloads of `revision` were started, and run or ended well.
     pub fn started_at(&self, revision: RevisionDigest) -> u32 {
-        self.share(revision).map_or(0, |share| share.started)
+        self.share(revision).map_or(0, |share| share.get(Count::Started))
     }
 
     /// How many nodes of `revision` are complete.
     pub fn completed_at(&self, revision: RevisionDigest) -> u32 {
-        self.share(revision).map_or(0, |share| share.completed)
+        self.share(revision).map_or(0, |share| share.get(Count::Completed))
     }
 
     /// How many records implement another revision than `revision`, and how many of those are not destroyed yet.
     pub fn outdated(&self, revision: RevisionDigest) -> (u32, u32) {
         let others = self.tally.shares().iter().filter(|share| share.revision != revision);
         others.fold((0, 0), |(all, left), share| {
-            let standing = share.records.saturating_sub(share.gone);
+            let standing = share.records.saturating_sub(share.get(Count::Gone));
             (u32::saturating_add(all, share.records), u32::saturating_add(left, standing))
         })
     }
 
     /// How many nodes and candidates of `revision` are held because they failed too often or were refused.
     pub fn stuck(&self, revision: RevisionDigest) -> u32 {
-        let present = self.share(revision).map_or(0, |share| share.stuck);
+        let present = self.share(revision).map_or(0, |share| share.get(Count::Stuck));
         if self.tally.get(Count::StuckSeconds) == 0 {
             return present;
         }

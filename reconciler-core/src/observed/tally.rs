@@ -69,10 +69,6 @@ impl Marks {
         }
         Self { stage: record.stage.name(), round: record.round, revision: record.revision, bits }
     }
-
-    const fn has(&self, count: Count) -> bool {
-        self.bits & bit(count, true) != 0
-    }
 }
 
 const fn bit(count: Count, if_so: bool) -> u16 {
@@ -109,32 +105,35 @@ fn is_doubted(record: &NodeRecord) -> bool {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     stages: [u32; StageName::ALL.len()],
-    counts: [u32; COUNTS],
     /// Few: the wanted round, and those that are behind it.
     rounds: Vec<(u32, u32)>,
     /// Few: the wanted revision, and those that give way to it.
     revisions: Vec<Share>,
 }
 
-/// The present attempts of one revision.
+/// The slots whose present attempt is of one revision.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Share {
     pub(super) revision: RevisionDigest,
     pub(super) records: u32,
-    pub(super) ready: u32,
-    pub(super) started: u32,
-    pub(super) completed: u32,
-    pub(super) on_trial: u32,
-    pub(super) gone: u32,
-    pub(super) stuck: u32,
+    counts: [u32; COUNTS],
 }
 
-/// What a [`Share`] counts.
-const OF_SHARES: u16 = bit(Count::Ready, true)
-    | bit(Count::Started, true)
-    | bit(Count::Completed, true)
-    | bit(Count::Gone, true)
-    | bit(Count::Stuck, true);
+impl Share {
+    /// How many of its records count as `count`.
+    pub(super) fn get(&self, count: Count) -> u32 {
+        self.counts.get(count as usize).copied().unwrap_or(0)
+    }
+
+    fn step(&mut self, mut bits: u16, step: Step) {
+        while bits != 0 {
+            if let Some(count) = self.counts.get_mut(bits.trailing_zeros() as usize) {
+                *count = step(*count, 1);
+            }
+            bits &= bits.wrapping_sub(1);
+        }
+    }
+}
 
 /// One up, or one down.
 type Step = fn(u32, u32) -> u32;
@@ -152,30 +151,27 @@ impl Tally {
 
     /// Counts a record as what it is now.
     pub(super) fn change(&mut self, before: &Marks, after: &Marks) {
-        let shares = (before.bits ^ after.bits) & OF_SHARES != 0;
-        if shares || (before.round, before.revision) != (after.round, after.revision) {
+        if before.round != after.round || before.revision != after.revision {
             self.take(before);
             return self.add(after);
         }
-        self.step_counts(before.stage, before.bits & !after.bits, u32::saturating_sub);
-        self.step_counts(after.stage, after.bits & !before.bits, u32::saturating_add);
+        self.step_stage(before.stage, u32::saturating_sub);
+        self.step_stage(after.stage, u32::saturating_add);
+        if let Some(share) = self.revisions.iter_mut().find(|it| it.revision == before.revision) {
+            share.step(before.bits & !after.bits, u32::saturating_sub);
+            share.step(after.bits & !before.bits, u32::saturating_add);
+        }
     }
 
     fn step(&mut self, marks: &Marks, step: Step) {
-        self.step_counts(marks.stage, marks.bits, step);
+        self.step_stage(marks.stage, step);
         tell(&mut self.rounds, marks.round, step);
         self.step_share(marks, step);
     }
 
-    fn step_counts(&mut self, stage: StageName, mut bits: u16, step: Step) {
+    fn step_stage(&mut self, stage: StageName, step: Step) {
         if let Some(stage) = self.stages.get_mut(stage as usize) {
             *stage = step(*stage, 1);
-        }
-        while bits != 0 {
-            if let Some(count) = self.counts.get_mut(bits.trailing_zeros() as usize) {
-                *count = step(*count, 1);
-            }
-            bits &= bits.wrapping_sub(1);
         }
     }
 
@@ -183,26 +179,12 @@ impl Tally {
         let known = self.revisions.iter().position(|share| share.revision == marks.revision);
         let place = known.unwrap_or_else(|| {
             let revision = marks.revision;
-            self.revisions.push(Share {
-                revision,
-                records: 0,
-                ready: 0,
-                started: 0,
-                completed: 0,
-                on_trial: 0,
-                gone: 0,
-                stuck: 0,
-            });
+            self.revisions.push(Share { revision, records: 0, counts: [0; COUNTS] });
             self.revisions.len().saturating_sub(1)
         });
         let Some(share) = self.revisions.get_mut(place) else { return };
         share.records = step(share.records, 1);
-        share.ready = step(share.ready, u32::from(marks.has(Count::Ready)));
-        share.started = step(share.started, u32::from(marks.has(Count::Started)));
-        share.completed = step(share.completed, u32::from(marks.has(Count::Completed)));
-        share.on_trial = step(share.on_trial, u32::from(marks.has(Count::OnTrial)));
-        share.gone = step(share.gone, u32::from(marks.has(Count::Gone)));
-        share.stuck = step(share.stuck, u32::from(marks.has(Count::Stuck)));
+        share.step(marks.bits, step);
         if share.records == 0 {
             self.revisions.swap_remove(place);
         }
@@ -215,7 +197,7 @@ impl Tally {
 
     /// How many records count as `count`.
     pub(super) fn get(&self, count: Count) -> u32 {
-        self.counts.get(count as usize).copied().unwrap_or(0)
+        self.revisions.iter().map(|share| share.get(count)).fold(0, u32::saturating_add)
     }
 
     /// The rounds that there are, each with how many records are of it.
