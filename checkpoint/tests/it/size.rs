@@ -29,7 +29,7 @@ const PER_NODE: u64 = 4_096;
 fn serving(index: u32, at: u64) -> Arc<NodeRecord> {
     let mut record = record(index, at);
     let mut spec = (*record.spec).clone();
-    spec.boot.command.extend((0..15).map(|n| format!("--an-option-of-the-workload={index}-{n}")));
+    spec.boot.command.extend((0..31).map(|n| format!("--an-option-of-the-workload={index}-{n}")));
     record.spec = Arc::new(spec);
     let size = serde_json::to_vec(&record).unwrap().len();
     assert!((1_400..1_500).contains(&size), "{size}");
