@@ -9,11 +9,21 @@ use crate::{looping::Loop, state::Mode};
 /// Longest sleep: a clock that jumped is noticed within it, and costs one comparison.
 const CHECK_PERIOD: Duration = Duration::from_secs(5);
 
+/// With so many effects under way the providers have work for longer than a commit takes.
+const BUSY: usize = 16;
+/// How long a pass then waits for more outcomes at most: a commit for two of them costs nearly as much as one for twenty.
+const GATHER: Duration = Duration::from_millis(10);
+
 impl Loop {
+    /// Before when no pass runs.
+    fn earliest_pass(&self) -> Instant {
+        if self.dispatcher.in_flight() >= BUSY { self.next_pass + GATHER } else { self.next_pass }
+    }
+
     /// True if no pass has to wait: not for the journal, not for the door to agents, not for its time.
     pub(crate) fn may_pass(&self) -> bool {
         let is_held = self.barrier.is_some() || self.agents.opening().is_some();
-        !is_held && Instant::now() >= self.next_pass
+        !is_held && Instant::now() >= self.earliest_pass()
     }
 
     /// True if a pass would find something.
@@ -26,7 +36,11 @@ impl Loop {
     /// From when on there is something to do about what came in, changed, or was decided and has a next step.
     fn news_at(&self) -> Option<Instant> {
         let now = self.state.cluster.has_dirty() || self.news.next_step;
-        if now { Some(self.next_pass) } else { self.facts.due().map(|at| at.max(self.next_pass)) }
+        if now {
+            Some(self.earliest_pass())
+        } else {
+            self.facts.due().map(|at| at.max(self.earliest_pass()))
+        }
     }
 
     /// When to wake without any event.
@@ -52,7 +66,7 @@ impl Loop {
         match due {
             Some(at) => {
                 let wait = Duration::from_millis(at.since(now).get());
-                earliest.min((Instant::now() + wait).max(self.next_pass))
+                earliest.min((Instant::now() + wait).max(self.earliest_pass()))
             }
             None => earliest,
         }

@@ -9,7 +9,7 @@ use std::{fs, io};
 use reconciler_core::id::LogicalNodeId;
 
 use super::{
-    files::{LeaseDir, Owner, Started, lease_name, make_private_dir},
+    files::{LeaseDir, Owner, Started, exists, lease_name, make_private_dir},
     ground::Ground,
     identity::{Standing, standing},
     logs::{output_names, place_of},
@@ -59,6 +59,10 @@ pub(super) fn keep(ground: &Ground, dir: &LeaseDir, owner: &Owner) -> Result<(),
 /// Removes what is kept of `slot`; succeeds if there is nothing. Must be called within the runtime.
 pub(super) fn forget(ground: &Ground, slot: &LogicalNodeId) -> Result<(), Problem> {
     let place = place_of(&ground.place.state_dir, slot);
+    // Mostly there is nothing, and a rename would lock the directory of all leases to find that out.
+    if !exists(&place)? {
+        return Ok(());
+    }
     let gone = ground.gone_path(slot.to_string().as_str());
     let moved = match fs::rename(&place, &gone) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
