@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash};
 
 use crate::{
-    answers::{PendingRecovery, PendingRelease},
+    answers::{PendingPlan, PendingRelease},
     checks::{Checks, Lacking},
     consent::Consent,
     inbox::{Answer, Ask, Checked, Then, Wake},
@@ -26,11 +26,8 @@ impl Loop {
         for (slot, attempt) in &looks {
             self.look(slot, *attempt);
         }
-        let mut pending = PendingRecovery {
-            waiting: looks.into_iter().collect(),
-            listings: BTreeSet::new(),
-            ask,
-        };
+        let mut pending =
+            PendingPlan { waiting: looks.into_iter().collect(), listings: BTreeSet::new(), ask };
         match self.state.mode {
             // A plan that was made without a driver has seen what the listings left open, and so must its hash (P3).
             Mode::Waiting => {
@@ -45,7 +42,7 @@ impl Loop {
         if pending.has_seen() {
             return self.answer_now(pending.ask);
         }
-        self.answers.recoveries.push(pending);
+        self.answers.plans.push(pending);
     }
 
     fn answer_now(&mut self, ask: Ask) {
@@ -187,24 +184,24 @@ impl Loop {
         for release in &mut self.answers.releases {
             release.waiting.remove(looked);
         }
-        for recovery in &mut self.answers.recoveries {
-            recovery.waiting.remove(looked);
+        for plan in &mut self.answers.plans {
+            plan.waiting.remove(looked);
         }
         self.state.operations.looked(looked);
     }
 
-    /// Answers the recoveries whose looks are all in, and takes back what was handed over for that.
-    pub(crate) fn finish_recoveries(&mut self) {
+    /// Answers the plans whose looks are all in, and takes back what was handed over for that.
+    pub(crate) fn finish_plans(&mut self) {
         self.take_over();
-        if self.barrier.is_some() || self.answers.recoveries.iter().all(|r| !r.has_seen()) {
+        if self.barrier.is_some() || self.answers.plans.iter().all(|r| !r.has_seen()) {
             return;
         }
-        let pending = std::mem::take(&mut self.answers.recoveries);
-        let (ready, waiting) = pending.into_iter().partition(PendingRecovery::has_seen);
-        self.answers.recoveries = waiting;
-        let ready: Vec<PendingRecovery> = ready;
-        for recovery in ready {
-            self.answer_now(recovery.ask);
+        let pending = std::mem::take(&mut self.answers.plans);
+        let (ready, waiting) = pending.into_iter().partition(PendingPlan::has_seen);
+        self.answers.plans = waiting;
+        let ready: Vec<PendingPlan> = ready;
+        for plan in ready {
+            self.answer_now(plan.ask);
         }
     }
 

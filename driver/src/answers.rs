@@ -20,17 +20,17 @@ type Deferred = Box<dyn FnOnce(Result<(), Refusal>) + Send>;
 pub(crate) struct Answers {
     deferred: VecDeque<(Ticket, Deferred)>,
     pub(crate) releases: Vec<PendingRelease>,
-    pub(crate) recoveries: Vec<PendingRecovery>,
+    pub(crate) plans: Vec<PendingPlan>,
 }
 
 /// A plan or a confirmation that waits for its fresh look, as that of a recovery does.
-pub(crate) struct PendingRecovery {
+pub(crate) struct PendingPlan {
     pub(crate) waiting: BTreeSet<(LogicalNodeId, AttemptId)>,
     pub(crate) listings: BTreeSet<ProviderName>,
     pub(crate) ask: Ask,
 }
 
-impl PendingRecovery {
+impl PendingPlan {
     /// True once all that it waited for is in.
     pub(crate) fn has_seen(&self) -> bool {
         self.waiting.is_empty() && self.listings.is_empty()
@@ -65,8 +65,8 @@ impl Answers {
         for (_, answer) in self.deferred.drain(..) {
             answer(Err(refusal.clone()));
         }
-        for recovery in self.recoveries.drain(..) {
-            recovery.ask.refuse(refusal);
+        for plan in self.plans.drain(..) {
+            plan.ask.refuse(refusal);
         }
         for release in self.releases.drain(..) {
             drop(release.answer.send(Err(refusal.clone())));

@@ -167,7 +167,7 @@ impl Loop {
         }
         let Some(asked_at) = self.listings.end(&provider) else { return };
         self.look_for_unsaid(&listing);
-        for pending in &mut self.answers.recoveries {
+        for pending in &mut self.answers.plans {
             pending.listings.remove(&provider);
         }
         let grace = limits::ABSENCE_GRACE.max(visibility);

@@ -223,7 +223,7 @@ impl Loop {
             }
         }
         self.finish_releases();
-        self.finish_recoveries();
+        self.finish_plans();
     }
 
     pub(crate) fn one_pass(&mut self) {
