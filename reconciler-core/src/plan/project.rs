@@ -254,7 +254,6 @@ impl<'a> Projection<'a> {
                 self.blocked.remove(slot);
             }
         }
-        let moved = !plan.is_empty();
         for (group, change) in core::mem::take(&mut plan.rollouts) {
             self.fold(Fact::Rollout { group, change }, now);
         }
@@ -271,6 +270,8 @@ impl<'a> Projection<'a> {
         plan.second_looks.iter().for_each(|slot| self.sees(slot, now));
         self.state.forget_deadlines();
         let mut changed = self.state.take_dirty();
+        // Also where no slot decided anything: an update that begins or ends may have lifted a hold.
+        let moved = !changed.is_empty();
         if self.has_probes {
             let awaits = changed.iter().filter(|slot| awaits_word(&self.state, slot));
             self.probed.extend(awaits.cloned());

@@ -271,3 +271,15 @@ proptest! {
         prop_assert_eq!(names.map(|name| revision(&world, name)), before);
     }
 }
+
+/// D2: the end of a stall lets slots move, and the plan goes on with them, also where nothing else falls due.
+#[test]
+fn the_plan_of_a_way_back_sees_beyond_the_stall() {
+    let mut world = stalled();
+    world.now = world.now.after(Millis::from_secs(3_600));
+    run(&mut world, 20, |_, _| Fate::Succeed);
+    let back = web(3, 3, "v1", &with(|update| update.on_failure = OnFailure::Hold));
+    let plan = plan_of(&world.state, &back, Scope::All, world.now);
+    assert_eq!(plan.blocked, []);
+    assert!(plan.steps.iter().any(|step| step.action == CommandKind::StartBootstrap));
+}
