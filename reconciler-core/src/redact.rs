@@ -24,6 +24,23 @@ const OPENERS: [char; 5] = ['"', '\'', '(', '[', '{'];
 const SECRET_PARTS: [&str; 8] =
     ["token", "pass", "secret", "credential", "auth", "apikey", "accesskey", "privatekey"];
 
+const SECRET_ENDS: [&str; 14] = [
+    "token",
+    "password",
+    "passwd",
+    "passphrase",
+    "_pass",
+    "secret",
+    "credential",
+    "authorization",
+    "bearer",
+    "_key",
+    "apikey",
+    "accesskey",
+    "privatekey",
+    "secretkey",
+];
+
 /// Free text that may be stored and shown. Cloning shares it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
@@ -87,10 +104,22 @@ pub fn is_secret_key(key: &str) -> bool {
             .any(|part| ["key", "keys"].iter().any(|key| part.eq_ignore_ascii_case(key)))
 }
 
-/// One line of a workload's output, cleaned by the same rule; it is not kept, so its length and its tabs stay.
+/// True if a key names a secret itself (`api_token`), and not something about one (`token_ttl`, `max_tokens`).
+pub fn ends_as_secret(key: &str) -> bool {
+    let key = key.to_ascii_lowercase().replace('-', "_");
+    SECRET_ENDS.iter().any(|end| key.ends_with(end))
+}
+
+/// One line of a workload's output, which people read for its own sake: it is cleaned by the same rule if it names a
+/// secret outright. It is not kept, so its length and its tabs stay.
 pub fn output_line(text: &str) -> String {
     let seen: String =
         text.chars().filter_map(|c| if c == '\t' { Some(c) } else { plain(c) }).collect();
+    let mut names = seen.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-'));
+    let has_account = seen.contains("://") && seen.contains('@');
+    if !has_account && !names.any(ends_as_secret) {
+        return seen;
+    }
     let (mut out, mut next) = (String::with_capacity(seen.len()), Next::Free);
     for piece in seen.split_inclusive([' ', '\t']) {
         let word = piece.trim_end_matches([' ', '\t']);

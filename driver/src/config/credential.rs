@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use reconciler_core::redact::ends_as_secret;
+
 use super::{
     diagnostic::{Diagnostic, Report},
     reader::At,
@@ -28,6 +30,21 @@ const ENDS: [&str; 11] = [
 const SWITCHES: [&str; 8] = ["no", "ask", "prompt", "skip", "use", "with", "allow", "show"];
 /// Values that choose a behaviour.
 const CHOICES: [&str; 10] = ["true", "false", "yes", "no", "on", "off", "none", "stdin", "0", "1"];
+
+/// How the names of variables end that choose among words.
+const KINDS: [&str; 5] = ["_METHOD", "_MODE", "_TYPE", "TOKENIZER", "AUTHOR"];
+
+/// True for a variable whose name reminds of a credential, and which only says how or where something is.
+pub(super) fn is_setting(name: &str, value: &str) -> bool {
+    let is_amount = value.parse::<u32>().is_ok_and(|n| n < 1_000_000) && name.contains('_');
+    let is_path = value.starts_with('/') || value.starts_with("./");
+    let is_kind = KINDS.iter().any(|end| name.to_ascii_uppercase().ends_with(end));
+    is_choice(value) || (!ends_as_secret(name) && (is_amount || is_path || is_kind))
+}
+
+fn is_choice(value: &str) -> bool {
+    CHOICES.iter().any(|choice| value.eq_ignore_ascii_case(choice))
+}
 
 /// Refuses each of `texts`, which follow each other as arguments do, that holds a credential.
 pub(super) fn check(texts: &[At<&str>], out: &mut Report) {
@@ -97,5 +114,5 @@ fn is_written_out(value: &str) -> bool {
     !value.is_empty()
         && !value.contains(['$', '{', '`', '(', '['])
         && !elsewhere.iter().any(|begin| value.starts_with(begin))
-        && !CHOICES.iter().any(|choice| value.eq_ignore_ascii_case(choice))
+        && !is_choice(value)
 }

@@ -89,7 +89,8 @@ fn check_name(name: &At<&str>, out: &mut Report) {
 }
 
 fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
-    if !is_secret_key(name.value) || placeholder::is_all_placeholders(value.value) {
+    let is_plain = !is_secret_key(name.value) || credential::is_setting(name.value, value.value);
+    if is_plain || placeholder::is_all_placeholders(value.value) {
         return credential::check(std::slice::from_ref(value), out);
     }
     let message = format!("`{}` looks like a credential written into the file", name.value);

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use reconciler_core::{
     limits,
-    redact::{Redacted, is_secret_key},
+    redact::{Redacted, arguments, is_secret_key, output_line},
 };
 
 /// What stands for the secret in every text here.
@@ -152,4 +152,32 @@ proptest! {
         let json = serde_json::to_string(&once).expect("a text is written");
         prop_assert_eq!(serde_json::from_str::<Redacted>(&json).expect("a text is read"), once);
     }
+}
+
+/// P8: output is read for its own sake, and loses only what is named a secret outright.
+#[test]
+fn ordinary_output_stays_as_it_is() {
+    for line in [
+        r#"{"usage":{"prompt_tokens":5},"author":"Ann"}"#,
+        "src/auth.rs:12:5\ttokenizer.py:33",
+        "Basic configuration loaded from https://example.org",
+        "PASS: 401 Unauthorized: ann@example.org is locked",
+    ] {
+        assert_eq!(output_line(line), line);
+    }
+    for (line, shown) in [
+        ("a\tDB_PASS=hunter2 b", "a\tDB_PASS=[redacted] b"),
+        ("--api-key hunter2", "--api-key [redacted]"),
+        ("Authorization: Basic hunter2", "Authorization: Basic [redacted]"),
+        ("to postgres://ann:hunter2@db/x", "to postgres://[redacted]@db/x"),
+    ] {
+        assert_eq!(output_line(line), shown);
+    }
+}
+
+/// P8: an option announces the argument behind it, and only that one.
+#[test]
+fn the_value_of_a_secret_option_is_hidden() {
+    let shown: Vec<_> = arguments(["token", "-v", "--token", CANARY, "--token=x", "y"]).collect();
+    assert_eq!(shown, ["token", "-v", "--token", "[redacted]", "--token=[redacted]", "y"]);
 }

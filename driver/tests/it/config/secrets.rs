@@ -94,3 +94,22 @@ fn what_only_speaks_of_a_credential_is_taken() {
         assert!(found.is_empty(), "{words}: {found:?}");
     }
 }
+
+/// P8: a variable that only says how or where something is, is no credential, whatever its name reminds of.
+#[test]
+fn settings_about_credentials_are_taken() {
+    for (name, value, is_taken) in [
+        ("TOKENIZERS_PARALLELISM", "false", true),
+        ("ALLOW_EMPTY_PASSWORD", "yes", true),
+        ("MAX_TOKENS", "100", true),
+        ("POSTGRES_HOST_AUTH_METHOD", "trust", true),
+        ("POSTGRES_PASSWORD_FILE", "/run/pw", true),
+        ("GOOGLE_APPLICATION_CREDENTIALS", "/run/x.json", true),
+        ("DB_PASSWORD", "1234", false),
+        ("AWS_SECRET_ACCESS_KEY", "/hunter2", false),
+        ("API_TOKEN_PROD", "hunter2", false),
+    ] {
+        let found = problems(&web(&format!("env = {{ {name} = \"{value}\" }}")));
+        assert_eq!(found.is_empty(), is_taken, "{name}: {found:?}");
+    }
+}
