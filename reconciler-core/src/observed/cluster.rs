@@ -211,6 +211,9 @@ impl ClusterState {
                 state.hold = Some(hold);
             }
         }
+        for group in state.groups().map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            state.groups.change(&group, |group| group.recall_doubts(now));
+        }
         state
     }
 

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     desired::{Brief, Power, RunNodeGroupSpec},
     effect::OwnedLease,
-    hold::Hold,
+    hold::{Hold, HoldCode},
     id::{ProviderName, RevisionDigest},
     limits,
     time::Timestamp,
@@ -32,7 +32,7 @@ pub struct GroupState {
     pub(crate) orphans: BTreeMap<ProviderName, Vec<OwnedLease>>,
     /// When a record of this group was last reaped; a listing begun before that says nothing of its slots.
     pub(crate) reaped_at: Timestamp,
-    /// When how many unproven signs were believed; kept for [`limits::MASS_WINDOW`] and not journaled.
+    /// When how many unproven signs were believed; kept for [`limits::MASS_WINDOW`] and recalled from what is journaled.
     pub(crate) doubts: Vec<(Timestamp, u32)>,
     pub(crate) tally: Tally,
 }
@@ -60,6 +60,15 @@ impl GroupState {
     ) -> impl Iterator<Item = &Arc<NodeRecord>> {
         let open = |(_, leaf): &(u32, &Leaf)| leaf.settled_as(wanted) != u64::MAX;
         self.fleet.leaves().filter(open).flat_map(|(_, leaf)| leaf.records())
+    }
+
+    /// Every record of another revision than `revision`; blocks that an update has left behind are not read.
+    pub(crate) fn others(
+        &self,
+        revision: RevisionDigest,
+    ) -> impl Iterator<Item = &Arc<NodeRecord>> {
+        let mixed = self.fleet.leaves().filter(move |(_, leaf)| !leaf.is_all_of(revision));
+        mixed.flat_map(|(_, leaf)| leaf.records()).filter(move |it| it.revision != revision)
     }
 
     /// In brief what all of its records are, if nothing else is to be known of the group to decide it.
@@ -200,6 +209,19 @@ impl GroupState {
     pub(crate) fn recent_doubts(&mut self, now: Timestamp) -> u32 {
         self.doubts.retain(|(at, _)| now.since(*at) < limits::MASS_WINDOW);
         self.recent_doubts_at(now)
+    }
+
+    /// Recalls the signs that an earlier driver believed (C9): one for each slot that its liveness probe lately got a new
+    /// node, and as many as may be where they had come to hold the group.
+    pub(super) fn recall_doubts(&mut self, now: Timestamp) {
+        let known = u32::try_from(self.len()).unwrap_or(u32::MAX);
+        let most =
+            self.records().next().map_or(0, |record| record.policy.mass_max(known).min(known));
+        let recent = |at: &Timestamp| now.since(*at) < limits::MASS_WINDOW;
+        let revived = self.records().filter_map(|it| it.revived.iter().copied().find(recent));
+        let brake = self.hold().filter(|hold| hold.code == HoldCode::MassUnhealthy);
+        let rest = brake.into_iter().map(|hold| hold.since).cycle();
+        self.doubts = revived.chain(rest).take(most as usize).map(|at| (at.min(now), 1)).collect();
     }
 
     /// How many workloads were started, and run or ended well.

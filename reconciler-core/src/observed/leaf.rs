@@ -38,12 +38,14 @@ pub(crate) struct Leaf {
     settled: u64,
     /// What the records with a bit are.
     kind: Option<Kind>,
+    /// The revision of all its records, where that is known to be one: an update need not read them.
+    revision: Option<RevisionDigest>,
     cells: [Option<Arc<NodeRecord>>; Leaf::WIDTH],
 }
 
 impl Default for Leaf {
     fn default() -> Self {
-        Self { settled: 0, kind: None, cells: [const { None }; Self::WIDTH] }
+        Self { settled: 0, kind: None, revision: None, cells: [const { None }; Self::WIDTH] }
     }
 }
 
@@ -100,7 +102,9 @@ impl Leaf {
     /// Puts a record in its place; true if there was none.
     pub(super) fn put(&mut self, at: usize, record: Arc<NodeRecord>) -> bool {
         let Some(cell) = self.cells.get_mut(at) else { return false };
+        let revision = record.revision;
         let is_new = cell.replace(record).is_none();
+        self.note_revision(revision);
         self.note(at);
         is_new
     }
@@ -111,7 +115,13 @@ impl Leaf {
         at: usize,
         change: impl FnOnce(&mut NodeRecord) -> T,
     ) -> Option<T> {
-        let changed = change(Arc::make_mut(self.cells.get_mut(at)?.as_mut()?));
+        let record = Arc::make_mut(self.cells.get_mut(at)?.as_mut()?);
+        let before = record.revision;
+        let changed = change(record);
+        if record.revision != before {
+            let after = record.revision;
+            self.note_revision(after);
+        }
         self.note(at);
         Some(changed)
     }
@@ -121,6 +131,17 @@ impl Leaf {
         let taken = self.cells.get_mut(at)?.take();
         self.note(at);
         taken
+    }
+
+    /// True if all of its records are known to implement `revision`.
+    pub(super) fn is_all_of(&self, revision: RevisionDigest) -> bool {
+        self.revision == Some(revision)
+    }
+
+    /// Notes that one of its records has come to implement `revision`.
+    fn note_revision(&mut self, revision: RevisionDigest) {
+        let all = self.is_all_of(revision) || self.records_down().all(|r| r.revision == revision);
+        self.revision = all.then_some(revision);
     }
 
     /// Brings the bit of a place up to date.

@@ -92,7 +92,7 @@ impl GroupState {
     /// The revision that serves beside `target`: that of the first ready node of another one, or else of the first
     /// that served until it was stopped, or was stable before its readiness failed.
     pub fn serving_beside(&self, target: RevisionDigest) -> Option<Prior> {
-        let others = || self.records().filter(|record| record.revision != target);
+        let others = || self.others(target);
         let served = |record: &&Arc<NodeRecord>| {
             record.is_live() && (record.served || matches!(record.stage, NodeStage::Dormant { .. }))
         };

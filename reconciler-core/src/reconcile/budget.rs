@@ -96,13 +96,13 @@ impl Budget {
         if self.unfollowed {
             may_take = 0;
         }
-        let records = state.unsettled_as(wanted);
+        let records = state.others(wanted.revision);
         for record in records.take_while(|record| record.slot.index < wanted.count) {
             if may_add == 0 && may_take == 0 {
                 return;
             }
             let occupied = self.occupied.binary_search(&record.slot.index).is_ok();
-            if occupied || !gives_way(record, wanted) {
+            if occupied || !gives_way(record) {
                 continue;
             }
             if let Some(left) = may_add.checked_sub(1) {
@@ -168,10 +168,9 @@ impl Budget {
     }
 }
 
-/// True for a node that serves, is of another revision, and stands alone in its slot.
-fn gives_way(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
+/// True for a node that serves and stands alone in its slot.
+fn gives_way(record: &NodeRecord) -> bool {
     record.is_ready()
-        && record.revision != wanted.revision
         && record.second.is_none()
         && record.hold.as_ref().is_none_or(|hold| !forbids_everything(hold.code))
 }

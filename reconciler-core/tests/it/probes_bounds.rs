@@ -203,6 +203,32 @@ fn a_mass_of_failing_nodes_is_held_and_not_replaced() {
     assert_eq!(ended(&state), Some(2));
 }
 
+/// C9: a driver that takes over believes no more signs than the one before would have, also where no record tells of
+/// those that led to the hold.
+#[test]
+fn a_new_driver_lifts_no_brake() {
+    let shape = web(5, &probed(&[ProbeKind::Liveness]));
+    let mut state = state((0..5).map(|n| ready(&shape, &format!("web-{n}"))));
+    for n in 0..4 {
+        fails(&mut state, &format!("web-{n}"), at(n));
+        pass(&mut state, &shape, at(n));
+        state = journaled(&state, at(n));
+    }
+    let web = state.group(&group("web")).unwrap();
+    assert_eq!(web.in_stage(StageName::Failed), 2);
+    let mut records: Vec<NodeRecord> = web.records().map(|it| NodeRecord::clone(it)).collect();
+    for record in &mut records {
+        record.revived.clear();
+    }
+    let brake = [(group("web"), web.hold().unwrap().clone())];
+    for mut state in [ClusterState::restore(records, brake, at(4)), state] {
+        fails(&mut state, "web-3", at(5));
+        assert_eq!(hold(&state), Some(HoldCode::MassUnhealthy));
+        fails(&mut state, "web-3", at(5).after(limits::MASS_WINDOW));
+        assert_eq!(hold(&state), None, "what was believed is long ago by then");
+    }
+}
+
 /// C9: a person who releases the group believes its probes, all of them; one that fails over and over is one sign.
 #[test]
 fn a_person_believes_the_probes() {
@@ -323,12 +349,12 @@ fn of_all(state: &ClusterState) -> Vec<Option<Box<reconciler_core::observed::Hea
 fn one_slot_is_one_sign_within_a_window() {
     let window = limits::MASS_WINDOW.get();
     for (ago, braked) in [(1, false), (window - 1, false), (window, true), (window + 1, true)] {
-        let shape = web(2, &probed(&[ProbeKind::Liveness]));
+        let shape = web(5, &probed(&[ProbeKind::Liveness]));
         let mut record = ready(&shape, "web-0");
         record.revived = vec![Timestamp::from_millis(T0.as_millis() - ago)];
-        let mut state = state([record, ready(&shape, "web-1")]);
-        // One of two is believed.
-        for text in ["web-1", "web-0"] {
+        let mut state = state((1..5).map(|n| ready(&shape, &format!("web-{n}"))).chain([record]));
+        // Two of five are believed, and the others take what the earlier sign leaves of that.
+        for text in ["web-2", "web-1", "web-0"].into_iter().skip(usize::from(ago < window)) {
             fails(&mut state, text, T0);
             pass(&mut state, &shape, T0);
         }
