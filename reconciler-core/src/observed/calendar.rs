@@ -76,3 +76,31 @@ impl Calendar {
         Some(due.map(move |bit| LogicalNodeId::new(group.clone(), first.saturating_add(bit))))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn it_is_a_set_of_moments_and_slots_whichever_rows_are_open() {
+        let (mut calendar, mut plain) = (Calendar::default(), BTreeSet::new());
+        for n in 0..3_000_u32 {
+            let group = if n % 31 < 9 { "db" } else { "web" };
+            let slot = LogicalNodeId::new(group.parse().unwrap(), n % 200);
+            let at = Timestamp::from_millis((n / 7 % 3).into());
+            if n % 11 < 4 {
+                calendar.remove(at, &slot);
+                plain.remove(&(at, slot));
+            } else {
+                calendar.insert(at, &slot);
+                plain.insert((at, slot));
+            }
+            assert_eq!(calendar.first(), plain.first().map(|(at, _)| *at));
+            assert!(calendar.open.len() <= OPEN_MAX);
+        }
+        let due = core::iter::from_fn(|| calendar.pop_due(Timestamp::MAX)).flatten();
+        assert!(due.eq(plain.into_iter().map(|(_, slot)| slot)));
+    }
+}

@@ -49,6 +49,7 @@ mod ownership_rows;
 mod plan_changes;
 mod plan_graph;
 mod plan_hash;
+mod plan_images;
 mod plan_refusal;
 mod plan_steps;
 mod power;
