@@ -37,11 +37,11 @@ const fn case(workload: &'static str, sizes: (u32, u32), each: f64, growth: f64)
 const CASES: [Case; 7] = [
     case("steady", (10_000, 40_000), 0.3, 5.0),
     case("burst", (2_000, 8_000), 285.0, 4.4),
-    case("mixed", (3_000, 12_000), 1_080.0, 4.4),
-    Case { of: Some(1), ..case("change", (1_000, 16_000), 19_500.0, 1.1) },
-    case("life", (1_000, 4_000), 99_000.0, 4.4),
-    case("plan", (1_000, 4_000), 128_000.0, 4.4),
-    case("update", (250, 1_000), 300_000.0, 4.4),
+    case("mixed", (3_000, 12_000), 940.0, 4.4),
+    Case { of: Some(1), ..case("change", (1_000, 16_000), 15_500.0, 1.1) },
+    case("life", (1_000, 4_000), 79_000.0, 4.4),
+    case("plan", (1_000, 4_000), 120_000.0, 4.4),
+    case("update", (250, 1_000), 265_000.0, 4.4),
 ];
 
 /// The bench whose workloads are counted, as `bench.rs` calls it.
