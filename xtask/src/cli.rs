@@ -51,6 +51,14 @@ pub(crate) enum Verb {
         /// Files of the core, such as `reconciler-core/src/time.rs`; all of them when absent.
         files: Vec<String>,
     },
+    /// Try the properties of the core on many fresh cases.
+    Fuzz {
+        /// How many cases of each.
+        #[arg(long, default_value_t = 10_000)]
+        cases: u32,
+        /// Parts of the names of properties; all of them when absent.
+        names: Vec<String>,
+    },
     /// Open the console on the local example.
     Demo,
     /// Play fresh seeds of the simulator, or one seed, until a law breaks.

@@ -11,10 +11,12 @@ mod demo;
 mod deps;
 mod diagram;
 mod finding;
+mod fuzz;
 mod law;
 mod metadata;
 mod mutants;
 mod race;
+mod seed;
 mod shell;
 mod sim;
 mod sweep;
@@ -47,6 +49,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Bench { name, counts: true, demand } => counts::run(&shell, name.as_deref(), demand),
         Verb::Bench { name, .. } => bench::run(&shell, name.as_deref()),
         Verb::Mutants { files } => mutants::run(&shell, &files),
+        Verb::Fuzz { cases, names } => fuzz::run(&shell, cases, &names),
         Verb::Demo => demo::run(&shell),
         Verb::Sim { seeds, seed } => sim::run(&shell, seeds, seed),
         Verb::Replay { file } => sim::replay(&shell, &file),

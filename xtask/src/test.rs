@@ -2,6 +2,7 @@
 //!
 //! Needs nothing but Rust and git: nextest is used where it is there and never required.
 
+use crate::seed::seeded;
 use crate::shell::{Plain, Shell};
 use anyhow::Result;
 
@@ -12,7 +13,7 @@ pub(crate) fn run(shell: &Shell, args: &[String]) -> Result<()> {
         Shell::say("note: cargo-nextest is not installed; `cargo test` runs the same tests")?;
     }
     for plain in commands(nextest, args) {
-        shell.run(&plain)?;
+        shell.run(&seeded(shell, plain)?)?;
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 //! The seeds: fixed ones, so that a change that breaks a law is noticed the same way everywhere, and fresh ones, so
-//! that each run looks somewhere else.
+//! that each change looks somewhere else.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -44,11 +44,12 @@ fn the_last_quarter_of_fixed_seeds_breaks_no_law() {
     lawful(192..256);
 }
 
-/// Seeds that nobody played before.
+/// Seeds that nobody played before: from the seed of the properties where one is given, or else from the clock.
 #[test]
 fn fresh_seeds_break_no_law() {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-    let first = u64::try_from(since.as_millis()).unwrap() * 1_000;
+    let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() * 1_000;
+    let given = std::env::var("PROPTEST_RNG_SEED");
+    let first = given.map_or_else(|_none| now(), |seed| seed.parse().unwrap());
     println!("fresh seeds {first} to {}", first + 8);
     lawful(first..first + 8);
 }

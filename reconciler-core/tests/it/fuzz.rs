@@ -1,6 +1,6 @@
 //! Readers against made-up input: whatever the bytes, they refuse it with a place, or what they read is sound.
 //!
-//! `PROPTEST_CASES=1000000 cargo nextest run -p reconciler-core fuzz` looks longer than the default; stable Rust is
+//! `cargo xtask fuzz --cases 1000000 fuzz` looks longer than the default; stable Rust is
 //! enough. What is found belongs here as a test of its own.
 
 use proptest::prelude::*;

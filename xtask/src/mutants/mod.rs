@@ -3,6 +3,7 @@
 mod edits;
 mod judge;
 mod listed;
+mod reach;
 mod splice;
 mod tree;
 mod trial;

@@ -26,12 +26,15 @@ const ROOT: &str = "reconciler-core/src/lib.rs";
 /// The variable that holds the number of the chosen mutant.
 pub(crate) const VARIABLE: &str = "LEVELHEAD_MUTANT";
 
-/// What the copy's core is asked at each place.
+/// What the copy's core is asked at each place. While no mutant is chosen it names, once each, those that are reached.
 const SWITCH: &str = "
 /// Which mutant is chosen.
 pub mod mutants_switch {
     extern crate std as on_a_host;
-    use on_a_host::{env, sync::LazyLock};
+    use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
+    use on_a_host::{env, io::{Write, stderr}, sync::LazyLock};
+
+    static REACHED: [AtomicBool; 1 << 16] = [const { AtomicBool::new(false) }; 1 << 16];
 
     static CHOSEN: LazyLock<usize> =
         LazyLock::new(|| env::var(\"LEVELHEAD_MUTANT\").map_or(0, |id| id.parse().expect(\"a number\")));
@@ -45,7 +48,18 @@ pub mod mutants_switch {
     }
 
     fn at_run_time(id: usize) -> bool {
-        *CHOSEN == id
+        let chosen = *CHOSEN;
+        if chosen == 0 {
+            reached(id);
+        }
+        chosen == id
+    }
+
+    #[cold]
+    fn reached(id: usize) {
+        if !REACHED[id].swap(true, Relaxed) {
+            writeln!(stderr(), \"{id}\").expect(\"a reader\");
+        }
     }
 }
 ";
@@ -158,7 +172,7 @@ fn cargo(words: &[&str]) -> Plain {
 }
 
 fn binaries(shell: &Shell) -> Result<Vec<PathBuf>> {
-    let build = ["test", "--no-run", "--package", "reconciler-core", "--test", "it"];
+    let build = ["test", "--no-run", "--package", "reconciler-core", "--lib", "--test", "it"];
     let (is_built, told) = shell.told(&cargo(&build))?;
     let messages = messages(&told)?;
     if !is_built {

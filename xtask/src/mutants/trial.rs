@@ -1,10 +1,11 @@
-//! Runs the tests with one mutant chosen, until the first of them fails.
+//! Runs the tests that reach a mutant with that mutant chosen, until the first of them fails.
 //!
 //! Limits count what a test uses, not how long it takes: what else the machine does changes no answer.
 
 use super::{
+    reach::{self, Test},
     splice::Id,
-    tree::{Built, VARIABLE},
+    tree::Built,
 };
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Resource, Rlimit, Signal, prlimit};
@@ -13,20 +14,20 @@ use std::{
     fmt,
     io::{BufRead, BufReader},
     os::unix::process::ExitStatusExt,
-    path::Path,
     process::{Child, Command, Stdio},
     sync::Mutex,
     thread,
+    time::Duration,
 };
 
-/// How many cases a property tries, as far as it does not say so itself: a mutant is mostly noticed by the first few.
-const CASES: &str = "16";
-/// From where properties take their cases, so that a run says the same each time.
-const SEED: &str = "7";
 /// The most memory of a test binary; a mutant may collect without end.
 const BYTES: u64 = 4 << 30;
-/// The most seconds that it may compute: ten times what the tests take as they are.
-const SECONDS: u64 = 10;
+/// How many times as long as without a mutant tests may compute.
+const PATIENCE: u32 = 10;
+/// And for how many seconds more.
+const SECONDS: u64 = 2;
+/// How many tests one process runs, in an order of its own: the slow ones are to wait for the quick ones.
+const BATCH: usize = 16;
 
 /// What came of a mutant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,16 +55,13 @@ pub(crate) fn all(
     ids: &[Id],
     tell: impl Fn(Id, &Outcome) -> Result<()> + Sync,
 ) -> Result<BTreeMap<Id, Outcome>> {
-    let unchanged = one(built, 0)?;
-    if unchanged != Outcome::Missed {
-        bail!("without any mutant: {unchanged}; see `cargo xtask test -p reconciler-core`");
-    }
+    let tests = reach::survey(built)?;
     let left = Mutex::new(ids.iter().copied());
     let next = || left.lock().ok()?.next();
     let work = || -> Result<Vec<(Id, Outcome)>> {
         let mut done = Vec::new();
         while let Some(id) = next() {
-            let outcome = one(built, id)?;
+            let outcome = one(built, &tests, id)?;
             tell(id, &outcome)?;
             done.push((id, outcome));
         }
@@ -82,26 +80,26 @@ pub(crate) fn all(
     Ok(outcomes)
 }
 
-fn one(built: &Built, id: Id) -> Result<Outcome> {
+fn one(built: &Built, tests: &[Test<'_>], id: Id) -> Result<Outcome> {
     for binary in &built.binaries {
-        let outcome = run(binary, &built.folder, id)?;
-        if outcome != Outcome::Missed {
-            return Ok(outcome);
+        let reaches = |test: &&Test<'_>| test.binary == binary && test.reaches.contains(&id);
+        for batch in tests.iter().filter(reaches).collect::<Vec<_>>().chunks(BATCH) {
+            let outcome = run(reach::command(built, binary, id), batch)?;
+            if outcome != Outcome::Missed {
+                return Ok(outcome);
+            }
         }
     }
     Ok(Outcome::Missed)
 }
 
-fn run(binary: &Path, folder: &Path, id: Id) -> Result<Outcome> {
-    let mut command = Command::new(binary);
-    command.args(["--test-threads", "1"]).current_dir(folder);
-    command.env(VARIABLE, id.to_string()).env("PROPTEST_CASES", CASES);
-    command.env("PROPTEST_RNG_SEED", SEED).env("PROPTEST_MAX_SHRINK_ITERS", "0");
-    command.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "true").env("RUST_BACKTRACE", "0");
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let child = command.spawn();
-    let mut child = child.with_context(|| format!("could not start {}", binary.display()))?;
-    let line = bound(&child).and_then(|()| deciding_line(&mut child));
+fn run(mut command: Command, tests: &[&Test<'_>]) -> Result<Outcome> {
+    command.args(tests.iter().map(|test| &test.name));
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+    let mut child = child.context("could not start the tests")?;
+    let took: Duration = tests.iter().map(|test| test.took).sum();
+    let seconds = (took * PATIENCE).as_secs() + SECONDS;
+    let line = bound(&child, seconds).and_then(|()| deciding_line(&mut child));
     if !matches!(line, Ok(Line::None)) {
         child.kill().context("the tests cannot be ended")?;
     }
@@ -114,8 +112,8 @@ fn run(binary: &Path, folder: &Path, id: Id) -> Result<Outcome> {
     })
 }
 
-fn bound(child: &Child) -> Result<()> {
-    for (resource, most) in [(Resource::As, BYTES), (Resource::Cpu, SECONDS)] {
+fn bound(child: &Child, seconds: u64) -> Result<()> {
+    for (resource, most) in [(Resource::As, BYTES), (Resource::Cpu, seconds)] {
         let limit = Rlimit { current: Some(most), maximum: None };
         prlimit(Some(Pid::from_child(child)), resource, limit).context("no limit can be set")?;
     }

@@ -1,8 +1,8 @@
 //! `cargo xtask mutants`: changes the core one place at a time and asks whether a test notices.
 //!
 //! `cargo-mutants` lists the changes; it is needed by this verb alone. All of them are built as one tree (`tree.rs`)
-//! and tried one after another, each until the first test that fails (`trial.rs`). Of all, nine in ten must be
-//! noticed, and each miss is mended by a test or stands with its reason in a list (`judge.rs`).
+//! and tried one after another, each by the tests that reach it (`reach.rs`) until one fails (`trial.rs`).
+//! Of all, nine in ten must be noticed, and each miss is mended by a test or stands with its reason in a list (`judge.rs`).
 
 use super::{
     judge::{self, Judgement},
