@@ -174,3 +174,14 @@ fn the_latest_shape_wins() {
     assert!(world.settle().is_some());
     assert!(world.log.iter().all(|(slot, ..)| slot.group.as_str() == "web"));
 }
+
+/// R72, R173: an update that has no way back ends by a promotion.
+#[test]
+fn a_fair_world_promotes() {
+    let (pass, off) = (Input::Pass(usize::MAX), Input::Ask(0, Asked::Off));
+    let ends = |at| Input::Deliver(at, Fate::Succeed);
+    let begun = [Input::Shape(0, 3, true, 0), off.clone(), off, pass.clone(), pass.clone()];
+    let leased = [ends(1), ends(0), pass, Input::Shape(0, 0, false, 0)];
+    let changed = [Input::Shape(1, 1, false, 1), Input::Ask(0, Asked::On)];
+    assert!(run(&[&begun[..], &leased, &changed].concat()).settle().is_some());
+}

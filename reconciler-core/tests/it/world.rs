@@ -353,7 +353,10 @@ impl World {
         self.quarantine();
         self.look_missing();
         self.list(Listing::Complete(self.inventory()));
-        let _plan = self.pass();
+        // A promotion needs a fresh look, so no hour goes by between the two (R173).
+        if !self.pass().second_looks.is_empty() {
+            let _plan = self.pass();
+        }
         while !self.flights.is_empty() {
             self.deliver(0, Fate::Succeed);
         }

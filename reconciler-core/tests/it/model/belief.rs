@@ -102,8 +102,8 @@ impl Book {
             *node = Node { missed_at: None, lost: !there };
             let proven = !there && self.nodes.iter().all(|node| node.missed_at.is_none());
             self.hold = self.hold.filter(|hold| !proven || *hold != HoldCode::Implausible);
+            self.heal(now);
         }
-        self.heal(now);
     }
 
     /// The brake ends once what is still missed would be believed.
@@ -183,6 +183,43 @@ fn gap() -> impl Strategy<Value = u64> {
     prop::sample::select(vec![1_000, 30_000, 59_999, 60_000, 60_001, 300_000, 600_000])
 }
 
+/// State and book of `n` nodes say the same after each input, which comes so many milliseconds after the one before.
+fn agrees(n: usize, inputs: &[(Input, u64)]) {
+    let shape = shape(&[("web", u32::try_from(n).expect("few"))]);
+    let record = |index: usize| {
+        let mut stage = stage(StageName::Dormant);
+        if let reconciler_core::observed::NodeStage::Dormant { lease: known, .. } = &mut stage {
+            *known = lease(&format!("l-{index}"));
+        }
+        in_stage(&shape, &name(index), stage)
+    };
+    let mut state = state((0..n).map(record));
+    let mut book = Book { nodes: vec![Node::default(); n], ..Book::default() };
+    let mut now = 600_000;
+    for &(input, gap) in inputs {
+        now += gap;
+        tell(&mut state, &book, input, now);
+        book.hear(input, now);
+        let failed = |index| of(&state, &name(index)).stage.name() == StageName::Failed;
+        let lost: Vec<_> = (0..n).map(failed).collect();
+        assert_eq!(lost, book.nodes.iter().map(|node| node.lost).collect::<Vec<_>>());
+        let missed: Vec<_> = state.missing().into_iter().map(|(slot, _)| slot).collect();
+        let nodes = book.nodes.iter().enumerate().filter(|(_, node)| node.missed_at.is_some());
+        assert_eq!(missed, nodes.map(|(index, _)| slot(&name(index))).collect::<Vec<_>>());
+        let hold = state.group(&group("web")).and_then(|g| g.hold()).map(|hold| hold.code);
+        assert_eq!(hold, book.hold, "{book:?}");
+    }
+}
+
+/// C9: a brake outlasts its window until something is heard of its group; a look at nobody is not that.
+#[test]
+fn time_alone_lifts_no_brake() {
+    let lacking = [(4, 1_000), (4, 60_000), (9, 1_000), (12, 60_000)];
+    let mut inputs = lacking.map(|(hidden, gap)| (Input::Complete(hidden), gap)).to_vec();
+    inputs.extend([(Input::Look(4, false), 600_000), (Input::Complete(12), 1_000)]);
+    agrees(4, &inputs);
+}
+
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, ..Default::default() })]
 
@@ -192,29 +229,6 @@ proptest! {
         n in 1_usize..13,
         inputs in prop::collection::vec((input(), gap()), 1..40),
     ) {
-        let shape = shape(&[("web", u32::try_from(n).expect("few"))]);
-        let record = |index: usize| {
-            let mut stage = stage(StageName::Dormant);
-            if let reconciler_core::observed::NodeStage::Dormant { lease: known, .. } = &mut stage {
-                *known = lease(&format!("l-{index}"));
-            }
-            in_stage(&shape, &name(index), stage)
-        };
-        let mut state = state((0..n).map(record));
-        let mut book = Book { nodes: vec![Node::default(); n], ..Book::default() };
-        let mut now = 600_000;
-        for (input, gap) in inputs {
-            now += gap;
-            tell(&mut state, &book, input, now);
-            book.hear(input, now);
-            let failed = |index| of(&state, &name(index)).stage.name() == StageName::Failed;
-            let lost: Vec<_> = (0..n).map(failed).collect();
-            prop_assert_eq!(lost, book.nodes.iter().map(|node| node.lost).collect::<Vec<_>>());
-            let missed: Vec<_> = state.missing().into_iter().map(|(slot, _)| slot).collect();
-            let nodes = book.nodes.iter().enumerate().filter(|(_, node)| node.missed_at.is_some());
-            prop_assert_eq!(missed, nodes.map(|(index, _)| slot(&name(index))).collect::<Vec<_>>());
-            let hold = state.group(&group("web")).and_then(|g| g.hold()).map(|hold| hold.code);
-            prop_assert_eq!(hold, book.hold, "{:?}", book);
-        }
+        agrees(n, &inputs);
     }
 }
