@@ -154,7 +154,7 @@ impl ReconcilePlan {
 
     fn add_rollout(&mut self, group: &GroupContext<'_>, now: Timestamp) {
         let change = rollout::decide(group, now);
-        let clock = patience::decide(group, change.as_ref());
+        let clock = patience::decide(group, change.as_ref(), now);
         for change in change.into_iter().chain(clock) {
             self.rollouts.push((group.name.clone(), change));
         }

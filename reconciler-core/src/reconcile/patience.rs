@@ -7,12 +7,14 @@ use super::{decision::GroupContext, gates::Passage, rollout::RolloutChange};
 use crate::{
     desired::{GroupKind, RunNodeGroupSpec},
     observed::{GroupState, NodeRecord, Side},
+    time::Timestamp,
 };
 
 /// What becomes of the clock of a group's update, once `change` is folded.
 pub(super) fn decide(
     group: &GroupContext<'_>,
     change: Option<&RolloutChange>,
+    now: Timestamp,
 ) -> Option<RolloutChange> {
     let known = group.observed.rollout(&group.name);
     let (runs, stands) = match change {
@@ -31,7 +33,7 @@ pub(super) fn decide(
     let waits = || {
         let hindered = group.passage != Passage::Open || has_no_place(group, state, wanted);
         // A job takes as long as its work does.
-        wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted))
+        wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))
     };
     if runs {
         return waits().then_some(RolloutChange::Wait);
@@ -48,10 +50,16 @@ fn has_no_place(group: &GroupContext<'_>, state: &GroupState, wanted: &RunNodeGr
 }
 
 /// True if a workload of the new revision runs and has yet to prove itself: nothing outside excuses that one.
-fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
+fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> bool {
     let runs = |one: &NodeRecord| one.revision == wanted.revision && one.may_run();
+    let observation = wanted.policy.update.observation;
+    let proven = |one: &NodeRecord| {
+        let observed = one.ready_since().is_some_and(|since| since.after(observation) <= now);
+        observed && one.unproven_probe().is_none()
+    };
     state.on_trial_at(wanted.revision) > 0
         || state.unsettled_as(wanted).any(|record| {
-            (runs(record) && !record.is_ready()) || record.side(Side::Second).is_some_and(runs)
+            let candidate = record.side(Side::Second).filter(|one| !proven(one));
+            (runs(record) && !record.is_ready()) || candidate.is_some_and(runs)
         })
 }

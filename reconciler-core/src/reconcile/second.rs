@@ -33,7 +33,7 @@ pub(super) fn decide(
         .or_else(|| ladder::unresolved(record, now))
         .or_else(|| ladder::held_back(record, group, now))
         .or_else(|| probes::gives_up(record, group, now))
-        .or_else(|| promotes(second, group, now))
+        .or_else(|| promotes(present, second, group, now))
         .unwrap_or_else(|| ladder::next_step((record, Side::Second), group, now))
 }
 
@@ -114,8 +114,14 @@ fn begins_delete(
     Some(Decision::Move(Transition::Retune(Box::new(spec))))
 }
 
-/// The gates of a promotion in their order: joined, every probe passed, observed for long enough, and seen to run just now.
-fn promotes(second: &Second, group: &GroupContext<'_>, now: Timestamp) -> Option<Decision> {
+/// The gates of a promotion in their order: joined, every probe passed, what it depends on still there, observed for
+/// long enough, and seen to run just now.
+fn promotes(
+    present: &NodeRecord,
+    second: &Second,
+    group: &mut GroupContext<'_>,
+    now: Timestamp,
+) -> Option<Decision> {
     let record = &second.record;
     if record.deletion.is_some() {
         return None;
@@ -131,6 +137,10 @@ fn promotes(second: &Second, group: &GroupContext<'_>, now: Timestamp) -> Option
         return Some(wait(probes::awaited(record, kind), None));
     }
     let proven = record.ready_since()?.after(record.policy.update.observation);
+    // Only a node that serves is worth keeping: beside one that rests, a candidate that waited would never be stopped.
+    if let Some(closed) = group.closed_to(record).filter(|_| present.is_ready()) {
+        return Some(wait(closed, None));
+    }
     if proven > now {
         return Some(wait(Rung::Observing, Some(proven)));
     }

@@ -12,6 +12,7 @@ use reconciler_core::{
     plan::{ChangeKind, Scope},
     reconcile::{explain, outlook, reconcile, standing},
     redact::Redacted,
+    time::Millis,
 };
 
 use crate::{
@@ -254,4 +255,53 @@ fn no_time_is_left_of_a_job_that_runs() {
     live(&mut world, 10, None);
     let why = rung(&reconcile(&world.state, &world.shape, world.now), "db-0");
     assert!(record(&world, "db-0").is_working() && why.is_open_ended(), "{why:?}");
+}
+
+/// A candidate of `web` is being observed beside its node when `db` is switched off.
+fn forsaken() -> World {
+    let of = |image| {
+        let mut then = policy(1, 0);
+        then.after = [(group("db"), GateCondition::Ready)].into();
+        then.update.observation = Millis::from_secs(30);
+        let groups = [
+            RunNodeGroupSpec::new(group("db"), 1, node_spec("v1"), Policy::default()),
+            RunNodeGroupSpec::new(group("web"), 1, node_spec(image), then),
+        ];
+        let name = "demo".parse().expect("a name");
+        ClusterShape::new(name, RUN, Generation::new(1), groups).expect("a shape")
+    };
+    let mut world = up(of("v1"));
+    world.reshape(of("v2"));
+    live(&mut world, 15, None);
+    assert!(record(&world, "web-0").side(Side::Second).is_some_and(NodeRecord::is_ready));
+    switch(&mut world, "db", true);
+    world
+}
+
+fn switch(world: &mut World, name: &str, off: bool) {
+    let power = world.shape.group(&group(name)).expect("a group").power.switched(off);
+    world.reshape(world.shape.with_power([(group(name), power)].into()));
+}
+
+/// R172, R175: what a candidate depends on is asked for again before it takes over, and the deadline waits too.
+#[test]
+fn a_candidate_takes_over_only_while_its_gates_are_open() {
+    let mut world = forsaken();
+    live(&mut world, 400, None);
+    assert_eq!((record(&world, "web-0").attempt.ordinal.get(), world.reverts), (1, 0));
+    let plan = reconcile(&world.state, &world.shape, world.now);
+    assert!(plan.second_reasons[0].1.to_string().contains("db (0 of 1 ready, 1 off)"));
+    switch(&mut world, "db", false);
+    converges(&mut world);
+    assert_eq!((record(&world, "web-0").attempt.ordinal.get(), world.reverts), (2, 0));
+}
+
+/// R172: a closed gate keeps no candidate running in a group that is switched off.
+#[test]
+fn a_candidate_behind_a_gate_is_stopped_with_its_group() {
+    let mut world = forsaken();
+    live(&mut world, 60, None);
+    switch(&mut world, "web", true);
+    converges(&mut world);
+    assert!(!record(&world, "web-0").attempts().any(NodeRecord::may_run));
 }

@@ -162,7 +162,7 @@ impl Sight<'_> {
             .or_else(|| open(record, self.now))
             .or_else(|| self.held_back(record))
             .or_else(|| gives_up(record))
-            .or_else(|| self.promotes(beside));
+            .or_else(|| self.promotes(present, beside));
         answer.unwrap_or_else(|| self.admits(by_stage(record, self.now), record, true))
     }
 
@@ -201,7 +201,7 @@ impl Sight<'_> {
     }
 
     /// The gates of a promotion in their order (R172, R173).
-    fn promotes(&self, beside: &Second) -> Option<Answer> {
+    fn promotes(&self, present: &NodeRecord, beside: &Second) -> Option<Answer> {
         let record = &beside.record;
         if is_deleting(record) {
             return None;
@@ -217,6 +217,9 @@ impl Sight<'_> {
             return Some(unproven);
         }
         let proven = ready_since(record)?.after(record.policy.update.observation);
+        if serves(present) && self.closed_to(record).is_some() {
+            return self.closed_to(record);
+        }
         if self.now < proven {
             return Some(wait(Rung::Observing, Some(proven)));
         }
