@@ -47,7 +47,7 @@ impl OutputReader {
     /// Fails if the file is there and cannot be read.
     pub fn more(&mut self) -> io::Result<More> {
         let mut more = More::default();
-        let Some(file) = if_there(File::open(&self.path))? else { return Ok(more) };
+        let Some(file) = if_there(open(&self.path))? else { return Ok(more) };
         for piece in locked(&file, || self.pieces(&file))? {
             match piece {
                 Piece::Bytes(bytes) => more.text.push_str(&self.lines.push(&bytes)),
@@ -116,6 +116,16 @@ mod tests {
         let file = File::options().create(true).append(true).open(&path).unwrap();
         let reader = OutputReader::new(path.clone(), &Secrets::default());
         (dir, path, move |text: &str| (&file).write_all(text.as_bytes()).unwrap(), reader)
+    }
+
+    /// A workload cannot have another file shown with the rights of who reads its output.
+    #[test]
+    fn a_link_in_its_place_is_not_followed() {
+        let (dir, path, write, mut reader) = begun();
+        write("private\n");
+        std::fs::rename(&path, dir.path().join("other")).unwrap();
+        std::os::unix::fs::symlink("other", &path).unwrap();
+        assert_eq!(reader.more().unwrap_err().raw_os_error(), Some(libc::ELOOP));
     }
 
     /// Also where lines are alike, and where the file is longer again than it was at the last look.
