@@ -4,17 +4,37 @@ use alloc::vec::Vec;
 
 use super::{
     after::After,
+    graph::{Graph, GraphError},
     step::{PlanStep, leads_to},
 };
 
+/// The steps of a projection as a plan has them: linked, and in Kahn's order.
+pub(super) fn in_order(mut steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, GraphError> {
+    link(&mut steps);
+    if !are_chains(&steps) {
+        let order = Graph::new(&steps)?.order(&steps)?;
+        rearrange(&mut steps, order);
+    }
+    Ok(steps)
+}
+
+/// True if keys ascend and each step waits for its neighbour at most: then the next one is always the smallest free one.
+fn are_chains(steps: &[PlanStep]) -> bool {
+    let follows = |before: &PlanStep, step: &PlanStep| {
+        let before = before.key_parts();
+        before < step.key_parts() && step.after.iter().all(|needs| needs.parts() == before)
+    };
+    steps.first().is_none_or(|first| first.after.is_empty()) && steps.is_sorted_by(follows)
+}
+
 /// Brings steps, which come in the order in which they were taken, into the order of their slots, and lets each
 /// follow the one before it of its slot.
-pub(super) fn linked(steps: Vec<PlanStep>) -> Vec<PlanStep> {
+fn link(steps: &mut [PlanStep]) {
     let mut places: Vec<usize> = (0..steps.len()).collect();
     // Stable: within a slot the order stays that of the projection.
     places.sort_by_key(|at| steps.get(*at).map(|step| &step.slot));
-    let mut steps = in_places(steps, &places);
-    let mut rest = &mut steps[..];
+    rearrange(steps, places);
+    let mut rest = steps;
     while let [before, others @ ..] = rest {
         if let Some(step) = others.first_mut().filter(|step| step.slot == before.slot) {
             if leads_to(before.action, step.action) {
@@ -24,17 +44,19 @@ pub(super) fn linked(steps: Vec<PlanStep>) -> Vec<PlanStep> {
         }
         rest = others;
     }
-    steps
 }
 
-/// The steps in another order: `places` names each place once.
-pub(super) fn in_places(steps: Vec<PlanStep>, places: &[usize]) -> Vec<PlanStep> {
-    // A step is large: where it is in its place already, it stays there.
-    if places.iter().copied().eq(0..steps.len()) {
-        return steps;
+/// Brings to each place the step from the one that `sources` names for it. A step is large, so no second list is made.
+fn rearrange(steps: &mut [PlanStep], mut sources: Vec<usize>) {
+    for first in 0..steps.len() {
+        let mut place = first;
+        while let Some(source) = sources.get_mut(place) {
+            let source = core::mem::replace(source, place);
+            if source == first {
+                break;
+            }
+            steps.swap(place, source);
+            place = source;
+        }
     }
-    let mut steps: Vec<Option<PlanStep>> = steps.into_iter().map(Some).collect();
-    let mut moved = Vec::with_capacity(steps.len());
-    moved.extend(places.iter().filter_map(|at| steps.get_mut(*at)?.take()));
-    moved
 }

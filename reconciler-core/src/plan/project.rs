@@ -11,11 +11,11 @@ use alloc::{
 use super::{
     blocked::{did_as_asked, is_blocking},
     change::{self, Change},
-    graph::{Graph, GraphError},
+    graph::GraphError,
     header::{PlanHeader, PlanInput, Scope},
     impact::{Impact, Impacts},
     lifecycle::LifecyclePlan,
-    link::{in_places, linked},
+    link::in_order,
     openers::Openers,
     predicted::Predicted,
     probing::{any_awaits, awaits_word, words},
@@ -95,12 +95,6 @@ pub fn project(
     let blocked = projection.blocked.into_iter().collect();
     let counts = counts(input);
     Ok(LifecyclePlan { header, specs, steps, changes, blocked, impacts, counts, hash })
-}
-
-fn in_order(steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, GraphError> {
-    let steps = linked(steps);
-    let order = Graph::new(&steps)?.order(&steps)?;
-    Ok(in_places(steps, &order))
 }
 
 fn refuse_doubt(

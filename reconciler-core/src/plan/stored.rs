@@ -67,6 +67,9 @@ pub enum StoredPlanError {
     Order,
 }
 
+/// Steps that are written at once: a digest is quickest over many blocks in a row.
+const STEPS_OF_A_PIECE: usize = 32;
+
 /// Writes the text of a plan in pieces, so that hashing it needs no copy of the whole.
 pub(super) fn write_plan(
     header: &PlanHeader,
@@ -93,13 +96,17 @@ pub(super) fn write_plan(
     write("],\"steps\":[");
     let places: BTreeMap<_, usize> = specs.keys().zip(0..).collect();
     let mut frames = Frames::default();
+    part.clear();
     for (n, step) in steps.iter().enumerate() {
-        part.clear();
+        if n.is_multiple_of(STEPS_OF_A_PIECE) {
+            write(&part);
+            part.clear();
+        }
         part.push_str(if n > 0 { "," } else { "" });
         let spec = places.get(&step.revision).copied().unwrap_or(usize::MAX);
         step.write(&mut part, spec, &mut frames);
-        write(&part);
     }
+    write(&part);
     write("]}");
 }
 
