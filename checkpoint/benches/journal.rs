@@ -154,7 +154,13 @@ fn link(journal: &Journal, step: u64, operation: u64, lane: u32, wave: u64) -> I
     } else {
         let (request, endpoint) = (request.clone(), Endpoint::default());
         let timeout = Millis::from_secs(5);
-        NodeManagerCommand::StartBootstrap { request, lease, endpoint, session, timeout }
+        NodeManagerCommand::StartBootstrap {
+            request: Box::new(request),
+            lease,
+            endpoint,
+            session,
+            timeout,
+        }
     };
     let key = idempotency_key(first.attempt.uuid, command.kind(), &wave.to_string());
     Intent { action: command.into(), key, ..first }

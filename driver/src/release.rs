@@ -86,7 +86,7 @@ pub(crate) fn group_hold_view(
 /// The holds of a group's slots, in their order.
 fn slot_holds(group: &GroupState) -> impl Iterator<Item = (&LogicalNodeId, &Hold)> {
     let attempts = group.records().flat_map(|record| record.attempts());
-    attempts.filter_map(|record| Some((&record.slot, record.hold.as_ref()?)))
+    attempts.filter_map(|record| Some((&record.slot, record.hold.as_deref()?)))
 }
 
 fn hold_view(subject: String, hold: &Hold, hash: PlanHash) -> HoldView {
@@ -200,7 +200,7 @@ impl State {
             Subject::Slot(slot) => {
                 let record = self.cluster.record(slot);
                 let hold = record.and_then(|r| r.attempts().find_map(|one| one.hold.clone()));
-                hold.map(|hold| (subject.clone(), hold)).into_iter().collect()
+                hold.map(|hold| (subject.clone(), *hold)).into_iter().collect()
             }
             Subject::Group(name) => {
                 let Some(group) = self.cluster.group(name) else { return Vec::new() };

@@ -52,7 +52,8 @@ macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident, $what:literal) => {
         $(#[$doc])*
         #[derive(Clone, Debug, Eq)]
-        pub struct $name(Arc<str>);
+        // One word and not two: every slot in every list has a name in it.
+        pub struct $name(Arc<String>);
 
         impl PartialEq for $name {
             fn eq(&self, other: &Self) -> bool {
@@ -90,7 +91,7 @@ macro_rules! name_type {
             type Err = IdError;
             fn from_str(text: &str) -> Result<Self, IdError> {
                 check_name($what, text)?;
-                Ok(Self(text.into()))
+                Ok(Self(Arc::new(text.into())))
             }
         }
 

@@ -1,6 +1,6 @@
 //! The six commands with what each carries: what a provider is asked for.
 
-use alloc::sync::Arc;
+use alloc::{boxed::Box, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +22,7 @@ pub enum NodeManagerCommand {
     /// Run the verify commands, then the workload.
     StartBootstrap {
         /// What to run.
-        request: NodeRequest,
+        request: Box<NodeRequest>,
         /// Where.
         lease: LeaseFacts,
         /// How it is reached.

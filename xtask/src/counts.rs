@@ -34,7 +34,7 @@ const fn case(workload: &'static str, sizes: (u32, u32), each: f64, growth: f64)
 
 /// What is counted and what it may take: a fifth more than it takes, and growth as the sizes grow. SHA-256 is
 /// counted as it is computed without the processor's help, which the tool does not know.
-const CASES: [Case; 7] = [
+const CASES: [Case; 8] = [
     case("steady", (10_000, 40_000), 0.3, 5.0),
     case("burst", (2_000, 8_000), 285.0, 4.4),
     case("mixed", (3_000, 12_000), 940.0, 4.4),
@@ -42,6 +42,7 @@ const CASES: [Case; 7] = [
     case("life", (1_000, 4_000), 79_000.0, 4.4),
     case("plan", (1_000, 4_000), 120_000.0, 4.4),
     case("update", (250, 1_000), 265_000.0, 4.4),
+    case("observed", (250, 1_000), 300_000.0, 4.4),
 ];
 
 /// The bench whose workloads are counted, as `bench.rs` calls it.

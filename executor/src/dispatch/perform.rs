@@ -126,7 +126,7 @@ async fn call(
         }
         NodeManagerCommand::StartBootstrap { request, lease, endpoint, session, timeout } => {
             let start = StartRequest {
-                request: request.clone(),
+                request: *request.clone(),
                 lease: lease.clone(),
                 endpoint: endpoint.clone(),
                 session: *session,

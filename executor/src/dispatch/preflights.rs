@@ -36,10 +36,8 @@ pub(super) fn built_in(
 /// What `intent` makes or starts, if it does.
 fn begins(intent: &Intent) -> Option<&NodeRequest> {
     match &intent.action {
-        Action::Command(
-            NodeManagerCommand::CreateLease(request)
-            | NodeManagerCommand::StartBootstrap { request, .. },
-        ) => Some(request),
+        Action::Command(NodeManagerCommand::CreateLease(request)) => Some(request),
+        Action::Command(NodeManagerCommand::StartBootstrap { request, .. }) => Some(request),
         Action::Hook(run) => Some(&run.request),
         Action::Command(
             NodeManagerCommand::LookupEndpoint(_)

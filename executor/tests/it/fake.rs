@@ -318,7 +318,7 @@ pub(crate) fn create(slot: &LogicalNodeId) -> NodeManagerCommand {
 
 pub(crate) fn start(slot: &LogicalNodeId) -> NodeManagerCommand {
     NodeManagerCommand::StartBootstrap {
-        request: request(slot),
+        request: Box::new(request(slot)),
         lease: lease(),
         endpoint: Endpoint::default(),
         session: SessionId::new(1),

@@ -8,10 +8,11 @@ use std::hint::black_box;
 use std::io;
 
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, Policy},
     id::LogicalNodeId,
     observed::ClusterState,
     reconcile::{reconcile, reconcile_some},
+    time::Millis,
 };
 
 use crate::fleet::{self, NOW};
@@ -35,7 +36,8 @@ fn workloads() -> BTreeMap<&'static str, Workload> {
         ("change", change),
         ("life", whole_life),
         ("plan", plan),
-        ("update", update),
+        ("update", |n| update(n, Millis::ZERO)),
+        ("observed", |n| update(n, Millis::from_secs(30))),
     ])
 }
 
@@ -105,9 +107,11 @@ fn plan(n: u32) {
     counted(|| planned::plan(&none, &shape, &shape));
 }
 
-/// The plan of an update of one group, whose nodes give way one at a time.
-fn update(n: u32) {
-    let (base, target) = (fleet::shape(n, n), fleet::shape_of(n, n, "v2"));
+/// The plan of an update of one group, whose nodes give way one at a time, each after the `observation` of the last.
+fn update(n: u32, observation: Millis) {
+    let mut policy = Policy::default();
+    policy.update.observation = observation;
+    let (base, target) = (fleet::shape(n, n), fleet::shape_of(n, n, "v2", &policy));
     let state = fleet::state(&base, fleet::settled);
     counted(|| planned::plan(&state, &base, &target));
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, Policy},
     id::{Fence, PlanSerial},
     observed::ClusterState,
     plan::{LifecyclePlan, PlanInput, Scope, project},
@@ -66,7 +66,7 @@ pub(crate) fn of_an_update(report: &mut Report) {
     let mut before = None;
     for n in [100, 1_000, 10_000] {
         let base = fleet::shape(n, 1_000);
-        let target = fleet::shape_of(n, 1_000, "v2");
+        let target = fleet::shape_of(n, 1_000, "v2", &Policy::default());
         let state = fleet::state(&base, fleet::settled);
         let each = median(5, || timed(|| plan(&state, &base, &target))) / f64::from(n);
         report.plain(&format!("plan of an update of {n}, per node"), each, "ns", None);

@@ -48,5 +48,5 @@ impl ClusterState {
 
 /// The open outcome of an attempt, if looks at it told nothing so far.
 fn unanswered(record: &NodeRecord) -> Option<&Ambiguity> {
-    record.ambiguity.as_ref().filter(|open| open.looks > 0 && open.first_miss.is_none())
+    record.ambiguity.as_deref().filter(|open| open.looks > 0 && open.first_miss.is_none())
 }

@@ -1,5 +1,7 @@
 //! The entry of every fold: finds the record and sends the fact to the file that knows its kind.
 
+use alloc::boxed::Box;
+
 use super::{
     Fact, NoteKind, StepEnd, Verdict, agent, ending,
     ending::fold_exit,
@@ -88,7 +90,7 @@ impl ClusterState {
                 let Some(pending) = f.record.pending.clone() else { return Verdict::Unchanged };
                 f.settle(StepEnd::AmbiguousAfterResume, Redacted::default());
                 f.record.pending = None;
-                f.record.ambiguity = Some(ambiguity(&pending, now));
+                f.record.ambiguity = Some(Box::new(ambiguity(&pending, now)));
                 f.tell(NoteKind::Ambiguous(pending.command));
                 Verdict::Applied
             });

@@ -79,7 +79,7 @@ impl ClusterState {
             }
             Transition::Hold(hold) => self.with_side(slot, side, now, |f| {
                 f.tell(NoteKind::Held(hold.code, hold.text.clone()));
-                f.record.hold = Some(hold);
+                f.record.hold = Some(Box::new(hold));
                 Verdict::Applied
             }),
             Transition::Settle
@@ -217,7 +217,7 @@ fn promote(f: &mut Folding<'_>) -> Verdict {
     let (from, to) = (old.attempt.ordinal, f.record.attempt.ordinal);
     f.record.spent = old.spent.max(f.record.spent);
     f.record.begun = old.begun.or(f.record.begun);
-    (old.due, old.settled) = (None, false);
+    (old.due, old.settled, old.counted) = (None, false, 0);
     f.tell(NoteKind::Promoted { from, to });
     if old.is_destroyed() {
         f.record.spent = f.record.spent.max(from);
@@ -254,7 +254,7 @@ fn advance(f: &mut Folding<'_>, transition: &Transition) -> Verdict {
             let kind = (FailureClass::TimedOut, Certainty::Ambiguous);
             f.settle_failed(StepEnd::Ambiguous, kind, message);
             f.record.pending = None;
-            f.record.ambiguity = Some(ambiguity(&pending, now));
+            f.record.ambiguity = Some(Box::new(ambiguity(&pending, now)));
             f.tell(NoteKind::Ambiguous(pending.command));
         }
         (Transition::TimeOut, stage) => {

@@ -63,8 +63,7 @@ pub(super) fn ended_at_start(
     message: Redacted,
 ) {
     if f.record.policy.kind == GroupKind::Job {
-        let stage = f.record.stage.clone();
-        stages::started(f, stage, Handle::default());
+        stages::started(f, Handle::default());
     }
     ended(f, lease, status, message);
 }

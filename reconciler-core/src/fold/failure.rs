@@ -1,6 +1,6 @@
 //! What a failure does to a record: reason, backoff, and the hold when the attempts are used up.
 
-use alloc::{format, string::String};
+use alloc::{boxed::Box, format, string::String};
 
 use super::{NoteKind, folding::Folding};
 use crate::{
@@ -71,7 +71,7 @@ pub(super) fn hold_if_used_up(f: &mut Folding<'_>) {
 
 /// Holds the slot.
 pub(super) fn hold(f: &mut Folding<'_>, code: HoldCode, text: &Redacted) {
-    f.record.hold = Some(Hold { code, text: text.clone(), since: f.now });
+    f.record.hold = Some(Box::new(Hold { code, text: text.clone(), since: f.now }));
     f.tell(NoteKind::Held(code, text.clone()));
 }
 
@@ -79,7 +79,8 @@ pub(super) fn hold(f: &mut Folding<'_>, code: HoldCode, text: &Redacted) {
 pub(super) fn retry_later(f: &mut Folding<'_>, message: &Redacted) {
     let tries = f.record.retry.as_ref().map_or(0, |r| r.tries).saturating_add(1);
     let delay = delay(&f.record.policy.restart, tries.saturating_sub(1), f.record.attempt);
-    f.record.retry = Some(Retry { tries, at: f.now.after(delay), message: message.clone() });
+    f.record.retry =
+        Some(Box::new(Retry { tries, at: f.now.after(delay), message: message.clone() }));
 }
 
 /// True if the effect whose last failure is counted already was tried as often as one attempt allows.

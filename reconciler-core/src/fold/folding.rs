@@ -97,6 +97,7 @@ impl Folding<'_> {
         self.settle_as(end, Some(FailureKind { class, certainty }), message);
     }
 
+    #[inline]
     fn settle_as(&mut self, end: StepEnd, failure: Option<FailureKind>, message: Redacted) {
         let step = match (&self.record.pending, &self.record.ambiguity) {
             (Some(p), _) => (p.operation, p.step),
@@ -117,6 +118,7 @@ impl Folding<'_> {
     }
 
     /// Notes what is worth telling.
+    #[inline]
     pub(super) fn tell(&mut self, note: NoteKind) {
         if self.quiet {
             return;

@@ -1,5 +1,7 @@
 //! Folding a look by id: the only way by which an unknown outcome or an absence is resolved (D6, D7).
 
+use alloc::boxed::Box;
+
 use super::{
     NoteKind, StepEnd, Verdict, ending, failure,
     folding::{Folding, ambiguity},
@@ -23,8 +25,8 @@ pub(super) fn fold_look(f: &mut Folding<'_>, look: Look, visibility: Millis) -> 
         return Verdict::Unchanged;
     }
     match (f.record.ambiguity.clone(), look) {
-        (Some(open), Look::Unknown { .. }) => look_again(f, open),
-        (Some(open), Look::Absent) => absent_after_effect(f, open, visibility),
+        (Some(open), Look::Unknown { .. }) => look_again(f, *open),
+        (Some(open), Look::Absent) => absent_after_effect(f, *open, visibility),
         (Some(open), seen @ Look::Present { .. }) => {
             match open.command {
                 ActionKind::Hook(point) => hooks::resolve(f, &open, point, seen),
@@ -48,7 +50,7 @@ fn absent_after_effect(f: &mut Folding<'_>, mut open: Ambiguity, visibility: Mil
     if (creates || young) && f.now.since(first) < visibility {
         // It may exist and not be visible yet (C3): a second look after that long proves it.
         open.look_at = first.after(visibility);
-        f.record.ambiguity = Some(open);
+        f.record.ambiguity = Some(Box::new(open));
         return Verdict::Applied;
     }
     let stops = open.command == CommandKind::CancelBootstrap && f.record.deletion.is_none();
@@ -107,7 +109,7 @@ fn resolve(f: &mut Folding<'_>, open: &Ambiguity, command: CommandKind, seen: Lo
             f.enter(NodeStage::LeaseCreated { lease, endpoint, probe_at: None });
         }
         (CommandKind::StartBootstrap, WorkloadState::Running { workload }) => {
-            stages::started(f, stage, workload);
+            stages::started(f, workload);
         }
         (CommandKind::CancelBootstrap, WorkloadState::Absent | WorkloadState::Exited { .. }) => {
             stages::stopped(f, stage);
@@ -207,7 +209,7 @@ pub(super) fn fold_released(f: &mut Folding<'_>, seen: Option<&Look>) {
             let Some(pending) = f.record.pending.take() else { return };
             let mut open = ambiguity(&pending, f.now);
             open.look_at = f.now.after(limits::ENDPOINT_PROBE);
-            f.record.ambiguity = Some(open);
+            f.record.ambiguity = Some(Box::new(open));
             f.settle(StepEnd::Ambiguous, Redacted::new("the release could not be seen"));
         }
     }

@@ -1,5 +1,7 @@
 //! Folding an effect's outcome: command × result.
 
+use alloc::boxed::Box;
+
 use super::{
     NoteKind, StepEnd, Verdict,
     apply::fold_dispatched,
@@ -12,7 +14,7 @@ use crate::{
         ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport,
         FailureClass, Look,
     },
-    id::{AttemptId, LogicalNodeId},
+    id::{AttemptId, LogicalNodeId, StepId},
     limits,
     observed::{ClusterState, FailureFacts, NodeStage, Pending, Remains},
     redact::Redacted,
@@ -21,14 +23,15 @@ use crate::{
 
 impl ClusterState {
     pub(super) fn fold_report(&mut self, report: EffectReport, now: Timestamp) -> Verdict {
-        let (slot, attempt) = (report.slot.clone(), report.attempt);
-        let pause = match &report.result {
+        let EffectReport { step, slot, attempt, command, result, look } = report;
+        let pause = match &result {
             Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) => {
                 Some(*retry_after)
             }
             Ok(_) | Err(_) => None,
         };
-        let verdict = self.with(&slot, report.attempt, now, |f| fold_outcome(f, report));
+        let verdict =
+            self.with(&slot, attempt, now, |f| fold_outcome(f, (step, command), result, look));
         if let (Verdict::Applied, Some(length)) = (verdict, pause) {
             self.pause_provider(&slot, attempt, now.after(length.min(limits::PAUSE_MAX)));
         }
@@ -64,26 +67,31 @@ impl ClusterState {
     }
 }
 
-fn fold_outcome(f: &mut Folding<'_>, report: EffectReport) -> Verdict {
-    if f.record.pending.as_ref().is_none_or(|pending| pending.step != report.step) {
+fn fold_outcome(
+    f: &mut Folding<'_>,
+    (step, command): (StepId, ActionKind),
+    result: Result<EffectOutcome, EffectFailure>,
+    look: Option<Look>,
+) -> Verdict {
+    if f.record.pending.as_ref().is_none_or(|pending| pending.step != step) {
         return Verdict::Stale;
     }
     let asked = f.record.pending.as_ref().map(|pending| pending.command);
-    let unseen = matches!(report.look, Some(Look::Unknown { .. }));
-    match report.result {
-        Ok(outcome) if asked == Some(outcome.answers()) => fold_success(f, outcome, report.look),
+    let unseen = matches!(look, Some(Look::Unknown { .. }));
+    match result {
+        Ok(outcome) if asked == Some(outcome.answers()) => fold_success(f, outcome, look),
         Ok(_) => {
             let message = Redacted::new("the provider answered another question");
-            fold_ambiguous(f, FailureClass::Crashed, message, report.look);
+            fold_ambiguous(f, FailureClass::Crashed, message, look);
         }
         // After a crash that nobody could look behind, it may have happened.
         Err(error)
             if error.certainty == Certainty::Ambiguous
                 || (unseen && error.class == FailureClass::Crashed) =>
         {
-            fold_ambiguous(f, error.class, error.message, report.look);
+            fold_ambiguous(f, error.class, error.message, look);
         }
-        Err(error) => fold_definite(f, report.command, &error, report.look),
+        Err(error) => fold_definite(f, command, &error, look),
     }
     Verdict::Applied
 }
@@ -93,7 +101,7 @@ fn fold_ambiguous(f: &mut Folding<'_>, class: FailureClass, message: Redacted, s
     failure::retry_later(f, &message);
     f.settle_failed(StepEnd::Ambiguous, (class, Certainty::Ambiguous), message);
     f.record.pending = None;
-    f.record.ambiguity = Some(ambiguity(&pending, f.now));
+    f.record.ambiguity = Some(Box::new(ambiguity(&pending, f.now)));
     f.tell(NoteKind::Ambiguous(pending.command));
     // An absence this early proves nothing: the effect may still be under way.
     if let Some(seen) = seen.filter(|seen| !matches!(seen, Look::Absent)) {
@@ -110,7 +118,7 @@ fn fold_success(f: &mut Folding<'_>, outcome: EffectOutcome, seen: Option<Look>)
     f.record.retry = None;
     match outcome {
         EffectOutcome::Started { workload } => {
-            stages::started(f, f.record.stage.clone(), workload);
+            stages::started(f, workload);
             // A workload may end before its start is reported: the look right after it tells.
             if let Some(Look::Present { lease, endpoint, workload, hook: _ }) = seen {
                 let _verdict = seen::present(f, lease, endpoint, workload);

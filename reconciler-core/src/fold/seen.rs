@@ -1,5 +1,7 @@
 //! Folding an attempt that a look showed, where nothing of it is open; and putting off a look that told nothing.
 
+use alloc::boxed::Box;
+
 use super::{NoteKind, Verdict, ending, failure, folding::Folding};
 use crate::{
     effect::{CommandKind, ExitStatus, WorkloadState},
@@ -13,7 +15,7 @@ pub(super) fn look_again(f: &mut Folding<'_>, mut open: Ambiguity) -> Verdict {
     open.looks = nth.saturating_add(1);
     let wait = failure::delay(&f.record.policy.restart, nth, f.record.attempt);
     open.look_at = f.now.after(wait);
-    f.record.ambiguity = Some(open);
+    f.record.ambiguity = Some(Box::new(open));
     Verdict::Applied
 }
 

@@ -7,10 +7,15 @@ use crate::{
 };
 
 /// The workload runs: its session is open and its settle time begins.
-pub(super) fn started(f: &mut Folding<'_>, stage: NodeStage, workload: Handle) {
-    let (lease, endpoint) = match stage {
+pub(super) fn started(f: &mut Folding<'_>, workload: Handle) {
+    let (id, stage) = (f.record.next_session, SessionStage::WaitingForSwactorJoin);
+    let session = SessionFacts { id, stage, seq: 0, started_at: f.now, workload };
+    let settle_at = f.now.after(f.record.policy.settle);
+    let runs = f.goes_on(|stage, _| match stage {
         NodeStage::LeaseCreated { lease, endpoint: Some(endpoint), .. }
-        | NodeStage::EndpointKnown { lease, endpoint } => (lease, endpoint),
+        | NodeStage::EndpointKnown { lease, endpoint } => {
+            Ok(NodeStage::BootstrapRunning { lease, endpoint, session, settle_at })
+        }
         NodeStage::New
         | NodeStage::LeaseRequested
         | NodeStage::LeaseCreated { endpoint: None, .. }
@@ -19,21 +24,13 @@ pub(super) fn started(f: &mut Folding<'_>, stage: NodeStage, workload: Handle) {
         | NodeStage::HandedOff { .. }
         | NodeStage::Dormant { .. }
         | NodeStage::Failed { .. }
-        | NodeStage::Destroyed { .. } => return,
-    };
-    let id = f.record.next_session;
-    f.record.next_session = id.next();
-    // What an earlier stop owed is not run for a workload that serves again.
-    f.record.hooks.stopped = None;
-    let session = SessionFacts {
-        id,
-        stage: SessionStage::WaitingForSwactorJoin,
-        seq: 0,
-        started_at: f.now,
-        workload,
-    };
-    let settle_at = f.now.after(f.record.policy.settle);
-    f.enter(NodeStage::BootstrapRunning { lease, endpoint, session, settle_at });
+        | NodeStage::Destroyed { .. } => Err(stage),
+    });
+    if runs {
+        f.record.next_session = id.next();
+        // What an earlier stop owed is not run for a workload that serves again.
+        f.record.hooks.stopped = None;
+    }
 }
 
 /// The member that a joined session becomes.

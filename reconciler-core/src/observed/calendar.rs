@@ -52,10 +52,14 @@ impl Calendar {
             *bits = change(*bits);
             return;
         }
+        self.open((at, slot.group.clone(), first), change);
+    }
+
+    #[cold]
+    fn open(&mut self, row: Row, change: impl FnOnce(u64) -> u64) {
         if self.open.len() == OPEN_MAX {
             self.close();
         }
-        let row = (at, slot.group.clone(), first);
         let bits = change(self.rows.remove(&row).unwrap_or(0));
         self.open.push((row, bits));
     }

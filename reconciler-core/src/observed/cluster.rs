@@ -18,7 +18,6 @@ use super::{
     pull::pull_in,
     record::NodeRecord,
     rollout::Rollout,
-    tally::Marks,
 };
 use crate::{
     desired::{Brief, revision::Redigest},
@@ -235,16 +234,16 @@ impl ClusterState {
     }
 
     /// Puts a record in place whose derived parts are as they are to be.
-    pub(crate) fn place(&mut self, record: NodeRecord) {
+    pub(crate) fn place(&mut self, mut record: NodeRecord) {
         let (slot, due) = (record.slot.clone(), record.due);
         self.groups.know(&slot.group);
         let old = self.groups.change(&slot.group, |group| {
             let old = group.fleet.get(slot.index);
             let old_due = old.and_then(|old| old.due);
             if let Some(old) = old {
-                group.tally.take(&Marks::of(old));
+                group.tally.take(old);
             }
-            group.tally.add(&Marks::of(&record));
+            group.tally.add(&mut record);
             group.fleet.put(slot.index, Arc::new(record));
             old_due
         });
@@ -252,6 +251,7 @@ impl ClusterState {
         self.mark(&slot);
     }
 
+    #[inline]
     fn mark(&mut self, slot: &LogicalNodeId) {
         if self.dirty.last() != Some(slot) {
             self.dirty.push(slot.clone());
@@ -267,9 +267,9 @@ impl ClusterState {
     ) -> bool {
         let done = self.groups.change(&slot.group, |GroupState { fleet, tally, .. }| {
             fleet.change(slot.index, |record| {
-                let (due, before) = (record.due, Marks::of(record));
+                let (due, before) = (record.due, tally.counted(record));
                 let changed = change(record, (&mut self.notes, &mut self.settled));
-                tally.change(&before, &Marks::of(record));
+                tally.change(before, record);
                 record.settled = record.is_settled();
                 if changed {
                     record.due = next_due(record, now);
@@ -287,7 +287,7 @@ impl ClusterState {
     pub(crate) fn remove(&mut self, slot: &LogicalNodeId) -> bool {
         let taken = self.groups.change(&slot.group, |group| {
             let record = group.fleet.take(slot.index)?;
-            group.tally.take(&Marks::of(&record));
+            group.tally.take(&record);
             Some(record)
         });
         let Some(record) = taken.flatten() else { return false };
@@ -316,6 +316,7 @@ impl ClusterState {
         }
     }
 
+    #[inline]
     fn move_due(&mut self, slot: &LogicalNodeId, old: Option<Timestamp>, next: Option<Timestamp>) {
         if old == next {
             return;

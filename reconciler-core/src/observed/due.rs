@@ -25,8 +25,8 @@ fn earliest<const N: usize>(times: [Option<Timestamp>; N], now: Timestamp) -> Op
 fn own_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
     let observation = record.policy.update.observation;
     // What does not serve proves nothing by waiting: an answer of its probe is what changes that.
-    let unready = record.is_unready();
-    let observed = if observation > Millis::ZERO && !unready { record.ready_since() } else { None };
+    let serves = || !record.is_unready();
+    let observed = if observation > Millis::ZERO && serves() { record.ready_since() } else { None };
     let [next, timeout] = match &record.stage {
         // A cleanup compares with none of its stage's times.
         _ if record.deletion.is_some() => [None, None],
@@ -36,7 +36,7 @@ fn own_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
         NodeStage::BootstrapRunning { settle_at, .. } => {
             [Some(*settle_at), Some(record.since.after(record.policy.timeouts.bootstrap))]
         }
-        NodeStage::HandedOff { stable_at, .. } if !unready => [Some(*stable_at), None],
+        NodeStage::HandedOff { stable_at, .. } if serves() => [Some(*stable_at), None],
         NodeStage::New
         | NodeStage::LeaseRequested
         | NodeStage::LeaseCreated { endpoint: Some(_), .. }

@@ -184,12 +184,18 @@ impl Fleet {
     }
 
     /// Keeps the count of the settled records after a block went from `before` to `after` of them.
+    #[inline]
     fn count(&mut self, before: usize, after: usize, kind: Option<Kind>) {
         self.settled = self.settled.saturating_sub(before).saturating_add(after);
         if let Some(kind) = kind {
-            self.settled = self.leaves().map(|(_, leaf)| leaf.settled_of(&kind)).sum();
-            self.kind = Some(kind);
+            self.recount(kind);
         }
+    }
+
+    #[cold]
+    fn recount(&mut self, kind: Kind) {
+        self.settled = self.leaves().map(|(_, leaf)| leaf.settled_of(&kind)).sum();
+        self.kind = Some(kind);
     }
 }
 

@@ -21,7 +21,7 @@ use crate::{
     hold::{Hold, HoldCode},
     id::{ProviderName, RevisionDigest},
     limits,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 /// One group as observed.
@@ -69,6 +69,18 @@ impl GroupState {
     ) -> impl Iterator<Item = &Arc<NodeRecord>> {
         let mixed = self.fleet.leaves().filter(move |(_, leaf)| !leaf.is_all_of(revision));
         mixed.flat_map(|(_, leaf)| leaf.records()).filter(move |it| it.revision != revision)
+    }
+
+    /// Every record that at `now` has been ready for less than `span`.
+    pub(crate) fn newly_ready(
+        &self,
+        span: Millis,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &Arc<NodeRecord>> {
+        let new = move |since: Option<Timestamp>| since.is_some_and(|at| at.after(span) > now);
+        let blocks = self.fleet.leaves().filter(move |(_, leaf)| new(leaf.last_ready));
+        let records = blocks.flat_map(|(_, leaf)| leaf.records());
+        records.filter(move |record| new(record.ready_since()) && record.is_ready())
     }
 
     /// In brief what all of its records are, if nothing else is to be known of the group to decide it.
@@ -247,7 +259,7 @@ impl GroupState {
     pub fn runs_beyond(&self, count: u32) -> bool {
         let beyond = self.fleet.iter_down().take_while(|record| record.slot.index >= count);
         let untouchable = |hold: &Hold| crate::fold::forbids_everything(hold.code);
-        beyond.filter(|r| !r.hold.as_ref().is_some_and(untouchable)).any(|r| r.may_run())
+        beyond.filter(|r| !r.hold.as_deref().is_some_and(untouchable)).any(|r| r.may_run())
     }
 
     /// True if a workload that is switched off may still run, and no hold keeps it from being ended.

@@ -81,6 +81,7 @@ impl Groups {
         Some(done)
     }
 
+    #[inline]
     fn place_mut(&mut self, group: &GroupId) -> Option<(&mut GroupState, &mut Option<Brief>)> {
         let place = self.place(group).ok()?;
         self.latest = place;
@@ -90,10 +91,16 @@ impl Groups {
     }
 
     /// The place of a group, or the one that it would have.
+    #[inline]
     fn place(&self, group: &GroupId) -> Result<usize, usize> {
         if self.names.get(self.latest).is_some_and(|name| name == group) {
             return Ok(self.latest);
         }
+        self.search(group)
+    }
+
+    #[cold]
+    fn search(&self, group: &GroupId) -> Result<usize, usize> {
         self.names.binary_search(group)
     }
 

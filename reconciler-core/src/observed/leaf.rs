@@ -6,6 +6,7 @@ use super::record::NodeRecord;
 use crate::{
     desired::{Brief, Policy, RunNodeGroupSpec},
     id::RevisionDigest,
+    time::Timestamp,
 };
 
 /// What records implement and how they are treated.
@@ -40,12 +41,20 @@ pub(crate) struct Leaf {
     kind: Option<Kind>,
     /// The revision of all its records, where that is known to be one: an update need not read them.
     revision: Option<RevisionDigest>,
+    /// None of its records became ready later than this: an update observes nobody in a block that is older.
+    pub(super) last_ready: Option<Timestamp>,
     cells: [Option<Arc<NodeRecord>>; Leaf::WIDTH],
 }
 
 impl Default for Leaf {
     fn default() -> Self {
-        Self { settled: 0, kind: None, revision: None, cells: [const { None }; Self::WIDTH] }
+        Self {
+            settled: 0,
+            kind: None,
+            revision: None,
+            last_ready: None,
+            cells: [const { None }; Self::WIDTH],
+        }
     }
 }
 
@@ -144,13 +153,15 @@ impl Leaf {
         self.revision = all.then_some(revision);
     }
 
-    /// Brings the bit of a place up to date.
+    /// Brings what is known of a place up to date.
     fn note(&mut self, at: usize) {
         let bit = u32::try_from(at).ok().and_then(|at| 1_u64.checked_shl(at)).unwrap_or(0);
         self.settled &= !bit;
-        let Some(record) = self.cells.get(at).and_then(Option::as_ref).filter(|r| r.settled) else {
+        let Some(record) = self.cells.get(at).and_then(Option::as_ref) else { return };
+        self.last_ready = self.last_ready.max(record.ready_since());
+        if !record.settled {
             return;
-        };
+        }
         let same = self.kind.as_ref().is_some_and(|own| own.is(record.revision, &record.policy));
         if !same && self.settled == 0 {
             let (revision, policy) = (record.revision, Arc::clone(&record.policy));

@@ -112,7 +112,7 @@ impl Second {
 /// What is known of one slot.
 ///
 /// The order of the fields is that of memory: what a pass over a steady fleet reads of a record lies together,
-/// so that it costs one line of the cache and not nine.
+/// so that it costs one line of the cache and not nine. What few records have is boxed, and what few folds read is last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[repr(C)]
 pub struct NodeRecord {
@@ -125,6 +125,9 @@ pub struct NodeRecord {
     /// True if a workload of this attempt served until it was stopped: its revision is one to go back to.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub served: bool,
+    /// What its group counts it as, a bit each; derived, so not stored.
+    #[serde(skip)]
+    pub(crate) counted: u16,
     /// The digest of `spec`.
     pub revision: RevisionDigest,
     /// The slot.
@@ -154,16 +157,16 @@ pub struct NodeRecord {
     pub pending: Option<Pending>,
     /// The effect whose outcome is unknown, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ambiguity: Option<Ambiguity>,
+    pub ambiguity: Option<Box<Ambiguity>>,
     /// The effect to try again, if one failed without failing the attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retry: Option<Retry>,
+    pub retry: Option<Box<Retry>>,
     /// The deletion under way, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion: Option<Deletion>,
     /// The hold, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hold: Option<Hold>,
+    pub hold: Option<Box<Hold>>,
     /// How failures are followed up.
     #[serde(default, skip_serializing_if = "terse::is_default")]
     pub backoff: Backoff,
@@ -176,15 +179,6 @@ pub struct NodeRecord {
     /// The slot's other attempt, while one revision gives way to another; it never has one of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<Box<Second>>,
-    /// The highest ordinal of an attempt that stood beside and is gone: no ordinal is used twice.
-    #[serde(default, skip_serializing_if = "terse::is_default")]
-    pub spent: AttemptOrdinal,
-    /// The fence under which the slot first asked for a resource: nothing of it that this journal knows is older.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub begun: Option<Fence>,
-    /// What the hooks of this attempt have done.
-    #[serde(default, skip_serializing_if = "HookFacts::is_empty")]
-    pub hooks: HookFacts,
     /// What the probes of its workload have shown, if any was answered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<Box<Health>>,
@@ -194,12 +188,21 @@ pub struct NodeRecord {
     /// The last lines of its workload, where they were asked for because its time to join is nearly over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub said: Option<Box<Redacted>>,
-    /// When its slot was lately given a new node because the liveness probe failed, the oldest first (R176).
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub revived: Vec<Timestamp>,
     /// Where the due index has it; derived, so not stored.
     #[serde(skip)]
     pub(crate) due: Option<Timestamp>,
+    /// The highest ordinal of an attempt that stood beside and is gone: no ordinal is used twice.
+    #[serde(default, skip_serializing_if = "terse::is_default")]
+    pub spent: AttemptOrdinal,
+    /// The fence under which the slot first asked for a resource: nothing of it that this journal knows is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub begun: Option<Fence>,
+    /// What the hooks of this attempt have done.
+    #[serde(default, skip_serializing_if = "HookFacts::is_empty")]
+    pub hooks: HookFacts,
+    /// When its slot was lately given a new node because the liveness probe failed, the oldest first (R176).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revived: Vec<Timestamp>,
 }
 
 impl NodeRecord {
@@ -235,6 +238,7 @@ impl NodeRecord {
             revived: Vec::new(),
             due: None,
             settled: false,
+            counted: 0,
             served: false,
         }
     }

@@ -2,10 +2,13 @@
 
 use alloc::vec::Vec;
 
-use super::{record::NodeRecord, stage::StageName};
+use super::{
+    record::{NodeRecord, Side},
+    stage::StageName,
+};
 use crate::{desired::ProbeKind, id::RevisionDigest};
 
-/// What is counted of a record beside its stage; a bit each in its [`Marks`].
+/// What is counted of a record beside its stage.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(super) enum Count {
@@ -44,31 +47,16 @@ pub(super) enum Count {
 /// How many counts there are.
 const COUNTS: usize = Count::Stuck as usize + 1;
 
-/// What one record counts as.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Marks {
-    stage: StageName,
-    round: u32,
-    revision: RevisionDigest,
-    bits: u16,
-}
-
-impl Marks {
-    /// What `record` counts as.
-    pub(super) fn of(record: &NodeRecord) -> Self {
-        let second = record.second.as_deref().map(|second| &second.record);
-        let mut bits = own_bits(record);
-        if let Some(second) = second {
-            let shared =
-                [Count::Held, Count::Deleting, Count::Busy, Count::Failing, Count::Doubted];
-            let shared = shared.into_iter().fold(0, |all, count| all | bit(count, true));
-            bits |= own_bits(second) & shared;
-            bits |= bit(Count::Seconds, true)
-                | bit(Count::OwningSeconds, second.may_own())
-                | bit(Count::StuckSeconds, second.is_stuck());
-        }
-        Self { stage: record.stage.name(), round: record.round, revision: record.revision, bits }
-    }
+/// What a slot counts as, a bit for each [`Count`].
+fn bits(record: &NodeRecord) -> u16 {
+    let own = own_bits(record);
+    let Some(second) = record.side(Side::Second) else { return own };
+    let shared = [Count::Held, Count::Deleting, Count::Busy, Count::Failing, Count::Doubted];
+    let shared = shared.into_iter().fold(0, |all, count| all | bit(count, true));
+    own | (own_bits(second) & shared)
+        | bit(Count::Seconds, true)
+        | bit(Count::OwningSeconds, second.may_own())
+        | bit(Count::StuckSeconds, second.is_stuck())
 }
 
 const fn bit(count: Count, if_so: bool) -> u16 {
@@ -135,58 +123,71 @@ impl Share {
     }
 }
 
+/// What a record counted as before a change, and in which of the shares.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Counted {
+    stage: StageName,
+    round: u32,
+    bits: u16,
+    share: usize,
+}
+
 /// One up, or one down.
 type Step = fn(u32, u32) -> u32;
 
 impl Tally {
     /// Counts a record in.
-    pub(super) fn add(&mut self, marks: &Marks) {
-        self.step(marks, u32::saturating_add);
+    pub(super) fn add(&mut self, record: &mut NodeRecord) {
+        record.counted = bits(record);
+        let counted = self.counted(record);
+        if counted.share == self.revisions.len() {
+            let revision = record.revision;
+            self.revisions.push(Share { revision, records: 0, counts: [0; COUNTS] });
+        }
+        self.step(counted, u32::saturating_add);
     }
 
     /// Counts a record out.
-    pub(super) fn take(&mut self, marks: &Marks) {
-        self.step(marks, u32::saturating_sub);
+    pub(super) fn take(&mut self, record: &NodeRecord) {
+        self.step(self.counted(record), u32::saturating_sub);
+    }
+
+    /// What a record counts as; a revision that is new has its share behind the others.
+    #[inline]
+    pub(super) fn counted(&self, record: &NodeRecord) -> Counted {
+        let share = self.revisions.iter().take_while(|it| it.revision != record.revision).count();
+        debug_assert_eq!(record.counted, bits(record));
+        Counted { stage: record.stage.name(), round: record.round, bits: record.counted, share }
     }
 
     /// Counts a record as what it is now.
-    pub(super) fn change(&mut self, before: &Marks, after: &Marks) {
-        if before.round != after.round || before.revision != after.revision {
-            self.take(before);
-            return self.add(after);
-        }
+    pub(super) fn change(&mut self, before: Counted, record: &mut NodeRecord) {
+        let same = |it: &&mut Share| it.revision == record.revision && before.round == record.round;
+        let Some(share) = self.revisions.get_mut(before.share).filter(same) else {
+            self.step(before, u32::saturating_sub);
+            return self.add(record);
+        };
+        record.counted = bits(record);
+        share.step(before.bits & !record.counted, u32::saturating_sub);
+        share.step(record.counted & !before.bits, u32::saturating_add);
         self.step_stage(before.stage, u32::saturating_sub);
-        self.step_stage(after.stage, u32::saturating_add);
-        if let Some(share) = self.revisions.iter_mut().find(|it| it.revision == before.revision) {
-            share.step(before.bits & !after.bits, u32::saturating_sub);
-            share.step(after.bits & !before.bits, u32::saturating_add);
-        }
+        self.step_stage(record.stage.name(), u32::saturating_add);
     }
 
-    fn step(&mut self, marks: &Marks, step: Step) {
-        self.step_stage(marks.stage, step);
-        tell(&mut self.rounds, marks.round, step);
-        self.step_share(marks, step);
+    fn step(&mut self, Counted { stage, round, bits, share: place }: Counted, step: Step) {
+        self.step_stage(stage, step);
+        tell(&mut self.rounds, round, step);
+        let Some(share) = self.revisions.get_mut(place) else { return };
+        share.records = step(share.records, 1);
+        share.step(bits, step);
+        if share.records == 0 {
+            self.revisions.swap_remove(place);
+        }
     }
 
     fn step_stage(&mut self, stage: StageName, step: Step) {
         if let Some(stage) = self.stages.get_mut(stage as usize) {
             *stage = step(*stage, 1);
-        }
-    }
-
-    fn step_share(&mut self, marks: &Marks, step: Step) {
-        let known = self.revisions.iter().position(|share| share.revision == marks.revision);
-        let place = known.unwrap_or_else(|| {
-            let revision = marks.revision;
-            self.revisions.push(Share { revision, records: 0, counts: [0; COUNTS] });
-            self.revisions.len().saturating_sub(1)
-        });
-        let Some(share) = self.revisions.get_mut(place) else { return };
-        share.records = step(share.records, 1);
-        share.step(marks.bits, step);
-        if share.records == 0 {
-            self.revisions.swap_remove(place);
         }
     }
 

@@ -182,13 +182,7 @@ pub(super) fn young(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestam
     if observation.get() == 0 {
         return on_trial;
     }
-    let unproven = |record: &NodeRecord| {
-        record.is_ready()
-            && record.revision == wanted.revision
-            && !record.is_on_trial()
-            && record.ready_since().is_some_and(|since| since.after(observation) > now)
-    };
-    let records = state.records().take_while(|record| record.slot.index < wanted.count);
-    let observed = records.filter(|record| unproven(record)).count();
+    let new = state.newly_ready(observation, now).take_while(|it| it.slot.index < wanted.count);
+    let observed = new.filter(|it| it.revision == wanted.revision && !it.is_on_trial()).count();
     on_trial.saturating_add(u32::try_from(observed).unwrap_or(u32::MAX))
 }

@@ -126,8 +126,9 @@ pub(super) fn held(hold: &Hold) -> Decision {
 }
 
 /// A record that is not to be trusted is not touched at all (D13, D11).
+#[inline]
 pub(super) fn forbidden(record: &NodeRecord) -> Option<Decision> {
-    if let Some(hold) = record.hold.as_ref().filter(|hold| forbids_everything(hold.code)) {
+    if let Some(hold) = record.hold.as_deref().filter(|hold| forbids_everything(hold.code)) {
         return Some(held(hold));
     }
     let lost_request = matches!(record.stage, NodeStage::LeaseRequested)
@@ -136,13 +137,15 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Decision> {
     let two_fates = record.pending.is_some() && record.ambiguity.is_some();
     let dead_and_busy = matches!(record.stage, NodeStage::Destroyed { .. })
         && (record.pending.is_some() || record.deletion.is_some());
-    if !(lost_request || two_fates || dead_and_busy) {
-        return None;
-    }
+    (lost_request || two_fates || dead_and_busy).then(|| contradicts_itself(record))
+}
+
+#[cold]
+fn contradicts_itself(record: &NodeRecord) -> Decision {
     let text = format!("the record in stage {} contradicts itself", record.stage.name().as_str());
     let hold =
         Hold { code: HoldCode::Unrecognised, text: Redacted::new(&text), since: record.since };
-    Some(Decision::Move(Transition::Hold(hold)))
+    Decision::Move(Transition::Hold(hold))
 }
 
 /// Nothing is left of the attempt: its record goes, waits, or begins anew (R24, R33, R43).
@@ -250,7 +253,7 @@ pub(super) fn unresolved(record: &NodeRecord, now: Timestamp) -> Option<Decision
         }
         return Some(wait(Rung::EffectPending(pending.command), Some(pending.deadline)));
     }
-    let open = record.ambiguity.as_ref()?;
+    let open = record.ambiguity.as_deref()?;
     Some(wait(Rung::Ambiguous(open.command), Some(open.look_at)))
 }
 
@@ -260,7 +263,7 @@ pub(super) fn held_back(
     group: &GroupContext<'_>,
     now: Timestamp,
 ) -> Option<Decision> {
-    if let Some(retry) = record.retry.as_ref().filter(|retry| retry.at > now) {
+    if let Some(retry) = record.retry.as_deref().filter(|retry| retry.at > now) {
         let rung = Rung::Retry { tries: retry.tries, message: retry.message.clone() };
         return Some(wait(rung, Some(retry.at)));
     }
@@ -271,7 +274,7 @@ pub(super) fn held_back(
     if record.deletion.is_some() {
         // Cleanup waits for neither hold nor backoff, unless the cleanup itself is what a person has to mend.
         let refused = |hold: &&Hold| hold.code == HoldCode::CleanupRefused;
-        let hold = record.hold.as_ref().filter(refused);
+        let hold = record.hold.as_deref().filter(refused);
         return hold.or_else(|| hooks::doubt(record)).map(held);
     }
     if let Some(hold) = &record.hold {
@@ -363,7 +366,7 @@ fn start(
     endpoint: &Endpoint,
 ) -> NodeManagerCommand {
     NodeManagerCommand::StartBootstrap {
-        request: record.request(run),
+        request: Box::new(record.request(run)),
         lease: lease.clone(),
         endpoint: endpoint.clone(),
         session: record.next_session,

@@ -167,10 +167,12 @@ fn under_way() -> Vec<UnderWay> {
         ("its start", false, |r| r.pending = Some(pending(CommandKind::StartBootstrap, 1, at(9)))),
         ("a stop", true, |r| r.pending = Some(pending(CommandKind::CancelBootstrap, 1, at(9)))),
         ("a doubted stop", true, |r| {
-            r.ambiguity = Some(ambiguity(CommandKind::CancelBootstrap, at(9)));
+            r.ambiguity = Some(Box::new(ambiguity(CommandKind::CancelBootstrap, at(9))));
         }),
         ("the hook of a stop", true, |r| r.pending = Some(pending(PRE_STOP, 1, at(9)))),
-        ("a doubted hook of a stop", true, |r| r.ambiguity = Some(ambiguity(PRE_STOP, at(9)))),
+        ("a doubted hook of a stop", true, |r| {
+            r.ambiguity = Some(Box::new(ambiguity(PRE_STOP, at(9))))
+        }),
         ("a stop whose hook ran", true, |r| {
             let session = SessionId::new(1);
             r.hooks.passed = Some(HookMark { session, point: HookPoint::PreStop });

@@ -24,7 +24,7 @@ fn what_nobody_answered_for_is_looked_at_once_somebody_does() {
             let mut open = ambiguity(CommandKind::CreateLease, at(90_000));
             open.looks = 5;
             open.first_miss = seen.then(|| at(1));
-            record.ambiguity = Some(open);
+            record.ambiguity = Some(Box::new(open));
         })
     };
     let fresh = || state([waiting(0, false), waiting(1, false), waiting(2, true)]);

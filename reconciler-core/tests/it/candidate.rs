@@ -135,7 +135,7 @@ fn what_is_left_of_a_candidate_goes_where_none_is_wanted() {
     assert_eq!(happens(&plan), Some("reap"));
     let text = Redacted::new("five failures");
     let failures = Hold { code: HoldCode::CrashLoop, text, since: T0 };
-    let held = change_of(|record| record.hold = Some(failures));
+    let held = change_of(|record| record.hold = Some(Box::new(failures)));
     let plan = decided(&state([pair(StageName::Dormant, StageName::Destroyed, held)]), T0);
     let rung = why(&plan).expect("a reason").rung;
     assert!(matches!(rung, Rung::Held(HoldCode::CrashLoop, _)) && happens(&plan).is_none());
@@ -188,9 +188,9 @@ fn who_is_stuck_counts_for_its_own_revision() {
         let stuck = u32::from(matches!(code, HoldCode::CrashLoop | HoldCode::Refused));
         let hold = || Some(Hold { code, text: Redacted::new("a reason"), since: T0 });
         for (present, second) in [(false, false), (true, false), (false, true), (true, true)] {
-            let change = change_of(|record| record.hold = hold().filter(|_| second));
+            let change = change_of(|record| record.hold = hold().filter(|_| second).map(Box::new));
             let mut record = pair(StageName::Dormant, StageName::New, change);
-            record.hold = hold().filter(|_| present);
+            record.hold = hold().filter(|_| present).map(Box::new);
             let state = state([record]);
             let group = state.group(&group("web")).expect("the group");
             let want = (stuck * u32::from(present), stuck * u32::from(second));

@@ -69,10 +69,10 @@ fn open(shape: &ClusterShape) -> Vec<NodeRecord> {
     let axes: [&dyn Fn(&mut NodeRecord); 7] = [
         &|r| r.pending = Some(pending(CommandKind::CreateLease, 1, at(NOW + 1))),
         &|r| r.pending = Some(pending(start, 2, at(NOW))),
-        &|r| r.ambiguity = Some(ambiguity(start, at(NOW + 50))),
-        &|r| r.ambiguity = Some(ambiguity(start, at(NOW))),
-        &|r| r.retry = Some(Retry { tries: 2, at: at(NOW + 700), message: text() }),
-        &|r| r.hold = Some(Hold { code: HoldCode::Refused, text: text(), since: T0 }),
+        &|r| r.ambiguity = Some(Box::new(ambiguity(start, at(NOW + 50)))),
+        &|r| r.ambiguity = Some(Box::new(ambiguity(start, at(NOW)))),
+        &|r| r.retry = Some(Box::new(Retry { tries: 2, at: at(NOW + 700), message: text() })),
+        &|r| r.hold = Some(Box::new(Hold { code: HoldCode::Refused, text: text(), since: T0 })),
         &|r| r.backoff = Backoff { failures: 2, delays: 2, not_before: Some(at(NOW + 900)) },
     ];
     let stages = [

@@ -113,7 +113,7 @@ fn a_held_failure_is_left_to_a_person() {
     let (shape, mut record) =
         one_node(NodeStage::Destroyed { at: T0, failure: Some(failure(FailureClass::Workload)) });
     let text = Redacted::new("5 failures in a row");
-    record.hold = Some(Hold { code: HoldCode::CrashLoop, text, since: T0 });
+    record.hold = Some(Box::new(Hold { code: HoldCode::CrashLoop, text, since: T0 }));
     let drifts = classify(&seen([record]), &shape, None);
     let drift = drifts.iter().find(|d| d.kind == DriftKind::Missing).expect("a drift");
     assert_eq!((drift.severity, drift.repair), (Severity::Error, Repair::Person));
@@ -127,13 +127,13 @@ fn a_hold_is_told_once() {
     let hold =
         || Some(Hold { code: HoldCode::CrashLoop, text: Redacted::new("5 failures"), since: T0 });
     let (shape, mut serving) = one_node(stage(StageName::Dormant));
-    serving.hold = hold();
+    serving.hold = hold().map(Box::new);
     let drifts = classify(&seen([serving]), &shape, None);
     let want = (DriftKind::Failed, "a node that may move", "hold restart.crash-loop");
     assert_eq!(of_slot(&drifts), [want]);
     assert_eq!(drifts[0].repair, Repair::Person);
     let (shape, mut created) = one_node(stage(StageName::EndpointKnown));
-    created.hold = hold();
+    created.hold = hold().map(Box::new);
     let drifts = classify(&seen([created]), &shape, None);
     assert_eq!(kinds(&drifts), [DriftKind::Created]);
 }
@@ -211,7 +211,7 @@ fn a_policy_of_before_is_only_worth_knowing() {
 #[test]
 fn what_is_unwanted_or_open_is_told() {
     let (shape, mut record) = one_node(stage(StageName::Dormant));
-    record.ambiguity = Some(ambiguity(CommandKind::StartBootstrap, T0));
+    record.ambiguity = Some(Box::new(ambiguity(CommandKind::StartBootstrap, T0)));
     let drifts = classify(&seen([record]), &shape.emptied(), None);
     let want = [
         (DriftKind::Unwanted, "no node", "a record in stage dormant"),
@@ -290,7 +290,7 @@ fn what_must_not_be_guessed_at_refuses() {
         (HoldCode::DuplicateIdentity, DriftKind::DuplicateIdentity),
     ] {
         let (shape, mut record) = one_node(stage(StageName::Failed));
-        record.hold = Some(Hold { code, text: Redacted::new("held"), since: T0 });
+        record.hold = Some(Box::new(Hold { code, text: Redacted::new("held"), since: T0 }));
         let state = crate::fleet::state([record]);
         let drifts = classify(&state, &shape, None);
         assert_eq!(of_slot(&drifts).len(), 1, "nothing else that it says is relied on");

@@ -33,7 +33,8 @@ fn a_wait_is_over_at_its_time() {
     let mut backing_off = record(&shape, "web-0");
     backing_off.backoff.not_before = Some(until);
     let mut trying_again = record(&shape, "web-0");
-    trying_again.retry = Some(Retry { tries: 1, at: until, message: Redacted::new("no") });
+    trying_again.retry =
+        Some(Box::new(Retry { tries: 1, at: until, message: Redacted::new("no") }));
     let mut gone = in_stage(&shape, "web-0", stage(StageName::Destroyed));
     gone.backoff.not_before = Some(until);
     for waiting in [&backing_off, &trying_again] {
@@ -217,7 +218,7 @@ fn a_hold_is_told_as_it_stands() {
     };
     let mut held = in_stage(&shape, "web-0", stage(StageName::Destroyed));
     let text = Redacted::new("five times");
-    held.hold = Some(Hold { code: HoldCode::CrashLoop, text, since: T0 });
+    held.hold = Some(Box::new(Hold { code: HoldCode::CrashLoop, text, since: T0 }));
     let broken = in_stage(&shape, "web-0", NodeStage::LeaseRequested);
     assert!(told(held).iter().any(|name| name.contains("since") && *name != "since"));
     let names = told(broken);

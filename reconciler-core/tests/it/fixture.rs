@@ -49,15 +49,15 @@ fn every_stage_and_axis_reads_back() {
     let axes: [fn(&mut NodeRecord); 9] = [
         |_| {},
         |r| r.pending = Some(pending(CommandKind::LookupEndpoint, 4, at(120_000))),
-        |r| r.ambiguity = Some(ambiguity(CommandKind::StartBootstrap, at(5))),
+        |r| r.ambiguity = Some(Box::new(ambiguity(CommandKind::StartBootstrap, at(5)))),
         |r| {
             let message = Redacted::new("said \"no\" = 1");
-            r.retry = Some(Retry { tries: 2, at: at(900), message });
+            r.retry = Some(Box::new(Retry { tries: 2, at: at(900), message }));
         },
         |r| r.deletion = Some(Deletion { reason: DeleteReason::Replaced, since: at(1) }),
         |r| {
             let text = Redacted::new("five failures");
-            r.hold = Some(Hold { code: HoldCode::CrashLoop, text, since: T0 });
+            r.hold = Some(Box::new(Hold { code: HoldCode::CrashLoop, text, since: T0 }));
         },
         |r| r.backoff = Backoff { failures: 3, delays: 2, not_before: Some(Timestamp::MAX) },
         |r| r.missing_since = Some(Timestamp::ZERO),
@@ -216,7 +216,7 @@ fn sound() -> String {
     let shape = shape(&[("web", 2)]);
     let mut held = in_stage(&shape, "web-0", stage(StageName::Failed));
     let text = Redacted::new("a \"quoted\" word");
-    held.hold = Some(Hold { code: HoldCode::CrashLoop, text, since: T0 });
+    held.hold = Some(Box::new(Hold { code: HoldCode::CrashLoop, text, since: T0 }));
     let other = in_stage(&shape, "web-1", stage(StageName::BootstrapRunning));
     print(&state([held, other]), &catalogue(), RUN)
 }

@@ -258,7 +258,7 @@ fn a_refused_cleanup_forgives_no_crash_loop() {
     record.deletion = Some(Deletion { reason: DeleteReason::Failed, since: T0 });
     record.backoff.failures = record.policy.restart.attempts;
     let text = Redacted::new("refused");
-    record.hold = Some(Hold { code: HoldCode::CleanupRefused, text, since: T0 });
+    record.hold = Some(Box::new(Hold { code: HoldCode::CleanupRefused, text, since: T0 }));
     let mut state = state([record]);
     let transition = Transition::MarkDestroyed;
     let _over = state.fold(Fact::Decided { slot: slot("web-0"), transition }, at(2));

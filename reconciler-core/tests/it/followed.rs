@@ -160,6 +160,6 @@ fn nothing_goes_while_a_gate_is_closed() {
 }
 
 fn with_hold(mut record: NodeRecord, hold: Hold) -> NodeRecord {
-    record.hold = Some(hold);
+    record.hold = Some(Box::new(hold));
     record
 }

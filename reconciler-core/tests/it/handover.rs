@@ -62,7 +62,7 @@ fn a_slot_in_doubt_is_left_to_a_person() {
         [H::Unrecognised, H::NewerFence, H::DuplicateIdentity, H::ExitUnknown, H::HookUnknown];
     for code in HoldCode::ALL {
         let text = Redacted::new("a reason");
-        let held = one(|record| record.hold = Some(Hold { code, text, since: T0 }));
+        let held = one(|record| record.hold = Some(Box::new(Hold { code, text, since: T0 })));
         let want = doubts
             .contains(&code)
             .then(|| (HoldCode::HandedOver, format!("web-0 is held: {}", code.as_str())));
@@ -110,8 +110,8 @@ fn what_is_in_doubt_is_looked_at_first() {
     assert_eq!(looked(&one(|_| {})), [0; 0]);
     assert_eq!(looked(&ClusterState::default()), [0; 0]);
     let open = ambiguity(CommandKind::StartBootstrap, at(5));
-    assert_eq!(looked(&one(|record| record.ambiguity = Some(open.clone()))), [1]);
-    assert_eq!(looked(&one(|record| record.hold = Some(hold.clone()))), [1]);
+    assert_eq!(looked(&one(|record| record.ambiguity = Some(Box::new(open.clone())))), [1]);
+    assert_eq!(looked(&one(|record| record.hold = Some(Box::new(hold.clone())))), [1]);
     assert_eq!(looked(&one(|record| record.missing_since = Some(T0))), [1]);
     assert_eq!(looked(&one(|record| record.suspect_since = Some(T0))), [1]);
     let beside = |record: &mut NodeRecord| {
@@ -120,7 +120,7 @@ fn what_is_in_doubt_is_looked_at_first() {
         let ordinal = AttemptOrdinal::new(2);
         let spec = shape.stamp(&spec, record.slot.clone(), record.born, ordinal);
         let mut second = NodeRecord::fresh(spec, Backoff::default(), T0);
-        second.ambiguity = Some(open.clone());
+        second.ambiguity = Some(Box::new(open.clone()));
         record.second = Some(Box::new(Second::new(second)));
     };
     assert_eq!(looked(&one(beside)), [2], "the one beside is looked at as well");

@@ -83,12 +83,13 @@ impl Row {
             *completed = self.completed.then_some(at(0));
         }
         match self.open {
-            Some((kind, true)) => record.ambiguity = Some(ambiguity(kind, at(20_000))),
+            Some((kind, true)) => record.ambiguity = Some(Box::new(ambiguity(kind, at(20_000)))),
             Some((kind, false)) => record.pending = Some(pending(kind, 1, at(20_000))),
             None => {}
         }
         let text = Redacted::new("held");
-        record.hold = self.held.then_some(Hold { code: HoldCode::CrashLoop, text, since: at(0) });
+        record.hold =
+            self.held.then_some(Box::new(Hold { code: HoldCode::CrashLoop, text, since: at(0) }));
         let deletion = Deletion { reason: DeleteReason::Undesired, since: at(0) };
         record.deletion = self.deleting.then_some(deletion);
         record

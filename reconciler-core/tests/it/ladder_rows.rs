@@ -264,7 +264,8 @@ fn one_bad_record_holds_itself_alone() {
 fn a_held_slot_waits_for_release_or_another_revision() {
     let mut gone = in_named(StageName::Destroyed);
     let text = Redacted::new("five failures");
-    gone.hold = Some(Hold { code: HoldCode::CrashLoop, text: text.clone(), since: at(0) });
+    gone.hold =
+        Some(Box::new(Hold { code: HoldCode::CrashLoop, text: text.clone(), since: at(0) }));
     let rung = Rung::Held(HoldCode::CrashLoop, text);
     waits(&decide(&gone, &one(), at(0)), &rung, None);
     let other = shape_with(2, &[("web", 1, "v2")], &Policy::default());
@@ -290,6 +291,6 @@ fn a_held_group_only_waits_and_looks() {
     record.pending = Some(pending(CommandKind::CreateLease, 1, at(100)));
     assert_eq!(transition(&decided(record.clone())), Some(&Transition::Expire));
     record.pending = None;
-    record.ambiguity = Some(ambiguity(CommandKind::CreateLease, at(100)));
+    record.ambiguity = Some(Box::new(ambiguity(CommandKind::CreateLease, at(100))));
     assert_eq!(decided(record).looks, [slot("web-0")]);
 }

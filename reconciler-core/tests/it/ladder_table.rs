@@ -91,13 +91,14 @@ impl Row {
             Open::Nothing => {}
             Open::Pending => record.pending = Some(pending(kind, 1, at(20_000))),
             Open::Overdue => record.pending = Some(pending(kind, 1, at(100))),
-            Open::Ambiguous => record.ambiguity = Some(ambiguity(kind, at(20_000))),
-            Open::LookDue => record.ambiguity = Some(ambiguity(kind, at(100))),
+            Open::Ambiguous => record.ambiguity = Some(Box::new(ambiguity(kind, at(20_000)))),
+            Open::LookDue => record.ambiguity = Some(Box::new(ambiguity(kind, at(100)))),
         }
         let message = Redacted::new("it broke");
-        record.retry = self.retrying.then_some(Retry { tries: 1, at: at(20_000), message });
+        record.retry =
+            self.retrying.then_some(Box::new(Retry { tries: 1, at: at(20_000), message }));
         let text = Redacted::new("held");
-        record.hold = self.hold.map(|code| Hold { code, text, since: at(0) });
+        record.hold = self.hold.map(|code| Hold { code, text, since: at(0) }).map(Box::new);
         let deletion = Deletion { reason: DeleteReason::Undesired, since: at(0) };
         record.deletion = self.deleting.then_some(deletion);
         record

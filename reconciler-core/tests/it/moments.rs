@@ -139,7 +139,8 @@ fn an_absence_ends_a_cleanup_well() {
     ];
     for (kind, end) in table {
         let open = Some(ambiguity(kind, at(0)));
-        let mut state = state([with(going(StageName::HandedOff), |r| r.ambiguity = open)]);
+        let mut state =
+            state([with(going(StageName::HandedOff), |r| r.ambiguity = open.map(Box::new))]);
         let _seen = looked(&mut state, SLOT, Look::Absent, at(100_000));
         let ends: Vec<_> = state.take_settled().iter().map(|settled| settled.end).collect();
         assert_eq!(ends, [end], "{kind:?}");
@@ -159,7 +160,8 @@ fn an_absence_ends_a_cleanup_well() {
     }
     // A stop of what is to stay is another matter: its lease went, and so it failed.
     let open = Some(ambiguity(CommandKind::CancelBootstrap, at(0)));
-    let mut stopped = state([with(node(StageName::HandedOff), |r| r.ambiguity = open)]);
+    let mut stopped =
+        state([with(node(StageName::HandedOff), |r| r.ambiguity = open.map(Box::new))]);
     let _seen = looked(&mut stopped, SLOT, Look::Absent, at(100_000));
     assert_eq!(of(&stopped, SLOT).stage.name(), StageName::Failed);
 }
@@ -174,7 +176,9 @@ fn listed(state: &mut ClusterState, listing: Listing, now: u64) -> Verdict {
 fn a_listing_says_nothing_of_what_is_open() {
     let kind = ActionKind::from(CommandKind::CancelBootstrap);
     let sent = with(node(StageName::Dormant), |r| r.pending = Some(pending(kind, 1, at(900_000))));
-    let open = with(node(StageName::Dormant), |r| r.ambiguity = Some(ambiguity(kind, at(900_000))));
+    let open = with(node(StageName::Dormant), |r| {
+        r.ambiguity = Some(Box::new(ambiguity(kind, at(900_000))))
+    });
     for (record, missed) in [(sent, 0), (open, 0), (node(StageName::Dormant), 1)] {
         let mut state = state([record]);
         let _applied = listed(&mut state, Listing::Complete(Vec::new()), 600_000);
@@ -234,7 +238,7 @@ fn a_look_says_whether_an_effect_was_had() {
         let open = Some(ambiguity(kind, at(0)));
         let starts = kind == CommandKind::StartBootstrap;
         let name = if starts { StageName::EndpointKnown } else { StageName::HandedOff };
-        let mut state = state([with(going(name), |r| r.ambiguity = open)]);
+        let mut state = state([with(going(name), |r| r.ambiguity = open.map(Box::new))]);
         let _seen = looked(&mut state, SLOT, present("l-1", workload), at(100_000));
         let ends: Vec<_> = state.take_settled().iter().map(|settled| settled.end).collect();
         assert_eq!(ends, [end], "{kind:?}");
@@ -252,7 +256,7 @@ fn since(ms: u64, record: NodeRecord) -> NodeRecord {
 #[test]
 fn a_lease_that_shows_up_is_taken_over() {
     let open = || Some(ambiguity(CommandKind::CreateLease, at(0)));
-    let sought = with(node(StageName::LeaseRequested), |r| r.ambiguity = open());
+    let sought = with(node(StageName::LeaseRequested), |r| r.ambiguity = open().map(Box::new));
     let table = [
         (since(5, node(StageName::New)), StageName::LeaseCreated),
         (since(5, sought.clone()), StageName::LeaseCreated),
@@ -293,7 +297,7 @@ fn a_suspicion_ends_with_what_was_seen_since() {
     let suspect = |ms: u64, record| with(since(ms, record), |r| r.suspect_since = Some(at(0)));
     let dormant = || node(StageName::Dormant);
     let stop = || ambiguity(CommandKind::CancelBootstrap, at(900_000));
-    let open = || with(dormant(), |r| r.ambiguity = Some(stop()));
+    let open = || with(dormant(), |r| r.ambiguity = Some(Box::new(stop())));
     let table = [
         (suspect(5, dormant()), running(), false),
         (suspect(5, dormant()), WorkloadState::Unknown, true),

@@ -221,7 +221,7 @@ fn a_group_whose_update_is_decided_moves_by_itself() {
     let text = Redacted::new("five failures");
     let held = Hold { code: HoldCode::CrashLoop, text, since: T0 };
     let mut db = in_stage(&old, "db-0", stage(StageName::Destroyed));
-    db.hold = Some(held);
+    db.hold = Some(Box::new(held));
     let ready = ["web-0", "web-1"].map(|text| in_stage(&old, text, stage(StageName::Dormant)));
     let mut state = state([db].into_iter().chain(ready));
     let waits = |state: &ClusterState| {

@@ -30,7 +30,7 @@ fn going(name: StageName) -> NodeRecord {
 
 fn held(code: HoldCode, record: NodeRecord) -> NodeRecord {
     let hold = Hold { code, text: Redacted::new("a reason"), since: at(1) };
-    with(record, |record| record.hold = Some(hold))
+    with(record, |record| record.hold = Some(Box::new(hold)))
 }
 
 fn owner() -> ControllerId {
@@ -284,9 +284,9 @@ fn a_record_says_how_its_property_stands() {
     }
     let (create, start) = (CommandKind::CreateLease, CommandKind::StartBootstrap);
     let asked = with(node(S::New), |r| r.pending = Some(pending(create, 1, at(9))));
-    let doubted = with(going(S::New), |r| r.ambiguity = Some(ambiguity(create, at(9))));
+    let doubted = with(going(S::New), |r| r.ambiguity = Some(Box::new(ambiguity(create, at(9)))));
     let starting = with(going(S::New), |r| {
-        (r.stage, r.ambiguity) = (lost, Some(ambiguity(start, at(9))));
+        (r.stage, r.ambiguity) = (lost, Some(ambiguity(start, at(9)).into()));
     });
     for (record, stands) in [(asked, Standing::Active), (doubted, idle), (starting, ending)] {
         assert_eq!(standing(&record), stands, "{:?}", record.stage);

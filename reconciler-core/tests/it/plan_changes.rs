@@ -66,7 +66,7 @@ fn a_plan_says_what_it_means_for_a_node() {
         (rests(1), Some((C::Repair, "it is not ready yet"))),
         (rests(2), Some((C::Start, "it rests, and is switched on"))),
         (
-            with(rests(2), |record| record.hold = Some(hold(HoldCode::CrashLoop))),
+            with(rests(2), |record| record.hold = Some(Box::new(hold(HoldCode::CrashLoop)))),
             Some((C::Repair, "it is not ready yet")),
         ),
         (node(StageName::Failed), Some((C::Repair, "it is not there any more"))),
@@ -133,7 +133,7 @@ fn waiting() -> (ClusterShape, ClusterState) {
         [("db", 1, SERVICE, &[]), ("web", 1, SERVICE, &[("db", GateCondition::Ready)])];
     let shape = gated(1, "v1", &groups).expect("a shape");
     let held = with(in_stage(&shape, "db-0", stage(StageName::Destroyed)), |record| {
-        record.hold = Some(hold(HoldCode::CrashLoop));
+        record.hold = Some(Box::new(hold(HoldCode::CrashLoop)));
     });
     let state = state([held, in_stage(&shape, "web-0", stage(StageName::LeaseCreated))]);
     (shape, state)
@@ -180,7 +180,7 @@ fn nothing_good_is_predicted_of_what_is_held() {
         let shape = shape.expect("a shape");
         for held in [false, true] {
             let mut record = in_stage(&shape, "db-0", stage(StageName::HandedOff));
-            record.hold = held.then(|| hold(HoldCode::Refused));
+            record.hold = held.then(|| hold(HoldCode::Refused)).map(Box::new);
             let plan = plan(&state([record]), &shape);
             assert_eq!(plan.steps.is_empty(), held, "{condition:?}: {:?}", steps(&plan));
             assert_eq!(blocked(&plan).contains(&"web-0".to_owned()), held, "{condition:?}");
@@ -221,7 +221,7 @@ fn an_impact_is_what_is_seen_on_the_way() {
     let all = |name| (0..3).map(|n| node(n, "v1", name)).collect::<Vec<_>>();
     let ready = || all(StageName::Dormant);
     let mut in_doubt = ready();
-    in_doubt[2].ambiguity = Some(ambiguity(CommandKind::CancelBootstrap, T0));
+    in_doubt[2].ambiguity = Some(Box::new(ambiguity(CommandKind::CancelBootstrap, T0)));
     let mut last_is_new = ready();
     last_is_new[2] = node(2, "v2", StageName::Dormant);
     let rows = [

@@ -120,7 +120,7 @@ fn each_input_changes_the_hash() {
         ("certainty", |i| i.record.missing_since = Some(T0)),
         ("revision", |i| i.record.revision = i.target.expand()[1].revision),
         ("ambiguity", |i| {
-            i.record.ambiguity = Some(ambiguity(CommandKind::StartBootstrap, T0));
+            i.record.ambiguity = Some(Box::new(ambiguity(CommandKind::StartBootstrap, T0)));
         }),
     ];
     let mut seen = BTreeMap::from([(hash(&inputs()), "nothing")]);
@@ -143,7 +143,7 @@ fn a_node_that_moved_makes_a_plan_stale() {
         let mut inputs = inputs();
         inputs.record.stage = stage(name);
         if name == StageName::LeaseRequested {
-            inputs.record.ambiguity = Some(ambiguity(CommandKind::CreateLease, T0));
+            inputs.record.ambiguity = Some(Box::new(ambiguity(CommandKind::CreateLease, T0)));
         }
         hashes.entry(hash(&inputs)).or_default().push(name);
     }

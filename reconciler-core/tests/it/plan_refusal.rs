@@ -133,7 +133,7 @@ fn unknown_states_and_newer_fences_refuse() {
     ] {
         let (base, state_before) = run();
         let mut record = NodeRecord::clone(&of(&state_before, "web-0"));
-        record.hold = Some(Hold { code, text: Redacted::new("held"), since: T0 });
+        record.hold = Some(Box::new(Hold { code, text: Redacted::new("held"), since: T0 }));
         let others = ["db-0", "web-1"].map(|text| NodeRecord::clone(&of(&state_before, text)));
         let state = state(others.into_iter().chain([record]));
         let refusal = plan(&state, &base, &shape(&[("db", 1), ("web", 3)]), Scope::All);

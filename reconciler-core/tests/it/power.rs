@@ -191,7 +191,7 @@ fn a_restart_leaves_a_crash_loop() {
     let mut held = in_stage(&shape, "web-0", stage(StageName::Destroyed));
     let text = Redacted::new("five failures");
     let code = reconciler_core::hold::HoldCode::CrashLoop;
-    held.hold = Some(reconciler_core::hold::Hold { code, text, since: at(0) });
+    held.hold = Some(Box::new(reconciler_core::hold::Hold { code, text, since: at(0) }));
     assert!(reconcile(&state([held.clone()]), &shape, at(0)).is_empty());
     let again = powered(&shape, "web", Power::anew);
     let plan = reconcile(&state([held]), &again, at(0));

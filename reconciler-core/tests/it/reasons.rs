@@ -224,7 +224,8 @@ fn waiting_names_its_numbers_and_its_end() {
     names(&explained, &facts);
 
     let late = at(300_000);
-    record.retry = Some(Retry { tries: 1, at: at(9), message: Redacted::new("no answer") });
+    record.retry =
+        Some(Box::new(Retry { tries: 1, at: at(9), message: Redacted::new("no answer") }));
     let explained = told(&state([record.clone()]), &shape, "web-0", late);
     assert_eq!(explained.rung, "time-out");
     names(&explained, &read(&Rung::TimeOut, &record));

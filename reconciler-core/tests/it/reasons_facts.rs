@@ -51,7 +51,8 @@ fn a_doubt_and_a_retry_are_told_in_full() {
         looks: 3,
         ..ambiguity(CommandKind::StartBootstrap, at(400))
     };
-    let explained = told(&state([with(node(), |r| r.ambiguity = Some(open))]), &one, "web-0");
+    let explained =
+        told(&state([with(node(), |r| r.ambiguity = Some(Box::new(open)))]), &one, "web-0");
     let names = ["effect", "step", "unknown since", "looks in vain", "next look"];
     let want = [
         "effect: StartBootstrap".to_owned(),
@@ -63,7 +64,8 @@ fn a_doubt_and_a_retry_are_told_in_full() {
     ];
     assert_eq!(facts(&explained, &names), want);
     let retry = Retry { tries: 2, at: at(700), message: Redacted::new("no answer") };
-    let explained = told(&state([with(node(), |r| r.retry = Some(retry))]), &one, "web-0");
+    let explained =
+        told(&state([with(node(), |r| r.retry = Some(Box::new(retry)))]), &one, "web-0");
     let want = [
         "tries: 2".to_owned(),
         "last error: no answer".to_owned(),

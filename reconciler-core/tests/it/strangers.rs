@@ -108,7 +108,7 @@ fn a_listing_without_news_marks_nothing() {
 fn a_twin_does_not_lift_what_is_not_to_be_touched() {
     for code in [HoldCode::Unrecognised, HoldCode::NewerFence, HoldCode::CrashLoop] {
         let hold = Hold { code, text: Redacted::new("held"), since: at(0) };
-        let mut state = state([with(node(), |r| r.hold = Some(hold))]);
+        let mut state = state([with(node(), |r| r.hold = Some(Box::new(hold)))]);
         let twin = owned(SLOT, of(&state, SLOT).attempt, "l-2");
         let mut all = shown(&state, &[]);
         all.push(twin);

@@ -151,7 +151,7 @@ fn what_is_not_proven_is_left_alone() {
     assert!(!is_going(with(&older), back()));
     assert!(!is_going(with(&|record| record.begun = None), back()));
     assert!(!is_going(record.clone(), of(&record, 4, "back")));
-    assert!(!is_going(with(&|record| record.hold = Some(hold.clone())), back()));
+    assert!(!is_going(with(&|record| record.hold = Some(Box::new(hold.clone()))), back()));
     assert!(!is_going(with(&|record| record.stage = stage(StageName::BootstrapRunning)), back()));
 }
 

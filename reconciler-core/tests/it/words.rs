@@ -97,7 +97,7 @@ fn an_action_says_what_it_is_about() {
         (NodeManagerCommand::LookupEndpoint(lease.clone()).into(), of_lease.clone(), None),
         (
             NodeManagerCommand::StartBootstrap {
-                request,
+                request: Box::new(request),
                 lease: lease.clone(),
                 endpoint,
                 session,

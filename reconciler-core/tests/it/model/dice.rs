@@ -236,10 +236,11 @@ impl Dice {
         }
         if self.one_in(6) {
             let look_at = self.time();
-            record.ambiguity = Some(ambiguity(self.action(), look_at));
+            record.ambiguity = Some(Box::new(ambiguity(self.action(), look_at)));
         }
         let message = self.said();
-        record.retry = self.one_in(8).then(|| Retry { tries: 1, at: self.time(), message });
+        record.retry =
+            self.one_in(8).then(|| Retry { tries: 1, at: self.time(), message }).map(Box::new);
         let reasons = [
             DeleteReason::Undesired,
             DeleteReason::Replaced,
@@ -249,7 +250,7 @@ impl Dice {
         ];
         let deletion = Deletion { reason: self.of(&reasons), since: at(0) };
         record.deletion = self.one_in(5).then_some(deletion);
-        record.hold = self.hold(8);
+        record.hold = self.hold(8).map(Box::new);
         let not_before = self.one_in(4).then(|| self.time());
         record.backoff = Backoff { failures: self.small(3), delays: 1, not_before };
         record.round = self.small(2);
