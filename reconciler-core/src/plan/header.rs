@@ -43,6 +43,34 @@ pub enum Scope<'a> {
     Slots(&'a BTreeSet<LogicalNodeId>),
 }
 
+/// How many nodes each group wants before and after.
+pub(super) fn counts(input: &PlanInput<'_>) -> BTreeMap<GroupId, (u32, u32)> {
+    let mut counts = BTreeMap::new();
+    for group in input.base.groups() {
+        counts.entry(group.group.clone()).or_insert((0, 0)).0 = group.count;
+    }
+    for group in input.target.groups() {
+        counts.entry(group.group.clone()).or_insert((0, 0)).1 = group.count;
+    }
+    counts
+}
+
+/// The slots of `scope`.
+pub(super) fn slots(
+    observed: &ClusterState,
+    input: &PlanInput<'_>,
+    scope: Scope<'_>,
+) -> BTreeSet<LogicalNodeId> {
+    if let Scope::Slots(slots) = scope {
+        return slots.clone();
+    }
+    let known = observed.groups().flat_map(|(_, group)| group.records().map(|r| r.slot.clone()));
+    let wanted = input.target.groups().flat_map(|group| {
+        (0..group.count).map(|index| LogicalNodeId::new(group.group.clone(), index))
+    });
+    known.chain(wanted).collect()
+}
+
 /// The digests and numbers that bind a plan to what it was made from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanHeader {

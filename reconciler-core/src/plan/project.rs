@@ -12,7 +12,7 @@ use super::{
     blocked::{did_as_asked, is_blocking},
     change::{self, Change},
     graph::GraphError,
-    header::{PlanHeader, PlanInput, Scope},
+    header::{PlanHeader, PlanInput, Scope, counts, slots},
     impact::{Impact, Impacts},
     lifecycle::LifecyclePlan,
     link::in_order,
@@ -30,7 +30,7 @@ use crate::{
     id::{GroupId, IdempotencyKey, LogicalNodeId, OperationId, StepId},
     limits,
     observed::{ClusterState, Handle, NodeRecord, Pending, Side},
-    reconcile::{Parked, Reason, reconcile_some},
+    reconcile::{Parked, Reason, reconcile_some, standing},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -113,32 +113,6 @@ fn refuse_doubt(
     if drifts.is_empty() { Ok(()) } else { Err(ProjectError::Refused { drifts }) }
 }
 
-fn counts(input: &PlanInput<'_>) -> BTreeMap<GroupId, (u32, u32)> {
-    let mut counts = BTreeMap::new();
-    for group in input.base.groups() {
-        counts.entry(group.group.clone()).or_insert((0, 0)).0 = group.count;
-    }
-    for group in input.target.groups() {
-        counts.entry(group.group.clone()).or_insert((0, 0)).1 = group.count;
-    }
-    counts
-}
-
-fn slots(
-    observed: &ClusterState,
-    input: &PlanInput<'_>,
-    scope: Scope<'_>,
-) -> BTreeSet<LogicalNodeId> {
-    if let Scope::Slots(slots) = scope {
-        return slots.clone();
-    }
-    let known = observed.groups().flat_map(|(_, group)| group.records().map(|r| r.slot.clone()));
-    let wanted = input.target.groups().flat_map(|group| {
-        (0..group.count).map(|index| LogicalNodeId::new(group.group.clone(), index))
-    });
-    known.chain(wanted).collect()
-}
-
 /// The key of a request that is only predicted: nothing is sent, so nothing needs to recognise it.
 const UNSENT: IdempotencyKey = IdempotencyKey::from_bytes([0; 32]);
 
@@ -207,13 +181,23 @@ impl<'a> Projection<'a> {
                 continue;
             }
             // Nothing moved: time jumps to the next moment at which something falls due.
-            let Some(due) = self.state.next_due() else { return Ok(()) };
+            let Some(due) = self.state.next_due().filter(|_| !self.has_arrived()) else {
+                return Ok(());
+            };
             now = now.max(due);
             self.state.mark_due(now);
             self.go_on();
         }
         let slot = self.work.first().map(ToString::to_string).unwrap_or_default();
         Err(ProjectError::NeverSettles { rounds, slot })
+    }
+
+    /// True if all serve as wanted: time only makes them stable, which takes no step.
+    fn has_arrived(&self) -> bool {
+        let target = self.input.target;
+        self.state.rollouts.is_empty()
+            && target.groups().all(|group| group.power.is_plain())
+            && standing(&self.state, target).converged
     }
 
     /// Who took steps and then stays as it was did as it was asked, and is not blocked.

@@ -167,7 +167,11 @@ impl ReconcilePlan {
             let resting = group.in_stage(StageName::Dormant).saturating_sub(outdated);
             group.len().saturating_sub(resting as usize)
         });
-        self.reasons.reserve(moving.sum());
+        let missing = desired.groups().map(|spec| {
+            let known = observed.group(&spec.group).map_or(0, |group| group.len());
+            (spec.count as usize).saturating_sub(known)
+        });
+        self.reasons.reserve(moving.chain(missing).sum());
     }
 
     fn requeue(&mut self, until: Option<Timestamp>, now: Timestamp) {
@@ -357,9 +361,6 @@ fn whole_group(
     context: &mut GroupContext<'_>,
     now: Timestamp,
 ) {
-    let known = state.map_or(0, |state| state.len());
-    let missing = spec.map_or(0, |spec| (spec.count as usize).saturating_sub(known));
-    plan.reasons.reserve(missing);
     let called: Vec<u32> = context.returned.keys().copied().collect();
     let is_called = |index: u32| called.binary_search(&index).is_ok();
     let mut decide = |index: u32, record: Option<&NodeRecord>| {

@@ -13,6 +13,7 @@ mod decisions;
 mod drift;
 mod drift_alone;
 mod edges;
+mod fair;
 mod fixture;
 mod fleet;
 mod fold_effects;
