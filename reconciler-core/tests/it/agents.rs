@@ -314,3 +314,18 @@ fn who_never_joins_is_quoted() {
     );
     assert_eq!(say(&mut state, session, "too late"), Verdict::Unchanged);
 }
+
+/// C9: an agent is missed if it is lost and is that of the present workload.
+#[test]
+fn only_the_lost_agent_of_the_present_session_is_missed() {
+    let rows = [
+        ("", false),
+        ("agent=2", false),
+        ("agent=1 agent.lost=-1", false),
+        ("agent=2 agent.lost=-1", true),
+    ];
+    for (facts, missed) in rows {
+        let state = crate::fleet::fleet(format!("web-0 #1 v1 dormant member=2 {facts}").trim_end());
+        assert_eq!(of(&state, "web-0").misses_agent(), missed, "{facts}");
+    }
+}

@@ -8,8 +8,8 @@ use reconciler_core::{
 };
 
 use crate::fleet::{
-    ambiguous, at, dispatch, in_stage, looked, of, present, report, reported, shape, slot, stage,
-    state,
+    ambiguous, at, dispatch, fleet, in_stage, looked, of, present, report, reported, shape, slot,
+    stage, state,
 };
 
 const SLOT: &str = "web-0";
@@ -51,4 +51,14 @@ fn a_look_right_after_a_doubt_is_believed_in_what_it_shows() {
         let open = record.ambiguity.as_ref().map(|open| open.first_miss);
         assert_eq!(open, (!found).then_some(None), "{look:?}");
     }
+}
+
+/// An answer ends the waits that grew for want of one; a first look keeps its time.
+#[test]
+fn an_answer_brings_forward_only_what_went_unanswered() {
+    let open = "#1 v1 lease-requested ambiguous=CreateLease ambiguous.look=+900 ambiguous.looks";
+    let mut state = fleet(&format!("web-0 {open}=1\nweb-1 {open}=1\nweb-2 {open}=0"));
+    let _found = looked(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(1));
+    let next = |text| of(&state, text).ambiguity.as_ref().map(|open| open.look_at);
+    assert_eq!((next("web-1"), next("web-2")), (Some(at(1)), Some(at(900))));
 }

@@ -13,8 +13,8 @@ use reconciler_core::{
 };
 
 use crate::fleet::{
-    FENCE, at, group, in_stage, lease, looked, member, of, owned, provider, shape, slot, stage,
-    state,
+    FENCE, at, group, in_stage, lease, looked, member, of, owned, present, provider, shape, slot,
+    stage, state,
 };
 use crate::world::GRACE;
 
@@ -338,5 +338,40 @@ fn a_listing_may_tell_that_a_workload_ended() {
         complete(&mut state, listed, asked);
         assert_eq!(of(&state, "web-2").stage.name() == StageName::Failed, ended, "at {asked}");
         assert_eq!(lost(&state), usize::from(ended));
+    }
+}
+
+/// D6: proven losses hold nothing; where looks contradict the listing, the hold waits for a believable one.
+#[test]
+fn the_hold_ends_with_the_last_loss_that_is_proven() {
+    for gone in [true, false] {
+        let (_, mut state) = ten();
+        complete(&mut state, Vec::new(), LATER);
+        for n in 0..10 {
+            assert_eq!(hold(&state), Some(HoldCode::Implausible));
+            let look = if gone {
+                Look::Absent
+            } else {
+                present(&format!("l-{n}"), WorkloadState::Unknown)
+            };
+            assert_eq!(
+                looked(&mut state, &format!("web-{n}"), look, at(LATER + 1)),
+                Verdict::Applied
+            );
+        }
+        assert_eq!(state.missing(), []);
+        assert_eq!(hold(&state), (!gone).then_some(HoldCode::Implausible));
+    }
+}
+
+/// What is unproven shows that an attempt is there only if it is the very lease that the record knows.
+#[test]
+fn a_copy_does_not_stand_in_for_its_attempt() {
+    for (id, unproven, missing) in [("l-0", true, 0), ("other", true, 1), ("other", false, 0)] {
+        let (_, mut state) = ten();
+        let mut all = holds(&state, 0..10);
+        (all[0].lease, all[0].site.unproven) = (lease(id), unproven);
+        complete(&mut state, all, LATER);
+        assert_eq!(state.missing().len(), missing, "{id} {unproven}");
     }
 }

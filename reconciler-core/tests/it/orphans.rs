@@ -141,3 +141,11 @@ fn an_update_does_not_wait_for_a_name_that_is_taken() {
         assert_eq!(changes.contains(&(web.clone(), RolloutChange::End)), over, "{name:?}");
     }
 }
+
+#[test]
+fn an_orphan_that_is_recalled_is_known_without_a_listing() {
+    let (_, mut state) = fleet(3);
+    state.recall_orphans([(provider(), stray(false))]);
+    let known: Vec<_> = state.group(&group("web")).expect("the group").orphans().collect();
+    assert_eq!(known, [(&provider(), &stray(false))]);
+}

@@ -14,7 +14,9 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::fleet::{T0, at, group, in_stage, lease, shape_with, slot, stage, state};
+use crate::fleet::{
+    T0, at, fleet, group, in_stage, lease, node_spec, shape_with, slot, stage, state,
+};
 
 pub(crate) fn policy(surge: u32, unavailable: u32) -> Policy {
     let update = UpdatePolicy {
@@ -310,4 +312,14 @@ fn a_fact_is_about_its_attempt_alone() {
     assert!(record.is_ready());
     let other = AttemptId { ordinal: AttemptOrdinal::new(9), ..candidate };
     assert_eq!(exited(&mut state, other), Verdict::Stale);
+}
+
+#[test]
+fn a_candidate_serves_as_its_revision_from_its_promotion_on() {
+    let mut state = fleet("web-0 #1 v1 dormant\nbeside web-0 #2 v2 dormant");
+    let promoted = Fact::Decided { slot: slot("web-0"), transition: Transition::Promote };
+    assert_eq!(state.fold(promoted, T0), Verdict::Applied);
+    let [old, new] = ["v1", "v2"].map(|image| node_spec(image).revision());
+    let serving = state.group(&group("web")).expect("the group").serving_beside(old);
+    assert_eq!(serving.map(|prior| prior.revision), Some(new));
 }

@@ -5,12 +5,13 @@ use reconciler_core::{
     effect::Listing,
     id::{Generation, Uuid},
     limits,
+    observed::{ClusterState, Rollout},
     reconcile::standing,
     time::Millis,
 };
 
 use crate::{
-    fleet::{RUN, T0, group, node_spec, powered, slot},
+    fleet::{RUN, T0, at, fleet, group, lines, node_spec, powered, slot},
     rollout::policy,
     rollout_ends::run,
     world::{Fate, World},
@@ -118,5 +119,32 @@ fn an_update_does_not_fail_for_an_orphan() {
         assert!(world.state.rollout(&group("web")).is_some_and(|update| update.deadline.is_none()));
         world.list(Listing::Complete(world.inventory()));
         gets_through(&mut world);
+    }
+}
+
+/// Nothing but an update with these facts.
+fn updating(facts: &str) -> ClusterState {
+    fleet(&format!("update web target={} patience=900 {facts}", node_spec("v2").revision()))
+}
+
+/// R175: however late the clock is read.
+#[test]
+fn an_update_comes_up_for_decision_from_its_deadline_on() {
+    for (now, due) in [(899, false), (900, true), (901, true)] {
+        let mut state = updating("deadline=+900");
+        state.mark_due(at(now));
+        assert_eq!(state.take_dirty().contains(&slot("web-0")), due, "{now}");
+    }
+}
+
+#[test]
+fn takeovers_are_written_down_only_where_there_were_any() {
+    for takeovers in [0, 1] {
+        let state = updating(&format!("takeovers={takeovers}"));
+        assert_eq!(lines(&state).concat().contains("takeovers="), takeovers > 0);
+        let update = state.rollout(&group("web")).expect("an update");
+        let written = serde_json::to_string(update).expect("written");
+        assert_eq!(written.contains("respite"), takeovers > 0);
+        assert_eq!(serde_json::from_str::<Rollout>(&written).expect("read"), *update);
     }
 }

@@ -309,3 +309,14 @@ fn only_who_never_served_turns_an_update_back() {
         assert_eq!(failing(&state), first.map(slot), "serves: {serves}");
     }
 }
+
+/// Within one revision the probes stay as they are declared now.
+#[test]
+fn only_another_revision_comes_back_with_its_probes() {
+    let (name, then, now) = (group("web"), probed(&[ProbeKind::Liveness]), Policy::default());
+    let back = Compensation::of(&name, &web(1, 2, "v1", &then), &ClusterState::default());
+    for (image, kept) in [("v1", &now), ("v2", &then)] {
+        let restored = back.restored(&name, &web(2, 3, image, &now)).expect("a shape");
+        assert_eq!(restored.group(&name).expect("the group").policy.probes, kept.probes, "{image}");
+    }
+}

@@ -3,7 +3,7 @@
 use reconciler_core::{
     desired::{ClusterShape, Policy},
     effect::{Action, CommandKind, EffectOutcome, EffectReport, Listing, Look, OwnedLease},
-    fold::{Fact, Verdict},
+    fold::{Fact, Returned, Transition, Verdict},
     hold::{Hold, HoldCode},
     id::{AttemptId, AttemptOrdinal, Fence, ProviderName, StepId, Uuid},
     observed::{ClusterState, NodeRecord, Side, StageName},
@@ -215,4 +215,26 @@ fn a_copy_of_an_attempt_is_left_alone() {
         let web = state.group(&group("web")).unwrap();
         assert_eq!((web.strays(), web.held(), web.seconds()), (1, 0, 0));
     }
+}
+
+/// C9: only an earlier attempt comes back, into the free place beside the present one; the others stay known.
+#[test]
+fn earlier_attempts_come_back_one_at_a_time() {
+    let shape = shape(&[("web", 1)]);
+    let record = third(&shape, "web-0");
+    let mut state = state([record.clone()]);
+    list(&mut state, provider(), vec![of(&record, 1, "old-1"), of(&record, 2, "old-2")], 10);
+    let wanted = shape.group(&group("web")).expect("the group");
+    let back = |ordinal| {
+        let spec = shape.stamp(wanted, slot("web-0"), record.born, AttemptOrdinal::new(ordinal));
+        Transition::ComeBack(Box::new(Returned { spec, lease: lease(&format!("old-{ordinal}")) }))
+    };
+    let mut fold =
+        |transition| state.fold(Fact::Decided { slot: slot("web-0"), transition }, at(20));
+    assert_eq!(fold(Transition::Beside(Box::new(back(1)))), Verdict::Illegal);
+    assert_eq!(fold(back(3)), Verdict::Illegal);
+    assert_eq!(fold(back(1)), Verdict::Applied);
+    assert_eq!(fold(back(2)), Verdict::Illegal);
+    let left: Vec<_> = state.group(&group("web")).expect("the group").orphans().collect();
+    assert_eq!(left, [(&provider(), &of(&record, 2, "old-2"))]);
 }
