@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GateError, GroupKind, ShapeError, find_cycle},
+    desired::{ClusterShape, GateCondition, GateError, GroupKind, Power, ShapeError, find_cycle},
     effect::CommandKind,
     id::{Fence, GroupId, PlanSerial},
     observed::{Side, StageName},
@@ -14,7 +14,10 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::fleet::{Gated, T0, at, command_of, gated, group, in_stage, kinds, slot, stage, state};
+use crate::fleet::{
+    Gated, T0, at, command_of, gated, group, in_stage, kinds, node_spec, powered, slot, stage,
+    state,
+};
 use crate::laws_single::records;
 use crate::world::{Fate, World};
 
@@ -330,4 +333,23 @@ proptest! {
         steps.sort();
         prop_assert_eq!(sent, steps);
     }
+}
+
+/// R167, R168: a step follows those of another group only where it has to wait for them.
+#[test]
+fn only_what_waits_has_an_edge_to_another_group() {
+    use CommandKind::{CancelBootstrap, CreateLease};
+    let mut world = World::new(chain([1, 1, 0]), T0);
+    let _log = run(&mut world);
+    let waiting = |target: &ClusterShape, name: &str| {
+        let steps = plan(&world, target).steps.into_iter().filter(|step| step.slot == slot(name));
+        let steps = steps.filter(|step| step.after.iter().any(|key| key.slot != step.slot));
+        steps.map(|step| command_of(step.action)).collect::<Vec<_>>()
+    };
+    let newer =
+        world.shape.with_specs(["app", "db"].map(|name| (group(name), node_spec("v2").into())));
+    assert_eq!(waiting(&newer, "app-0"), [CancelBootstrap, CreateLease]);
+    assert_eq!(waiting(&chain([0; 3]), "db-0"), [CancelBootstrap]);
+    let alone = powered(&world.shape, "app", |power| power.switched(true));
+    assert!(waiting(&powered(&alone, "db", Power::anew), "db-0").is_empty());
 }

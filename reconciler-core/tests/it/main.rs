@@ -40,6 +40,8 @@ mod laws;
 mod laws_single;
 mod listings;
 mod machine;
+mod midway;
+mod midway_told;
 mod model;
 mod moments;
 mod operator;

@@ -10,6 +10,7 @@ use reconciler_core::{
     hold::HoldCode,
     id::{AttemptOrdinal, SessionId},
     observed::{AgentNews, Endpoint, Handle, ProbeVerdict, StageName},
+    reconcile::Rung,
     redact::Redacted,
     time::Millis,
 };
@@ -214,4 +215,25 @@ fn counsel_has_its_words() {
     for (class, certainty, want) in rows {
         assert_eq!(told(class, certainty), want, "{class:?}");
     }
+}
+
+/// P7: not every wait without an end is a hold, and one that time ends is neither.
+#[test]
+fn a_wait_is_told_from_a_hold() {
+    let sort = |rung: Rung| (rung.is_hold(), rung.is_open_ended());
+    assert_eq!(sort(Rung::GroupHeld(HoldCode::UpdateStalled)), (true, true));
+    assert_eq!(sort(Rung::UpdatePaused), (false, true));
+    assert_eq!(sort(Rung::Settling), (false, false));
+    assert!(Rung::Held(HoldCode::CrashLoop, Redacted::default()).is_hold());
+}
+
+/// P7: what is there beyond what is wanted is told with its numbers.
+#[test]
+fn what_is_too_much_is_told_in_numbers() {
+    assert_eq!(
+        Rung::Overshoot { owning: 2, orphans: 1, count: 3 }.to_string(),
+        "would be one too many: 2 with a record and 1 without one exist, 3 are wanted"
+    );
+    let back = Rung::CameBack(AttemptOrdinal::new(4));
+    assert_eq!(back.to_string(), "serves; what attempt 4 had is there again, and goes");
 }

@@ -1,0 +1,117 @@
+//! What a plan and an outlook say of an update that is under way (R170, P3, P7).
+
+use std::collections::BTreeSet;
+
+use reconciler_core::{
+    desired::{ProbeKind, UpdateMode},
+    effect::CommandKind,
+    hold::HoldCode,
+    observed::{ClusterState, DeleteReason, StageName},
+    plan::Scope,
+    reconcile::{RolloutChange, Rung, WaitsFor, Why, outlook, reconcile},
+    redact::Redacted,
+};
+
+use crate::{
+    fleet::{T0, command_of, powered, slot, stage, state, with},
+    midway::{behind, changed, hold, node, paused, updating},
+    plan_steps::plan_of,
+    probes::probed,
+    rollout::{beside, nodes, policy, web, with as update},
+};
+
+use StageName::{BootstrapRunning, Destroyed, Dormant, EndpointKnown, Failed, New};
+
+/// P3: under a pause a node is replaced only by a candidate that is still there.
+#[test]
+fn a_paused_update_replaces_nothing_by_a_candidate_that_is_gone() {
+    let [old, new] = ["v1", "v2"].map(|image| web(1, 1, image, &policy(1, 0)));
+    for (name, changes) in [(BootstrapRunning, 1), (Destroyed, 0)] {
+        let both = beside(node(&old, "web-0", Dormant), &new, 2, stage(name));
+        let plan = plan_of(&paused(updating([both], &new)), &new, Scope::All, T0);
+        assert_eq!(plan.changes.len(), changes, "{name:?}");
+    }
+}
+
+/// P3: a plan says that it ends a pause where there is one, and only there.
+#[test]
+fn a_third_revision_ends_a_pause() {
+    let [old, new, third] = ["v1", "v2", "v3"].map(|image| web(1, 1, image, &policy(0, 1)));
+    let why = |state: &ClusterState| plan_of(state, &third, Scope::All, T0).changes[0].why;
+    let state = updating([node(&old, "web-0", Dormant)], &new);
+    assert_eq!(why(&state), "what a node of its group is has changed");
+    assert_eq!(why(&paused(state)), "another revision is wanted, which ends the pause");
+}
+
+/// R170: of several nodes it is said how they give way.
+#[test]
+fn an_impact_names_its_mode() {
+    for (mode, how) in
+        [(UpdateMode::Rolling, "a few at a time"), (UpdateMode::Recreate, "all at once")]
+    {
+        let way = update(|update| update.mode = mode);
+        let state = state(nodes(&[Dormant; 2], "v1", &way));
+        let said = plan_of(&state, &web(2, 2, "v2", &way), Scope::All, T0).impacts[0].summary();
+        assert!(said.starts_with(&format!("replaces 2 {how}:")), "{said}");
+    }
+}
+
+/// R170: a slot that waits at a gate before and after is not replaced, whichever revision it waits with.
+#[test]
+fn who_only_waits_on_is_not_replaced() {
+    let [old, new] = ["v1", "v2"].map(|image| behind(1, image, &policy(0, 1)));
+    let shut = powered(&new, "db", |power| power.switched(true));
+    let plan = plan_of(&state([node(&old, "web-0", New)]), &shut, Scope::All, T0);
+    assert_eq!((plan.blocked.len(), plan.impacts), (1, vec![]));
+}
+
+/// R170: a node that is held at its revision takes nothing off those that are replaced.
+#[test]
+fn who_is_replaced_beside_a_held_node_counts() {
+    let mut records = nodes(&[BootstrapRunning; 2], "v1", &policy(0, 1));
+    records[0].hold = Some(hold(HoldCode::Unrecognised));
+    let both = BTreeSet::from(["web-0", "web-1"].map(slot));
+    let plan = plan_of(&state(records), &web(2, 2, "v2", &policy(0, 1)), Scope::Slots(&both), T0);
+    assert_eq!((plan.blocked.len(), plan.impacts[0].replaced), (1, 1));
+}
+
+/// P3: in a plan an old node passes its own probes, also where the target declares none.
+#[test]
+fn a_plan_answers_the_probes_of_an_old_node() {
+    let old = web(1, 1, "v1", &probed(&ProbeKind::ALL));
+    let new = web(2, 1, "v2", &probed(&[]));
+    let state = paused(updating([node(&old, "web-0", EndpointKnown)], &new));
+    let plan = plan_of(&state, &new, Scope::All, T0);
+    let steps: Vec<_> = plan.steps.iter().map(|step| command_of(step.action)).collect();
+    assert_eq!(steps, [CommandKind::StartBootstrap, CommandKind::BootstrapConvergenceObserved]);
+}
+
+/// P7: a slot whose node moves is told by that, though its candidate waits for a person.
+#[test]
+fn a_held_candidate_does_not_speak_for_a_node_that_moves() {
+    let [old, new] = ["v1", "v2"].map(|image| web(1, 1, image, &policy(1, 0)));
+    let mut both = beside(node(&old, "web-0", Failed), &new, 2, stage(New));
+    both.second.as_mut().expect("a candidate").record.hold = Some(hold(HoldCode::Unrecognised));
+    let state = updating([both], &new);
+    let rows = outlook(&state, &new, &reconcile(&state, &new, T0), T0).outstanding;
+    let whys: Vec<_> = rows.into_iter().map(|row| row.why).collect();
+    assert_eq!(whys, [Why::Rung(Rung::BeginDelete(DeleteReason::Failed))]);
+}
+
+/// P7, R172: liveness is awaited of new nodes that are not held; once the update has stalled, no time ends that wait.
+#[test]
+fn an_outlook_names_whose_liveness_is_awaited() {
+    let [old, new] = ["v1", "v2"].map(|image| web(1, 3, image, &probed(&[ProbeKind::Liveness])));
+    let awaited = |state: &ClusterState| {
+        let rows = outlook(state, &new, &reconcile(state, &new, T0), T0).outstanding.into_iter();
+        let rows = rows.filter(|row| matches!(row.why, Why::Rung(Rung::AwaitProbe(..))));
+        rows.map(|row| (row.slot, row.count, row.waits_for)).collect::<Vec<_>>()
+    };
+    let held =
+        with(node(&new, "web-1", Dormant), |one| one.hold = Some(hold(HoldCode::Unrecognised)));
+    let records = [node(&new, "web-0", Dormant), held, node(&old, "web-2", Dormant)];
+    let state = updating(records, &new);
+    assert_eq!(awaited(&state), [(Some(slot("web-0")), 1, WaitsFor::Itself)]);
+    let fails = RolloutChange::Fail { code: HoldCode::UpdateStalled, text: Redacted::default() };
+    assert_eq!(awaited(&changed(state, fails)), [(Some(slot("web-0")), 1, WaitsFor::Person)]);
+}
