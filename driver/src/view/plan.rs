@@ -330,6 +330,7 @@ impl StepView {
             slot: key.slot,
             attempt: AttemptId { ordinal: key.ordinal, uuid: self.attempt },
             action: key.action,
+            repeat: key.repeat,
             after: after.collect::<Result<_, _>>()?,
             requires: self.requires.parse().map_err(|_bad| wrong("requires"))?,
             brings: self.brings.parse().map_err(|_bad| wrong("brings"))?,

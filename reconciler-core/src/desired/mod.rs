@@ -13,6 +13,7 @@ mod secret;
 mod shape;
 pub(crate) mod terse;
 mod update;
+mod waiters;
 
 pub use gate::{GateCondition, GateError, Gates, find_cycle};
 pub use group::{
@@ -28,3 +29,4 @@ pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 pub use shape::{ClusterShape, ShapeError};
 pub use update::{Amount, OnFailure, UpdateMode, UpdatePolicy};
+pub(crate) use waiters::Waiters;

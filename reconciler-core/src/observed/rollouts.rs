@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     id::{GroupId, LogicalNodeId, RevisionDigest},
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 impl ClusterState {
@@ -30,11 +30,15 @@ impl ClusterState {
         rollout.paused.then_some(Freeze::Paused)
     }
 
-    /// True while the update of a group waits for the liveness probe of a node that serves: it may fail yet.
+    /// True while the update of a group may fail yet although its nodes serve: it waits for a liveness probe, or for the
+    /// end of their observation.
     pub fn is_on_trial(&self, group: &GroupId) -> bool {
-        self.rollout(group).is_some_and(|rollout| {
-            self.group(group).is_some_and(|state| state.on_trial_at(rollout.target) > 0)
-        })
+        let Some((rollout, state)) = self.rollout(group).zip(self.group(group)) else {
+            return false;
+        };
+        let policy = state.records().next().map(|record| &record.policy);
+        let observes = policy.is_some_and(|policy| policy.update.observation > Millis::ZERO);
+        state.on_trial_at(rollout.target) > 0 || (observes && state.ready_at(rollout.target) > 0)
     }
 
     /// Every update under way, in the order of the groups.

@@ -16,34 +16,35 @@ pub struct StepKey {
     pub slot: LogicalNodeId,
     /// Which of its attempts.
     pub ordinal: AttemptOrdinal,
-    /// What is done to it; within one attempt a predicted step succeeds at once, so it never comes twice.
+    /// What is done to it.
     pub action: ActionKind,
+    /// How often the plan did that to it before: a node that begins anew and then gives way is stopped twice.
+    pub repeat: u8,
 }
 
 /// What a step's name says, borrowed; orders as the name does.
-pub(super) type KeyRef<'a> = (&'a LogicalNodeId, AttemptOrdinal, ActionKind);
+pub(super) type KeyRef<'a> = (&'a LogicalNodeId, AttemptOrdinal, ActionKind, u8);
 
 impl StepKey {
     pub(super) const fn parts(&self) -> KeyRef<'_> {
-        (&self.slot, self.ordinal, self.action)
+        (&self.slot, self.ordinal, self.action, self.repeat)
     }
 
     pub(super) fn push(&self, out: &mut String) {
-        push_key(out, &self.slot, self.ordinal, self.action);
+        push_key(out, self.parts());
     }
 }
 
-pub(super) fn push_key(
-    out: &mut String,
-    slot: &LogicalNodeId,
-    ordinal: AttemptOrdinal,
-    action: ActionKind,
-) {
+pub(super) fn push_key(out: &mut String, (slot, ordinal, action, repeat): KeyRef<'_>) {
     slot.push(out);
     out.push('.');
     push_num(out, ordinal.get());
     out.push('.');
     out.push_str(action.as_str());
+    if repeat > 0 {
+        out.push('+');
+        push_num(out, repeat.into());
+    }
 }
 
 impl fmt::Display for StepKey {
@@ -60,10 +61,12 @@ impl FromStr for StepKey {
         let rule =
             "it must be a slot, an attempt's number and an action, such as web-0.1.CreateLease";
         let bad = || IdError { what: "step", text: text.to_string(), rule };
-        let (rest, action) = text.rsplit_once('.').ok_or_else(bad)?;
+        let (rest, repeat) = text.split_once('+').unwrap_or((text, "0"));
+        let repeat = repeat.parse().map_err(|_bad| bad())?;
+        let (rest, action) = rest.rsplit_once('.').ok_or_else(bad)?;
         let (slot, ordinal) = rest.rsplit_once('.').ok_or_else(bad)?;
         let ordinal = ordinal.parse().map_err(|_bad| bad())?;
         let action = ActionKind::from_name(action).ok_or_else(bad)?;
-        Ok(Self { slot: slot.parse()?, ordinal: AttemptOrdinal::new(ordinal), action })
+        Ok(Self { slot: slot.parse()?, ordinal: AttemptOrdinal::new(ordinal), action, repeat })
     }
 }

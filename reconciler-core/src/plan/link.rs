@@ -34,16 +34,23 @@ fn link(steps: &mut [PlanStep]) {
     // Stable: within a slot the order stays that of the projection.
     places.sort_by_key(|at| steps.get(*at).map(|step| &step.slot));
     rearrange(steps, places);
-    let mut rest = steps;
-    while let [before, others @ ..] = rest {
-        if let Some(step) = others.first_mut().filter(|step| step.slot == before.slot) {
-            if leads_to(before.action, step.action) {
-                step.after = After::default();
+    for of_slot in steps.chunk_by_mut(|one, other| one.slot == other.slot) {
+        for at in 1..of_slot.len() {
+            if let (earlier, [step, ..]) = of_slot.split_at_mut(at) {
+                follow(step, earlier);
             }
-            step.after.insert(before.key());
         }
-        rest = others;
     }
+}
+
+fn follow(step: &mut PlanStep, earlier: &[PlanStep]) {
+    let same = earlier.iter().rfind(|it| (it.action, it.attempt) == (step.action, step.attempt));
+    step.repeat = same.map_or(0, |same| same.repeat.saturating_add(1));
+    let Some(before) = earlier.last() else { return };
+    if leads_to(before.action, step.action) {
+        step.after = After::default();
+    }
+    step.after.insert(before.key());
 }
 
 /// Brings to each place the step from the one that `sources` names for it. A step is large, so no second list is made.

@@ -7,7 +7,7 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::{after::After, key::StepKey, step::PlanStep};
 use crate::{
-    desired::{ClusterShape, GateCondition, HookPoint, RunNodeGroupSpec},
+    desired::{ClusterShape, GateCondition, HookPoint, RunNodeGroupSpec, Waiters},
     effect::{ActionKind, CommandKind},
     id::GroupId,
     limits,
@@ -27,22 +27,23 @@ enum Opens {
 
 /// The steps of a plan so far that may open a gate, by group.
 #[derive(Debug)]
-pub(super) struct Openers {
-    /// True if any group waits for another: without gates nothing needs to be remembered.
-    gated: bool,
+pub(super) struct Openers<'a> {
+    /// Who waits for whom: without gates nothing needs to be remembered.
+    waiters: Waiters<'a>,
     steps: BTreeMap<(GroupId, Opens), Vec<StepKey>>,
 }
 
-impl Openers {
-    /// No step was taken on the way to `target` yet.
-    pub(super) fn new(target: &ClusterShape) -> Self {
-        let gated = target.groups().any(|group| !group.policy.after.is_empty());
-        Self { gated, steps: BTreeMap::new() }
+impl<'a> Openers<'a> {
+    /// No step was taken on the way from `base` to `target` yet.
+    pub(super) fn new(base: &'a ClusterShape, target: &'a ClusterShape) -> Self {
+        let dropped = base.groups().filter(|spec| target.group(&spec.group).is_none());
+        let gates = target.groups().chain(dropped).map(|spec| (&spec.group, &spec.policy.after));
+        Self { waiters: Waiters::of(gates), steps: BTreeMap::new() }
     }
 
     /// Notes a step that was taken.
     pub(super) fn note(&mut self, step: &PlanStep) {
-        if !self.gated {
+        if self.waiters.is_empty() {
             return;
         }
         let ActionKind::Command(command) = step.action else { return };
@@ -66,7 +67,7 @@ impl Openers {
         kind: ActionKind,
         target: &ClusterShape,
     ) -> After {
-        if !self.gated {
+        if self.waiters.is_empty() {
             return After::default();
         }
         let mut after = Vec::new();
@@ -99,8 +100,9 @@ impl Openers {
         }
         let rests = |spec: &Arc<RunNodeGroupSpec>| goes.is_none() && spec.power.is_off(slot.index);
         if ends && target.wanted(slot).is_none_or(rests) {
-            for spec in target.groups().filter(|spec| spec.policy.after.contains_key(&slot.group)) {
-                add(&spec.group, Opens::Gone);
+            let ended = |name: &GroupId| self.steps.contains_key(&(name.clone(), Opens::Gone));
+            for name in self.waiters.nearest(&slot.group, ended) {
+                add(name, Opens::Gone);
             }
         }
         after.sort();

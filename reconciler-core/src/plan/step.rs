@@ -105,6 +105,8 @@ pub struct PlanStep {
     pub attempt: AttemptId,
     /// What it does.
     pub action: ActionKind,
+    /// How often the plan did that to its attempt before.
+    pub repeat: u8,
     /// Keys of the steps that must have succeeded first, sorted.
     pub after: After,
     /// How the attempt must stand before it, with nothing under way.
@@ -124,11 +126,12 @@ pub struct PlanStep {
 impl PlanStep {
     /// Its name, unique within the plan.
     pub fn key(&self) -> StepKey {
-        StepKey { slot: self.slot.clone(), ordinal: self.attempt.ordinal, action: self.action }
+        let (slot, ordinal, action, repeat) = self.key_parts();
+        StepKey { slot: slot.clone(), ordinal, action, repeat }
     }
 
     pub(super) const fn key_parts(&self) -> KeyRef<'_> {
-        (&self.slot, self.attempt.ordinal, self.action)
+        (&self.slot, self.attempt.ordinal, self.action, self.repeat)
     }
 
     /// The key by which a provider recognises this request; it follows from attempt, action and session.
@@ -159,7 +162,7 @@ impl PlanStep {
         out.push_str(",\"attempt\":\"");
         self.attempt.uuid.push(out);
         out.push_str(&frame.middle);
-        push_key(out, &self.slot, self.attempt.ordinal, self.action);
+        push_key(out, self.key_parts());
         out.push_str(&frame.end);
     }
 
@@ -176,7 +179,7 @@ impl PlanStep {
             members.text_if_any("inverse", self.inverse.map(CommandKind::as_str));
             members.plain("key", |out| {
                 let start = out.len();
-                push_key(out, &self.slot, self.attempt.ordinal, self.action);
+                push_key(out, self.key_parts());
                 key = start..out.len();
             });
             members.plain("requires", |out| self.requires.push(out));

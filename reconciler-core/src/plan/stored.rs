@@ -241,6 +241,7 @@ fn read_step(canon: &Canon, revisions: &[RevisionDigest]) -> Result<PlanStep, St
     Ok(PlanStep {
         attempt: AttemptId { ordinal: key.ordinal, uuid: parsed(canon, "attempt")? },
         action: key.action,
+        repeat: key.repeat,
         slot: key.slot,
         after: after.collect::<Result<_, _>>()?,
         requires: parsed(canon, "requires")?,

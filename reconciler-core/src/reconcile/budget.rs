@@ -122,27 +122,33 @@ impl Budget {
         self.replace = outdated.map(|record| record.slot.index).collect();
     }
 
+    /// True if a node that serves gives way in this pass.
+    pub(super) fn moves(&self) -> bool {
+        self.mode == UpdateMode::Rolling && self.turns().next().is_some()
+    }
+
     /// The indices that have a turn now.
     pub(super) fn turns(&self) -> impl Iterator<Item = u32> {
         self.replace.iter().chain(&self.beside).copied()
     }
 
-    /// How a node of another revision gives way.
-    pub(super) fn turn(&self, record: &NodeRecord) -> Turn {
+    /// How a node of another revision gives way; in a slot that is `off` nothing is started, so nothing has to follow.
+    pub(super) fn turn(&self, record: &NodeRecord, off: bool) -> Turn {
         let index = record.slot.index;
         if self.keeps {
             return Turn::Waits;
         }
         let beside = self.beside.binary_search(&index).is_ok();
         let stays = self.unfollowed || self.occupied.binary_search(&index).is_ok();
-        if stays && record.may_own() && !beside {
+        let missed = if off { record.may_run() } else { record.may_own() };
+        if stays && missed && !beside {
             return Turn::Waits;
         }
         if self.mode == UpdateMode::Recreate {
             return Turn::Goes;
         }
         if beside {
-            return Turn::Beside;
+            return if off { Turn::Goes } else { Turn::Beside };
         }
         let serves = record.is_ready() || record.second.is_some();
         if !serves || self.replace.binary_search(&index).is_ok() { Turn::Goes } else { Turn::Waits }

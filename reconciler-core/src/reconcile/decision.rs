@@ -116,6 +116,10 @@ impl<'a> GroupContext<'a> {
             context.budget =
                 Some(Budget::of(state, spec, freeze, context.passage, unfollowed, now));
         }
+        // An update and a restart would each take the one node that may be missing.
+        if context.budget.as_ref().is_some_and(Budget::moves) {
+            context.turns = 0;
+        }
         if let Some(state) = state.filter(|_| context.hold.is_none()) {
             context.returned = returned::of(state, desired.uuid);
         }

@@ -4,13 +4,13 @@
 //! the wanted revision count. What has run before needs no more than it had, and is content with any.
 //! A node of a service that is repaired has been let through before, and waits for no job again.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::sync::Arc;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{ClusterShape, GateCondition, Gates, GroupKind, RunNodeGroupSpec},
+    desired::{ClusterShape, GateCondition, Gates, GroupKind, RunNodeGroupSpec, Waiters},
     id::{GroupId, RevisionDigest},
     observed::{ClusterState, GroupState, NodeRecord},
 };
@@ -129,10 +129,12 @@ pub(super) fn lacking(
     as_wanted: bool,
 ) -> impl Iterator<Item = Lack> {
     let lack = move |(on, condition): (&GroupId, &GateCondition)| {
-        let wanted = desired.group(on)?;
+        let wanted = desired.group(on).filter(|wanted| wanted.count != 0)?;
         let seen = observed.group(on).map(AsRef::as_ref);
         let only = as_wanted.then_some(wanted.revision);
-        let have = seen.map_or(0, |seen| reached(seen, *condition, only));
+        let have = seen.map_or(0, |seen| {
+            reached(seen, *condition, only).saturating_sub(surplus(seen, wanted, *condition, only))
+        });
         (have < wanted.count).then(|| Lack {
             group: on.clone(),
             condition: *condition,
@@ -176,6 +178,22 @@ fn reached(seen: &GroupState, condition: GateCondition, only: Option<RevisionDig
     }
 }
 
+/// How many of those are beyond the count: what is about to go opens no gate.
+fn surplus(
+    seen: &GroupState,
+    wanted: &RunNodeGroupSpec,
+    condition: GateCondition,
+    only: Option<RevisionDigest>,
+) -> u32 {
+    let there = seen.records_from(wanted.count).filter(|record| match condition {
+        GateCondition::Started => record.is_started(),
+        GateCondition::Ready => record.is_ready(),
+        GateCondition::Completed => record.is_completed(),
+    });
+    let counted = there.filter(|record| only.is_none_or(|only| record.revision == only));
+    u32::try_from(counted.count()).unwrap_or(u32::MAX)
+}
+
 /// True if the wanted revision of a group was let through its gates before.
 fn has_passed(observed: &ClusterState, spec: &RunNodeGroupSpec) -> bool {
     let Some(seen) = observed.group(&spec.group) else { return false };
@@ -191,25 +209,26 @@ fn has_passed(observed: &ClusterState, spec: &RunNodeGroupSpec) -> bool {
 }
 
 /// The groups that wait for `group` and of which something that is to go or to rest may still run: they end first (R168).
+///
+/// Who waits through a group of which nothing is to end, such as a completed job, is among them.
 pub(super) fn dependents(
     observed: &ClusterState,
     desired: &ClusterShape,
     group: &GroupId,
 ) -> Arc<[GroupId]> {
-    let own = observed.group(group).and_then(|seen| gates_of(desired, group, seen));
-    let waits = |(name, seen): (&GroupId, &Arc<GroupState>)| {
-        let after = gates_of(desired, name, seen)?;
-        // Two groups whose declarations crossed while they were changed must not wait for each other.
-        let crossed = || own.is_some_and(|own| own.contains_key(name));
+    let gates =
+        observed.groups().filter_map(|(name, seen)| Some((name, gates_of(desired, name, seen)?)));
+    let waiters = Waiters::of(gates);
+    let runs = |name: &GroupId| {
         let spec = desired.group(name);
-        let runs = || {
+        observed.group(name).is_some_and(|seen| {
             seen.runs_beyond(spec.map_or(0, |spec| spec.count))
                 || spec.is_some_and(|spec| seen.runs_though_off(spec))
-        };
-        let first = after.contains_key(group) && !crossed() && runs();
-        first.then(|| name.clone())
+        })
     };
-    observed.groups().filter_map(waits).collect::<Vec<_>>().into()
+    // Groups whose declarations crossed while they were changed must not wait for each other.
+    let one_way = |name: &&GroupId| waiters.nearest(name, |other| other == group).is_empty();
+    waiters.nearest(group, runs).into_iter().filter(one_way).cloned().collect()
 }
 
 /// The gates of a group: as declared, or, where it is no longer, as its nodes were told.

@@ -217,7 +217,8 @@ fn begins_delete(
         return None;
     }
     let Some(wanted) = wanted else {
-        if record.may_run() && !group.dependents().is_empty() {
+        // The records of a group that is no longer declared are all that knows its gates.
+        if (record.may_run() || group.desired.is_none()) && !group.dependents().is_empty() {
             let rung = Rung::Dependents(Arc::clone(group.dependents()));
             return unresolved(record, now).or_else(|| Some(wait(rung, None)));
         }

@@ -9,6 +9,7 @@ use core::fmt;
 use super::{
     budget::young,
     converged::group_converged,
+    gates::lacks,
     pass::ReconcilePlan,
     probes,
     reason::{Reason, Rung},
@@ -102,7 +103,7 @@ pub fn outlook(
     for name in declared.chain(gone) {
         let seen = observed.group(name).map(AsRef::as_ref);
         let wanted = desired.group(name).map(AsRef::as_ref);
-        let sight = Group { name, seen, wanted, observed, now };
+        let sight = Group { name, seen, wanted, observed, desired, now };
         outlook.outstanding.extend(sight.outstanding(plan));
     }
     outlook.outstanding.sort_by(|a, b| (&a.group, &a.slot).cmp(&(&b.group, &b.slot)));
@@ -115,6 +116,7 @@ struct Group<'a> {
     seen: Option<&'a GroupState>,
     wanted: Option<&'a RunNodeGroupSpec>,
     observed: &'a ClusterState,
+    desired: &'a ClusterShape,
     now: Timestamp,
 }
 
@@ -133,11 +135,8 @@ impl Group<'_> {
         let quiet = |slot: &LogicalNodeId| of(&plan.reasons, slot).is_none();
         let beside = self.of_group(&plan.second_reasons).filter(|(slot, _)| quiet(slot));
         for (slot, reason) in self.of_group(&plan.reasons).chain(beside) {
-            let rung = if self.rests_outdated(slot, &reason.rung) {
-                &Rung::UpdatePaused
-            } else {
-                &reason.rung
-            };
+            let kept = self.rests_outdated(slot, &reason.rung);
+            let rung = kept.as_ref().unwrap_or(&reason.rung);
             let second = of(&plan.second_reasons, slot).map(|second| &second.rung);
             let second = second.filter(|second| self.speaks_for(second, rung));
             self.add(&mut rows, slot, second.unwrap_or(rung));
@@ -148,6 +147,9 @@ impl Group<'_> {
         }
         if on_trial {
             self.add_trials(&mut rows);
+            if rows.is_empty() {
+                rows.push(self.about(Why::Rung(Rung::Observing), WaitsFor::Itself, 1));
+            }
         }
         let orphans = self.seen.into_iter().flat_map(GroupState::orphans);
         let taking = orphans.filter(|(_, owned)| !owned.site.spent);
@@ -187,14 +189,15 @@ impl Group<'_> {
         }
     }
 
-    /// True for a node that rests as it is to, but at the revision that a paused update keeps it at.
-    fn rests_outdated(&self, slot: &LogicalNodeId, rung: &Rung) -> bool {
-        let record = self.seen.and_then(|seen| seen.record(slot.index));
-        let outdated = record.zip(self.wanted).is_some_and(|(record, wanted)| {
-            let paused = self.observed.freeze(self.name, wanted.revision) == Some(Freeze::Paused);
-            paused && record.revision != wanted.revision
-        });
-        matches!(rung, Rung::Off) && outdated
+    /// What keeps a node that rests as it is to at another revision: a pause of its update, or a gate.
+    fn rests_outdated(&self, slot: &LogicalNodeId, rung: &Rung) -> Option<Rung> {
+        let record = self.seen?.record(slot.index).filter(|_| matches!(rung, Rung::Off))?;
+        let wanted = self.wanted.filter(|wanted| wanted.revision != record.revision)?;
+        if self.observed.freeze(self.name, wanted.revision) == Some(Freeze::Paused) {
+            return Some(Rung::UpdatePaused);
+        }
+        let lacks = lacks(self.observed, self.desired, wanted);
+        (!lacks.is_empty()).then_some(Rung::Gate(lacks))
     }
 
     fn unobserved(&self) -> Option<Outstanding> {

@@ -31,7 +31,9 @@ pub(super) fn decide(
     };
     let (state, wanted) = (group.observed.group(&group.name)?, group.desired?);
     let waits = || {
-        let hindered = group.passage != Passage::Open || has_no_place(group, state, wanted);
+        let hindered = wanted.count_on() == 0
+            || group.passage != Passage::Open
+            || has_no_place(group, state, wanted);
         // A job takes as long as its work does.
         wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))
     };

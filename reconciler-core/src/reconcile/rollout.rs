@@ -2,7 +2,7 @@
 
 use alloc::{boxed::Box, format, string::String};
 
-use super::decision::GroupContext;
+use super::{budget::young, decision::GroupContext};
 use crate::{
     desired::{GroupKind, OnFailure, RunNodeGroupSpec},
     hold::HoldCode,
@@ -94,13 +94,25 @@ pub(super) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     let reached = ready.saturating_add(state.occupied());
     // The update is what tells the gates that its revision is new, so it lasts while they bar that.
     let through = reached >= serving(wanted) && !group.passage.bars_new();
-    if outdated == 0 && state.seconds() == 0 && through {
+    if outdated == 0 && state.seconds() == 0 && through && is_judged(known, state, wanted, now) {
         return Some(RolloutChange::End);
     }
     if ready > known.done {
         return Some(RolloutChange::Progress { done: ready, patience });
     }
     failed(known, state, wanted, now)
+}
+
+/// True if the way back may be forgotten: the last nodes were observed like all others, and in a group that is off
+/// some node had come up (R172).
+fn is_judged(
+    known: &Rollout,
+    state: &GroupState,
+    wanted: &RunNodeGroupSpec,
+    now: Timestamp,
+) -> bool {
+    let untried = wanted.count_on() == 0 && known.done == 0 && known.way_back(known.target).is_ok();
+    wanted.policy.kind == GroupKind::Job || (!untried && young(state, wanted, now) == 0)
 }
 
 /// How many nodes of a group are to serve: those of a job never do, nor those that are declared off.

@@ -33,17 +33,19 @@ pub(super) fn decide(
         .or_else(|| ladder::unresolved(record, now))
         .or_else(|| ladder::held_back(record, group, now))
         .or_else(|| probes::gives_up(record, group, now))
-        .or_else(|| promotes(present, second, group, now))
+        .or_else(|| promotes(second, group, now))
         .unwrap_or_else(|| ladder::next_step((record, Side::Second), group, now))
 }
 
-/// What a candidate of the slot should be; nothing where none is wanted.
+/// What a candidate of the slot should be; nothing where none is wanted, as in a slot that is switched off.
 fn candidate_of<'a>(
     present: &NodeRecord,
     group: &GroupContext<'a>,
 ) -> Option<&'a RunNodeGroupSpec> {
     let wanted = group.wanted(present.slot.index).map(AsRef::as_ref);
-    wanted.filter(|wanted| present.revision != wanted.revision)
+    wanted.filter(|wanted| {
+        present.revision != wanted.revision && !wanted.power.is_off(present.slot.index)
+    })
 }
 
 /// Nothing is left of the second attempt: it goes, waits, or begins anew.
@@ -116,12 +118,7 @@ fn begins_delete(
 
 /// The gates of a promotion in their order: joined, every probe passed, what it depends on still there, observed for
 /// long enough, and seen to run just now.
-fn promotes(
-    present: &NodeRecord,
-    second: &Second,
-    group: &mut GroupContext<'_>,
-    now: Timestamp,
-) -> Option<Decision> {
+fn promotes(second: &Second, group: &mut GroupContext<'_>, now: Timestamp) -> Option<Decision> {
     let record = &second.record;
     if record.deletion.is_some() {
         return None;
@@ -137,8 +134,7 @@ fn promotes(
         return Some(wait(probes::awaited(record, kind), None));
     }
     let proven = record.ready_since()?.after(record.policy.update.observation);
-    // Only a node that serves is worth keeping: beside one that rests, a candidate that waited would never be stopped.
-    if let Some(closed) = group.closed_to(record).filter(|_| present.is_ready()) {
+    if let Some(closed) = group.closed_to(record) {
         return Some(wait(closed, None));
     }
     if proven > now {

@@ -25,7 +25,8 @@ pub(super) fn takes(
     if record.revision == wanted.revision {
         return None;
     }
-    match group.budget.as_ref().map_or(Turn::Goes, |budget| budget.turn(record)) {
+    let off = wanted.power.is_off(record.slot.index);
+    match group.budget.as_ref().map_or(Turn::Goes, |budget| budget.turn(record, off)) {
         Turn::Goes => Some(Decision::Move(Transition::BeginDelete(DeleteReason::Replaced))),
         Turn::Beside => {
             let spec =

@@ -6,10 +6,12 @@ use proptest::prelude::*;
 use proptest::test_runner::Config;
 use reconciler_core::desired::RunNodeGroupSpec;
 use reconciler_core::effect::{CommandKind, FailureClass};
+use reconciler_core::plan::{Scope, StoredPlan};
 use reconciler_core::time::Millis;
 
 use crate::fleet::{T0, shape, slot};
 use crate::laws_single::{decide_the_same, journaled, records};
+use crate::plan_steps::plan_of;
 use crate::trace::{Asked, Input, apply, begin, input};
 use crate::world::{Fate, World};
 
@@ -56,8 +58,22 @@ proptest! {
         prop_assert_eq!(known, wanted);
         // What was off from its beginning never got a lease.
         let leased = records(&world.state).iter().filter(|r| r.stage.lease().is_some()).count();
-        prop_assert!(world.state.rollouts().next().is_none(), "a settled fleet updates nothing");
+        let rests = |name| world.shape.group(name).is_some_and(|spec| spec.count_on() == 0);
+        prop_assert!(world.state.rollouts().all(|(name, _)| rests(name)), "what runs is updated");
         prop_assert_eq!(world.things.len(), leased, "nothing leaks");
+    }
+
+    /// Whatever has happened there is a plan, and it is read back as it was made (D2, R79, R80).
+    #[test]
+    fn every_state_has_a_plan(inputs in prop::collection::vec((input(), 0_usize..6), 0..30)) {
+        let mut world = begin();
+        for (input, seconds) in &inputs {
+            crate::rollout_ends::run(&mut world, *seconds, |_, _| Fate::Succeed);
+            apply(&mut world, input);
+        }
+        let plan = plan_of(&world.state, &world.shape, Scope::All, world.now);
+        let read = StoredPlan::read(&plan.canonical(), plan.hash).map(|read| read.steps);
+        prop_assert_eq!(read, Ok(plan.steps));
     }
 
     /// The same trace gives the same world, record by record (R2, R74).

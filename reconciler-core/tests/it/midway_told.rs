@@ -69,7 +69,7 @@ fn who_only_waits_on_is_not_replaced() {
 #[test]
 fn who_is_replaced_beside_a_held_node_counts() {
     let mut records = nodes(&[BootstrapRunning; 2], "v1", &policy(0, 1));
-    records[0].hold = Some(hold(HoldCode::Unrecognised));
+    records[0].hold = Some(Box::new(hold(HoldCode::Unrecognised)));
     let both = BTreeSet::from(["web-0", "web-1"].map(slot));
     let plan = plan_of(&state(records), &web(2, 2, "v2", &policy(0, 1)), Scope::Slots(&both), T0);
     assert_eq!((plan.blocked.len(), plan.impacts[0].replaced), (1, 1));
@@ -91,7 +91,8 @@ fn a_plan_answers_the_probes_of_an_old_node() {
 fn a_held_candidate_does_not_speak_for_a_node_that_moves() {
     let [old, new] = ["v1", "v2"].map(|image| web(1, 1, image, &policy(1, 0)));
     let mut both = beside(node(&old, "web-0", Failed), &new, 2, stage(New));
-    both.second.as_mut().expect("a candidate").record.hold = Some(hold(HoldCode::Unrecognised));
+    both.second.as_mut().expect("a candidate").record.hold =
+        Some(Box::new(hold(HoldCode::Unrecognised)));
     let state = updating([both], &new);
     let rows = outlook(&state, &new, &reconcile(&state, &new, T0), T0).outstanding;
     let whys: Vec<_> = rows.into_iter().map(|row| row.why).collect();
@@ -107,8 +108,9 @@ fn an_outlook_names_whose_liveness_is_awaited() {
         let rows = rows.filter(|row| matches!(row.why, Why::Rung(Rung::AwaitProbe(..))));
         rows.map(|row| (row.slot, row.count, row.waits_for)).collect::<Vec<_>>()
     };
-    let held =
-        with(node(&new, "web-1", Dormant), |one| one.hold = Some(hold(HoldCode::Unrecognised)));
+    let held = with(node(&new, "web-1", Dormant), |one| {
+        one.hold = Some(Box::new(hold(HoldCode::Unrecognised)))
+    });
     let records = [node(&new, "web-0", Dormant), held, node(&old, "web-2", Dormant)];
     let state = updating(records, &new);
     assert_eq!(awaited(&state), [(Some(slot("web-0")), 1, WaitsFor::Itself)]);

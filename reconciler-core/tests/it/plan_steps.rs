@@ -21,7 +21,7 @@ use crate::fleet::{
     T0, at, command_of, definite, dispatch, fleet, in_stage, reported, shape, shape_with, slot,
     state,
 };
-use crate::trace::hooks;
+use crate::trace::{hooks, updates};
 use crate::world::{Fate, World};
 
 /// A plan for `scope` from `observed` to `target`.
@@ -203,12 +203,12 @@ fn carried_out(world: &mut World, width: usize, backwards: bool) -> Vec<StepKey>
         world.advance(Millis::from_secs(1));
     }
     assert!(world.is_settled());
-    let key = |(slot, ordinal, action): &(_, _, _)| StepKey {
-        slot: Clone::clone(slot),
-        ordinal: *ordinal,
-        action: *action,
+    let key = |(at, sent): (usize, &(_, _, _))| {
+        let before = world.log[..at].iter().filter(|one| *one == sent).count();
+        let (slot, ordinal, action) = Clone::clone(sent);
+        StepKey { slot, ordinal, action, repeat: before.try_into().expect("few") }
     };
-    world.log.iter().map(key).collect()
+    world.log.iter().enumerate().map(key).collect()
 }
 
 proptest! {
@@ -226,9 +226,10 @@ proptest! {
         width in 1_usize..6,
         backwards in any::<bool>(),
         hooked in 0_u64..4,
+        update in 0_usize..5,
     ) {
         let image = if newer { "v2" } else { "v1" };
-        let policy = Policy { hooks: hooks(hooked), ..Policy::default() };
+        let policy = Policy { hooks: hooks(hooked), update: updates(update), ..Policy::default() };
         let groups = [("db", before.0, "v1"), ("web", before.1, "v1")];
         let mut world = settled(&shape_with(1, &groups, &policy));
         let groups = [("db", after.0, image), ("web", after.1, "v1")];

@@ -192,7 +192,8 @@ impl<'a> Sight<'a> {
                 .any(|r| r.pending.is_some() || r.ambiguity.is_some())
         };
         let all_serve = count(self.records(), serves) == self.to_serve(spec);
-        u32::from(count(self.records(), busy) == 0 && all_serve)
+        let moves = self.update.as_ref().is_some_and(Update::moves);
+        u32::from(count(self.records(), busy) == 0 && all_serve && !moves)
     }
 
     pub(super) fn to_serve(&self, spec: &RunNodeGroupSpec) -> u32 {
@@ -270,7 +271,9 @@ impl<'a> Sight<'a> {
         let lack = Lack {
             group: on.clone(),
             condition,
-            have: count(records(self.state, on), |r| there(r) && !other(r)),
+            have: count(records(self.state, on), |r| {
+                there(r) && !other(r) && r.slot.index < spec.count
+            }),
             want: spec.count,
             held: count(records(self.state, on), held),
             off: spec.count - to_run(spec),
@@ -281,24 +284,32 @@ impl<'a> Sight<'a> {
 
     /// Who waits for this group, and of whom something that is to go or to rest may still run (R168).
     pub(super) fn dependents(&self) -> Option<Answer> {
-        let own = self.gates(self.name);
-        let first = |name: &GroupId| {
+        let ends = |name: &GroupId| {
             let n_wanted = self.shape.group(name).map_or(0, |spec| spec.count);
             let beyond =
                 |r: &NodeRecord| r.slot.index >= n_wanted && !is_untouchable(r) && may_run(r);
-            let crossed = own.is_some_and(|own| own.contains_key(name));
-            let waits = self.gates(name).is_some_and(|gates| gates.contains_key(self.name));
             let hold = self.state.group(name).and_then(|group| group.hold());
             let free = hold.is_none_or(|hold| hold.code.is_of_update());
             let stops = |r: &NodeRecord| {
                 let off = self.shape.group(name).is_some_and(|spec| is_off(spec, r.slot.index));
                 off && free && r.hold.is_none() && is_live(r) && may_run(r)
             };
-            waits && !crossed && records(self.state, name).any(|r| beyond(r) || stops(r))
+            records(self.state, name).any(|r| beyond(r) || stops(r))
+        };
+        let first = |name: &GroupId| {
+            let waits = self.waits(&[name], self.name, &|between| !ends(between));
+            ends(name) && waits && !self.waits(&[self.name], name, &|_| true)
         };
         let names = self.state.groups().map(|(name, _)| name).filter(|name| first(name));
         let names: Vec<_> = names.cloned().collect();
         (!names.is_empty()).then(|| wait(Rung::Dependents(names.into()), None))
+    }
+
+    /// True if the first of `way` waits for `on`, itself or through known groups that are `passed`.
+    fn waits(&self, way: &[&GroupId], on: &GroupId, passed: &dyn Fn(&GroupId) -> bool) -> bool {
+        let gates = self.state.group(way[0]).and(self.gates(way[0]));
+        let mut next = gates.into_iter().flat_map(Gates::keys).filter(|it| !way.contains(it));
+        next.any(|it| it == on || (passed(it) && self.waits(&[&[it], way].concat(), on, passed)))
     }
 
     fn gates(&self, name: &GroupId) -> Option<&'a Gates> {

@@ -89,7 +89,7 @@ impl Sight<'_> {
         let go = |reason| Some(act(Rung::BeginDelete(reason)));
         let unless_open = |waits| Some(open(record, self.now).unwrap_or(waits));
         let Some(wanted) = wanted else {
-            return match self.dependents().filter(|_| may_run(record)) {
+            return match self.dependents().filter(|_| may_run(record) || self.spec.is_none()) {
                 Some(dependents) => unless_open(dependents),
                 None => go(DeleteReason::Undesired),
             };
@@ -98,7 +98,8 @@ impl Sight<'_> {
             return go(DeleteReason::Failed);
         }
         if record.revision != wanted.revision {
-            match self.update.as_ref().map_or(Turn::Goes, |update| update.turn(record)) {
+            let off = is_off(wanted, record.slot.index);
+            match self.update.as_ref().map_or(Turn::Goes, |update| update.turn(record, off)) {
                 Turn::Goes => return go(DeleteReason::Replaced),
                 Turn::Beside => return Some(act(Rung::Candidate)),
                 Turn::Waits => {}

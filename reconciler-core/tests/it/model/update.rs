@@ -10,10 +10,10 @@ use reconciler_core::{
 };
 
 use super::{
-    group::{Sight, count, second, to_run},
+    group::{Sight, count, is_off, second, to_run},
     node::{
         Answer, act, backs_off, by_stage, forbidden, gives_up, has_ended_well, is_deleting,
-        is_destroyed, is_held, is_in, is_live, is_on_trial, is_untouchable, may_own, open,
+        is_destroyed, is_held, is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open,
         ready_since, serves, unproven, wait,
     },
 };
@@ -117,15 +117,20 @@ impl Update {
         })
     }
 
-    pub(super) fn turn(&self, record: &NodeRecord) -> Turn {
+    /// True if a node that serves gives way in this pass.
+    pub(super) fn moves(&self) -> bool {
+        !self.recreates && self.replace.len() + self.beside.len() > 0
+    }
+
+    pub(super) fn turn(&self, record: &NodeRecord, off: bool) -> Turn {
         let index = record.slot.index;
         let missed = serves(record) || second(record).is_some();
         let beside = self.beside.contains(&index);
         let unfollowed = self.unfollowed.is_some() || self.occupied.contains_key(&index);
-        let stays = unfollowed && may_own(record) && !beside;
+        let stays = unfollowed && !beside && if off { may_run(record) } else { may_own(record) };
         if self.keeps || stays {
             Turn::Waits
-        } else if self.recreates {
+        } else if self.recreates || (beside && off) {
             Turn::Goes
         } else if beside {
             Turn::Beside
@@ -154,6 +159,7 @@ impl Sight<'_> {
         let record = &beside.record;
         let index = present.slot.index;
         let wanted = self.spec.filter(|s| index < s.count && s.revision != present.revision);
+        let wanted = wanted.filter(|spec| !is_off(spec, index));
         let answer = forbidden(record)
             .or_else(|| self.beside_gone(present, record, wanted))
             .or_else(|| self.held_group(record, wanted.is_some()))
@@ -162,7 +168,7 @@ impl Sight<'_> {
             .or_else(|| open(record, self.now))
             .or_else(|| self.held_back(record))
             .or_else(|| gives_up(record))
-            .or_else(|| self.promotes(present, beside));
+            .or_else(|| self.promotes(beside));
         answer.unwrap_or_else(|| self.admits(by_stage(record, self.now), record, true))
     }
 
@@ -201,7 +207,7 @@ impl Sight<'_> {
     }
 
     /// The gates of a promotion in their order (R172, R173).
-    fn promotes(&self, present: &NodeRecord, beside: &Second) -> Option<Answer> {
+    fn promotes(&self, beside: &Second) -> Option<Answer> {
         let record = &beside.record;
         if is_deleting(record) {
             return None;
@@ -217,8 +223,8 @@ impl Sight<'_> {
             return Some(unproven);
         }
         let proven = ready_since(record)?.after(record.policy.update.observation);
-        if serves(present) && self.closed_to(record).is_some() {
-            return self.closed_to(record);
+        if let Some(closed) = self.closed_to(record) {
+            return Some(closed);
         }
         if self.now < proven {
             return Some(wait(Rung::Observing, Some(proven)));
