@@ -65,7 +65,8 @@ impl State {
         let unwritten_holds = holds.iter().filter(|(_, hold)| hold.code.is_of_operation());
         let unwritten_holds = unwritten_holds.map(|(group, _)| group.clone()).collect();
         let cluster = ClusterState::restore(recovered.records, holds, now)
-            .with_rollouts(recovered.rollouts, now);
+            .with_rollouts(recovered.rollouts, now)
+            .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
         let open = recovered
             .open_operations
             .iter()

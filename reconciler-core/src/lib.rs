@@ -4,6 +4,22 @@
 //! out; what happened comes back as a [`fold::Fact`] and [`fold`] is the only writer of observed state.
 //! Time is always an argument called `now`.
 //!
+//! ```
+//! # use reconciler_core::{desired::ClusterShape, observed::ClusterState, reconcile::*, time::Timestamp};
+//! fn pass(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
+//!     reconcile(observed, desired, now)
+//! }
+//! ```
+//!
+//! The two are of separate types, so that swapping them does not compile (R77):
+//!
+//! ```compile_fail,E0308
+//! # use reconciler_core::{desired::ClusterShape, observed::ClusterState, reconcile::*, time::Timestamp};
+//! fn pass(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
+//!     reconcile(desired, observed, now)
+//! }
+//! ```
+//!
 //! Not here: the journal (`checkpoint`), the providers (`executor`), the loop (`driver`).
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]

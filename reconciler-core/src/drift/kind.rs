@@ -46,8 +46,10 @@ pub enum DriftKind {
     Exited,
     /// An attempt failed in another way.
     Failed,
-    /// A sign that nobody confirmed says that the workload ended.
+    /// A probe fails, or a sign that nobody confirmed says that the workload ended.
     Unhealthy,
+    /// A declared probe has no verdict yet, or cannot be asked.
+    HealthUnknown,
     /// The image differs.
     Image,
     /// The ports differ.
@@ -118,7 +120,7 @@ pub struct Drift {
 
 impl DriftKind {
     /// Every kind, in order.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::Unobserved,
         Self::PartlyObserved,
         Self::Implausible,
@@ -136,6 +138,7 @@ impl DriftKind {
         Self::Exited,
         Self::Failed,
         Self::Unhealthy,
+        Self::HealthUnknown,
         Self::Image,
         Self::Ports,
         Self::Revision,
@@ -162,6 +165,7 @@ impl DriftKind {
             Self::Exited => "exited",
             Self::Failed => "failed",
             Self::Unhealthy => "unhealthy",
+            Self::HealthUnknown => "health-unknown",
             Self::Image => "image",
             Self::Ports => "ports",
             Self::Revision => "revision",
@@ -172,7 +176,7 @@ impl DriftKind {
     /// How much a drift of this kind weighs.
     pub const fn severity(self) -> Severity {
         match self {
-            Self::Replicas | Self::Unwanted | Self::Policy => Severity::Info,
+            Self::Replicas | Self::Unwanted | Self::HealthUnknown | Self::Policy => Severity::Info,
             Self::Unobserved
             | Self::PartlyObserved
             | Self::Missing
@@ -209,6 +213,7 @@ impl DriftKind {
             | Self::Exited
             | Self::Failed
             | Self::Unhealthy
+            | Self::HealthUnknown
             | Self::Image
             | Self::Ports
             | Self::Revision

@@ -2,10 +2,11 @@
 //!
 //! Pure, and beside the decision: what may be repaired is repaired by the decider whether or not anyone reads
 //! this; what may not is shown here, and refuses the plans of its group. How a case is named stands in `kind`,
-//! how it is found in `classify`, `slot` and `spec`.
+//! how it is found in `classify`, `slot`, `spec` and `policy`.
 
 mod classify;
 mod kind;
+mod policy;
 mod slot;
 mod spec;
 

@@ -8,14 +8,14 @@ use alloc::{
 
 use super::{
     kind::{Drift, DriftKind, DriftSubject},
-    spec,
+    policy, spec,
 };
 use crate::{
-    desired::RunNodeGroupSpec,
+    desired::{ProbeKind, RunNodeGroupSpec},
     effect::FailureClass,
     hold::{Hold, HoldCode},
     id::LogicalNodeId,
-    observed::{FailureFacts, NodeRecord, NodeStage},
+    observed::{FailureFacts, NodeRecord, NodeStage, ProbeVerdict},
 };
 
 /// A wanted slot without a record.
@@ -112,10 +112,9 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
     let subject = || DriftSubject::Slot(record.slot.clone());
     if record.revision != wanted.revision {
         spec::differences(&record.slot, &wanted.spec, &record.spec, out);
-    } else if record.policy != wanted.policy {
-        let both = ("the declared policy", "an older one");
-        let reason = "it is treated as its group was before the last change";
-        out.push(Drift::new(subject(), DriftKind::Policy, both, reason));
+    }
+    if record.policy != wanted.policy {
+        policy::differences(&record.slot, &wanted.policy, &record.policy, out);
     }
     let off = wanted.power.is_off(record.slot.index);
     let settles = record.stage.workload().is_some() && (off || is_behind(record, wanted));
@@ -125,6 +124,10 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
     if settles || (off && !matches!(record.stage, NodeStage::Failed { .. })) {
         // Of a slot that rests, or is about to, there is nothing else to say.
         return;
+    }
+    // What does not run, or is on its way out, owes no answer.
+    if record.stage.session().is_some() && record.deletion.is_none() {
+        out.extend(record.policy.probes.declared().filter_map(|(kind, _)| of_probe(record, kind)));
     }
     match &record.stage {
         NodeStage::New | NodeStage::LeaseRequested => {
@@ -151,6 +154,23 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
             out.extend(spec::unreached_ports(&record.slot, &record.spec, &reached));
         }
     }
+}
+
+/// A declared probe that is not known to pass (R159).
+fn of_probe(record: &NodeRecord, probe: ProbeKind) -> Option<Drift> {
+    let trial = record.trial(probe);
+    let unknown = |found| (DriftKind::HealthUnknown, found, "its health is not known");
+    let (kind, found, reason) =
+        match (record.verdict(probe), trial.and_then(|t| t.trouble.as_ref())) {
+            (ProbeVerdict::Failing, _) => {
+                (DriftKind::Unhealthy, format!("failing: {}", trial?.said), "a probe of it fails")
+            }
+            (_, Some(why)) => unknown(format!("not asked: {why}")),
+            (ProbeVerdict::Unproven, None) => unknown("too few answers".to_string()),
+            (ProbeVerdict::Passing, None) => return None,
+        };
+    let both = (format!("a passing {} probe", probe.as_str()), found);
+    Some(Drift::new(DriftSubject::Slot(record.slot.clone()), kind, both, reason))
 }
 
 /// True if a workload runs since before its slot was last asked to begin anew.

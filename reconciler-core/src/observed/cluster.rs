@@ -22,7 +22,7 @@ use super::{
 use crate::{
     desired::{Brief, revision::Redigest},
     hold::Hold,
-    id::{GroupId, LogicalNodeId, ProviderName},
+    id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     redact::Redacted,
     time::Timestamp,
 };
@@ -66,6 +66,8 @@ pub struct ClusterState {
     pub(crate) quiet: bool,
     /// Restored records that were brought to this version's form; they are to be journaled as they are now.
     migrated: BTreeSet<LogicalNodeId>,
+    /// What the digests of those records are now, by what they were.
+    pub(super) renamed: BTreeMap<RevisionDigest, RevisionDigest>,
 }
 
 impl ClusterState {
@@ -120,6 +122,7 @@ impl ClusterState {
             settled: Vec::new(),
             quiet: false,
             migrated: BTreeSet::new(),
+            renamed: BTreeMap::new(),
         }
     }
 
@@ -205,6 +208,7 @@ impl ClusterState {
             }
             state.put(record, now);
         }
+        state.renamed = redigest.renamed;
         for (group, hold) in holds {
             if let Some(state) = state.group_mut(&group) {
                 state.hold = Some(hold);

@@ -10,6 +10,7 @@ use super::{
     stage::NodeStage,
 };
 use crate::{
+    desired::ClusterShape,
     id::{GroupId, LogicalNodeId, RevisionDigest},
     time::{Millis, Timestamp},
 };
@@ -46,15 +47,42 @@ impl ClusterState {
         self.rollouts.iter()
     }
 
-    /// Takes back updates as they were journaled.
+    /// Takes back updates as they were journaled; one with digests of another version is to be journaled anew (C13).
     #[must_use]
     pub fn with_rollouts(
         mut self,
         rollouts: impl IntoIterator<Item = (GroupId, Rollout)>,
         now: Timestamp,
     ) -> Self {
-        self.rollouts.extend(rollouts);
+        for (group, stored) in rollouts {
+            let mut rollout = stored.clone();
+            rollout.target = self.renamed.get(&stored.target).copied().unwrap_or(stored.target);
+            if let Some(prior) = &mut rollout.prior {
+                prior.revision = prior.spec.revision();
+            }
+            if rollout != stored {
+                self.dirty_rollouts.insert(group.clone());
+            }
+            self.rollouts.insert(group, rollout);
+        }
         self.pull_in_rollouts(now);
+        self
+    }
+
+    /// Brings up the updates that lead to `stored`, the shape with its digests as they were journaled (C13).
+    ///
+    /// Where no attempt is of an update's target, only that shape tells which spec is meant.
+    #[must_use]
+    pub fn with_targets_of(mut self, stored: Option<&ClusterShape>) -> Self {
+        for (group, rollout) in &mut self.rollouts {
+            let wanted = stored.and_then(|shape| shape.group(group));
+            let wanted = wanted.filter(|wanted| wanted.revision == rollout.target);
+            let target = wanted.map_or(rollout.target, |wanted| wanted.spec.revision());
+            if target != rollout.target {
+                rollout.target = target;
+                self.dirty_rollouts.insert(group.clone());
+            }
+        }
         self
     }
 

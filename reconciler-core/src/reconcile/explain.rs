@@ -21,7 +21,7 @@ use crate::{
     desired::{ClusterShape, ProbeKind},
     effect::{ActionKind, CommandKind},
     hold::{Hold, HoldCode},
-    id::LogicalNodeId,
+    id::{AttemptOrdinal, LogicalNodeId},
     observed::{
         ClusterState, DeleteReason, Failing, GroupState, HookFacts, Hooked, NodeStage, Side,
         next_due,
@@ -76,6 +76,13 @@ impl Explanation {
     /// Adds why the attempt beside the present one stands where it does, and what is in its way.
     pub fn add_beside(&mut self, reason: &Reason, observed: &ClusterState, desired: &ClusterShape) {
         self.facts.push(("beside because", text(reason)));
+        if let (Rung::Observing, Some(end)) = (&reason.rung, reason.until) {
+            self.facts.push(("observed until", Known::At(end)));
+            // That either attempt becomes stable meanwhile changes nothing for who waits for the candidate.
+            if self.rung == Rung::AwaitCandidate(AttemptOrdinal::default()).name() {
+                self.due = Some(end);
+            }
+        }
         let sight = Sight::of(&self.slot, Side::Second, observed, desired);
         let mut more = sight.blockers(&reason.rung);
         more.retain(|blocker| !self.blockers.contains(blocker));

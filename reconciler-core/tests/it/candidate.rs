@@ -6,13 +6,13 @@ use reconciler_core::{
     fold::{Fact, Transition},
     hold::{Hold, HoldCode},
     limits,
-    observed::{ClusterState, NodeRecord, Rollout, Second, StageName},
-    reconcile::{Reason, ReconcilePlan, RolloutChange, Rung, reconcile},
+    observed::{ClusterState, NodeRecord, NodeStage, Rollout, Second, StageName},
+    reconcile::{Known, Reason, ReconcilePlan, RolloutChange, Rung, explain, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{T0, at, group, stage, state};
+use crate::fleet::{T0, at, group, slot, stage, state};
 use crate::rollout::{beside, nodes, policy, web};
 
 /// How long a candidate is observed here.
@@ -83,6 +83,30 @@ fn stalled(record: NodeRecord, now: Timestamp) -> ClusterState {
         let _verdict = state.fold(Fact::Rollout { group: group("web"), change }, now);
     }
     state
+}
+
+/// P7, R172: who waits for an observed candidate is due when that wait ends; any other wait keeps its own time.
+#[test]
+fn the_end_of_the_observation_is_explained() {
+    let record = pair(StageName::Dormant, StageName::HandedOff, |second| {
+        if let NodeStage::HandedOff { stable_at, .. } = &mut second.record.stage {
+            *stable_at = at(1_000);
+        }
+    });
+    let state = known(record, T0);
+    let told = |own: &Reason, beside: &Reason| {
+        let mut told = explain(&slot("web-0"), Some(own), &state, &wanted(), T0);
+        told.add_beside(beside, &state, &wanted());
+        let end = told.facts.into_iter().find(|(name, _)| *name == "observed until");
+        (told.due, end.map(|(_, end)| end))
+    };
+    let plan = decided(&state, T0);
+    let (own, beside) = (&plan.reasons[0].1, &plan.second_reasons[0].1);
+    let other = Reason { rung: Rung::ProviderPaused, until: Some(at(7)) };
+    let end = Some(Known::At(at(OBSERVED)));
+    assert_eq!(told(own, beside), (Some(at(OBSERVED)), end.clone()));
+    assert_eq!(told(&other, beside), (Some(at(7)), end));
+    assert_eq!(told(own, &other).1, None);
 }
 
 /// A look counts from the moment at which the candidate is proven, and for as long as it is fresh.

@@ -60,7 +60,7 @@ fn power(world: &mut World, off: bool) {
     world.reshape(powered(&world.shape, "web", |power| power.switched(off)));
 }
 
-/// R77, R81: each hook is a step of its own: around the start and around the stop, once in each session.
+/// R81: each hook is a step of its own: around the start and around the stop, once in each session.
 #[test]
 fn each_hook_is_a_step_in_its_place() {
     let mut world = hooked(ALL);

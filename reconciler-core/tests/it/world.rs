@@ -15,7 +15,6 @@ use reconciler_core::{
     id::{AttemptId, AttemptOrdinal, LogicalNodeId, StepId, Uuid},
     observed::{ClusterState, Endpoint, Handle, Side},
     reconcile::{Parked, ReconcilePlan},
-    redact::Redacted,
     time::{Millis, Timestamp},
 };
 

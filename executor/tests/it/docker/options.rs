@@ -13,7 +13,7 @@ fn problems(key: &str, value: Value) -> Vec<(String, String)> {
     told.into_iter().map(|problem| (problem.key, problem.message)).collect()
 }
 
-/// R14: what cannot be meant is refused at its key, with a hint.
+/// What cannot be meant is refused at its key, with a hint.
 #[test]
 fn every_mistake_is_told_at_its_key() {
     let rows = [
