@@ -20,7 +20,6 @@ use reconciler_core::{
 
 use crate::{
     operations::{Handover, Health, Open},
-    planning,
     state::State,
     view::Edit,
 };
@@ -39,7 +38,7 @@ impl State {
         if bare.is_empty() {
             return;
         }
-        let capabilities = planning::capability_texts(&self.capabilities);
+        let capabilities = self.provider_texts();
         let input = PlanInput {
             base: &self.shape,
             target: &self.shape,

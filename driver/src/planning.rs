@@ -150,14 +150,17 @@ impl Planner {
     }
 }
 
-/// What each provider can do, in words that are equal for equal capabilities.
-pub(crate) fn capability_texts(
-    capabilities: &BTreeMap<ProviderName, Capabilities>,
-) -> BTreeMap<ProviderName, String> {
-    capabilities.iter().map(|(name, c)| (name.clone(), c.digest_text())).collect()
-}
-
 impl State {
+    /// What each provider can do and how it is set, in words that are equal where both are (R78).
+    pub(crate) fn provider_texts(&self) -> BTreeMap<ProviderName, String> {
+        let text = |(name, capabilities): (&ProviderName, &Capabilities)| {
+            let mut text = capabilities.digest_text();
+            text.extend(self.fit.options_digest(name).map(|digest| format!(" options={digest}")));
+            (name.clone(), text)
+        };
+        self.capabilities.iter().map(text).collect()
+    }
+
     /// What a plan of `edit` needs of the present moment; made anywhere, also beside the loop.
     pub(crate) fn planner(&self, edit: &Edit, now: Timestamp) -> Result<Planner, Refusal> {
         let target = self.target(edit)?;
@@ -178,7 +181,7 @@ impl State {
             cluster,
             secrets: self.secrets.clone(),
             declared: self.declared.clone(),
-            capabilities: capability_texts(&self.capabilities),
+            capabilities: self.provider_texts(),
             fence: self.plan_fence,
             serial: self.counters.serial,
             parallelism: self.parallelism,

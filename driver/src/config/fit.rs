@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use executor::seam::OptionProblem;
 use reconciler_core::{
     desired::RunNodeGroupSpec,
-    id::{GroupId, ProviderName},
+    id::{GroupId, PlanHash, ProviderName},
 };
 
 use super::{catalogue::Catalogue, provider::ProviderDecl};
@@ -23,6 +23,13 @@ impl Fit {
         catalogue: &Catalogue,
     ) -> Self {
         Self { providers: providers.clone(), catalogue: catalogue.clone() }
+    }
+
+    /// The digest of the options that are declared for `name`, if any are; the layout of the file is no part of it.
+    pub(crate) fn options_digest(&self, name: &ProviderName) -> Option<PlanHash> {
+        let decl = self.providers.get(name).filter(|decl| !decl.options.is_empty())?;
+        let options: serde_json::Value = decl.options.clone().into_iter().collect();
+        Some(PlanHash::of(options.to_string().as_bytes()))
     }
 
     /// What keeps each of `groups` from working, alone or beside those before it; `loopback` if agents are sent there.

@@ -58,7 +58,8 @@ impl Basis {
         number("parallelism", &self.parallelism, &now.parallelism);
         if self.capability != now.capability {
             lines.push(
-                "what the providers can do has changed, or which images they have".to_owned(),
+                "what the providers can do has changed, their options, or which images they have"
+                    .to_owned(),
             );
         }
         let mut single = self.wanted_otherwise(now);

@@ -137,7 +137,7 @@ pub struct BoundView {
     /// The text of that digest: an object a line, per attempt, doubtful group and paused update.
     #[serde(default)]
     pub observed: String,
-    /// The digest of what the providers can do.
+    /// The digest of what the providers can do, and of their options.
     pub capability: PlanHash,
     /// What each revision in it is, redacted.
     pub specs: BTreeMap<RevisionDigest, Value>,

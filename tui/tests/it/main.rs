@@ -48,6 +48,7 @@ mod e2e_life;
 mod e2e_logs;
 mod e2e_modes;
 mod e2e_next;
+mod e2e_options;
 mod e2e_orphans;
 mod e2e_ownership;
 mod e2e_power;
