@@ -13,8 +13,9 @@ use super::{
 };
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
+    effect::OwnedLease,
     hold::HoldCode,
-    id::{Fence, GroupId, LogicalNodeId, ProviderName, Uuid},
+    id::{AttemptOrdinal, Fence, GroupId, LogicalNodeId, ProviderName, Uuid},
     observed::{ClusterState, GroupState},
 };
 
@@ -36,7 +37,7 @@ pub fn classify(
         let state = observed.group(name).map(AsRef::as_ref);
         group(name, spec, state, &mut out);
         if let Some(state) = state {
-            unaccounted(state, fence, &mut out);
+            unaccounted(state, Some(desired), fence, &mut out);
         }
     }
     sort(&mut out);
@@ -52,7 +53,7 @@ pub fn refusals(observed: &ClusterState, fence: Option<Fence>) -> Vec<(GroupId, 
         if state.held() > 0 {
             found.extend(state.records().filter_map(|record| slot::forbidden(record)));
         }
-        unaccounted(state, fence, &mut found);
+        unaccounted(state, None, fence, &mut found);
         found.retain(|drift| drift.repair == super::Repair::Refused);
         sort(&mut found);
         out.extend(found.into_iter().map(|drift| (name.clone(), drift)));
@@ -169,7 +170,12 @@ fn slots(
 }
 
 /// What is there and no record accounts for: a second one of an attempt, a newer controller's, or any other.
-fn unaccounted(state: &GroupState, fence: Option<Fence>, out: &mut Vec<Drift>) {
+fn unaccounted(
+    state: &GroupState,
+    desired: Option<&ClusterShape>,
+    fence: Option<Fence>,
+    out: &mut Vec<Drift>,
+) {
     let mut places: BTreeMap<(u32, Uuid), BTreeSet<(&ProviderName, &str)>> = BTreeMap::new();
     for (provider, owned) in state.orphans().filter(|(_, owned)| !owned.site.unproven) {
         let identity = (owned.slot.index, owned.attempt);
@@ -200,7 +206,9 @@ fn unaccounted(state: &GroupState, fence: Option<Fence>, out: &mut Vec<Drift>) {
             out.push(Drift::new(subject, DriftKind::DuplicateIdentity, (expected, found), reason));
         } else {
             let both = ("only what a record accounts for", found);
-            let reason = if owned.site.spent {
+            let reason = if desired.is_some_and(|desired| is_awaited(state, desired, owned)) {
+                "no record accounts for it yet; it has the identity that its slot gets, and is adopted"
+            } else if owned.site.spent {
                 "no record accounts for it; it has ended, and its name is taken until it is removed"
             } else {
                 "no record accounts for it; it is counted and left alone"
@@ -208,4 +216,14 @@ fn unaccounted(state: &GroupState, fence: Option<Fence>, out: &mut Vec<Drift>) {
             out.push(Drift::new(subject, DriftKind::Unmanaged, both, reason));
         }
     }
+}
+
+/// True if the record that `desired` gives its slot takes `owned` over.
+fn is_awaited(state: &GroupState, desired: &ClusterShape, owned: &OwnedLease) -> bool {
+    let wanted = desired.wanted(&owned.slot).filter(|_| state.record(owned.slot.index).is_none());
+    wanted.is_some_and(|wanted| {
+        let first =
+            desired.stamp(wanted, owned.slot.clone(), desired.generation, AttemptOrdinal::new(1));
+        state.made_before(&first.spec.provider, first.attempt.uuid) == Some(owned)
+    })
 }

@@ -5,16 +5,16 @@ use alloc::{boxed::Box, string::ToString};
 use super::{
     NoteKind, Returned, StepEnd, Transition, Verdict, failure,
     folding::{Folding, ambiguity},
-    probe,
+    probe, seen,
 };
 use crate::{
     desired::LogicalNodeSpec,
-    effect::{Certainty, FailureClass},
+    effect::{Certainty, FailureClass, OwnedLease},
     hold::HoldCode,
-    id::LogicalNodeId,
+    id::{LogicalNodeId, ProviderName},
     observed::{
-        Backoff, ClusterState, DeleteReason, Deletion, FailureFacts, NodeRecord, NodeStage,
-        Remains, Second, Side, StageName,
+        Backoff, ClusterState, DeleteReason, Deletion, FailureFacts, LeaseId, NodeRecord,
+        NodeStage, Remains, Second, Side, StageName,
     },
     redact::Redacted,
     time::Timestamp,
@@ -101,14 +101,33 @@ impl ClusterState {
     fn come_back(&mut self, slot: &LogicalNodeId, returned: Returned, now: Timestamp) -> Verdict {
         let (lease, provider) = (returned.lease.id.clone(), returned.spec.spec.provider.clone());
         let verdict = self.with_any(slot, now, |f| goes_again(f, returned));
-        if verdict == Verdict::Applied
-            && let Some(state) = self.group_mut(&slot.group)
-        {
-            state.orphans.values_mut().for_each(|owned| owned.retain(|one| one.lease.id != lease));
-            state.orphans.retain(|_, owned| !owned.is_empty());
-            self.tell(slot, NoteKind::OrphanGone(provider, lease.to_string()));
+        if verdict == Verdict::Applied {
+            self.account_for(slot, provider, &lease);
         }
         verdict
+    }
+
+    /// `lease` has a record from now on, and is an orphan no more.
+    fn account_for(&mut self, slot: &LogicalNodeId, provider: ProviderName, lease: &LeaseId) {
+        let Some(state) = self.group_mut(&slot.group) else { return };
+        if let Some(owned) = state.orphans.get_mut(&provider) {
+            owned.retain(|one| one.lease.id != *lease);
+        }
+        state.orphans.retain(|_, owned| !owned.is_empty());
+        self.tell(slot, NoteKind::OrphanGone(provider, lease.to_string()));
+    }
+
+    /// A new record takes over what was listed under its identity. The next listing would do the same, but no plan
+    /// foresees a listing, and until then the slot would wait for the place that it takes itself (P3).
+    fn adopt(
+        &mut self,
+        slot: &LogicalNodeId,
+        provider: ProviderName,
+        own: OwnedLease,
+        now: Timestamp,
+    ) -> Verdict {
+        self.account_for(slot, provider, &own.lease.id);
+        self.with_side(slot, Side::Present, now, |f| seen::found(f, own.lease, own.endpoint))
     }
 
     fn insert(&mut self, spec: LogicalNodeSpec, backoff: Backoff, now: Timestamp) -> Verdict {
@@ -116,9 +135,12 @@ impl ClusterState {
             return Verdict::Illegal;
         }
         let slot = spec.slot.clone();
+        let provider = &spec.spec.provider;
+        let own = self.group(&slot.group).and_then(|g| g.made_before(provider, spec.attempt.uuid));
+        let own = own.map(|own| (provider.clone(), own.clone()));
         self.put(NodeRecord::fresh(spec, backoff, now), now);
         self.tell(&slot, NoteKind::Stage { from: None, to: StageName::New });
-        Verdict::Applied
+        own.map_or(Verdict::Applied, |(provider, own)| self.adopt(&slot, provider, own, now))
     }
 
     fn restart(&mut self, slot: &LogicalNodeId, spec: LogicalNodeSpec, now: Timestamp) -> Verdict {

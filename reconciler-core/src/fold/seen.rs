@@ -60,7 +60,7 @@ pub(super) fn present(
 }
 
 /// A lease is there that was thought gone or never made: it is owned, so it is taken over (C2, C3).
-fn found(f: &mut Folding<'_>, lease: LeaseFacts, endpoint: Option<Endpoint>) -> Verdict {
+pub(super) fn found(f: &mut Folding<'_>, lease: LeaseFacts, endpoint: Option<Endpoint>) -> Verdict {
     let next = match f.record.stage.clone() {
         NodeStage::New => NodeStage::LeaseCreated { lease, endpoint, probe_at: None },
         NodeStage::Failed { failure, .. } => {

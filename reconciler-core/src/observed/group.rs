@@ -19,7 +19,7 @@ use crate::{
     desired::{Brief, Power, RunNodeGroupSpec},
     effect::OwnedLease,
     hold::{Hold, HoldCode},
-    id::{ProviderName, RevisionDigest},
+    id::{ProviderName, RevisionDigest, Uuid},
     limits,
     time::{Millis, Timestamp},
 };
@@ -138,6 +138,18 @@ impl GroupState {
             owned.slot.index == record.slot.index && owned.attempt != record.attempt.uuid
         };
         self.orphans.get(&record.spec.provider)?.iter().find(squats)
+    }
+
+    /// What `provider` holds of `attempt` without a record, if nothing else is proven to be of it (R160).
+    pub(crate) fn made_before(
+        &self,
+        provider: &ProviderName,
+        attempt: Uuid,
+    ) -> Option<&OwnedLease> {
+        let mut own =
+            self.orphans().filter(|(_, one)| one.attempt == attempt && !one.site.unproven);
+        let (at, owned) = own.next()?;
+        (at == provider && own.next().is_none()).then_some(owned)
     }
 
     /// The indices of the records whose name is taken so, in order.

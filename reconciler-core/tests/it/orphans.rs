@@ -149,3 +149,28 @@ fn an_orphan_that_is_recalled_is_known_without_a_listing() {
     let known: Vec<_> = state.group(&group("web")).expect("the group").orphans().collect();
     assert_eq!(known, [(&provider(), &stray(false))]);
 }
+
+/// R150, R160: a new record takes over what alone is proven to be its attempt; no stranger, no copy, and none of two.
+#[test]
+fn a_new_record_adopts_its_own_attempt_and_nothing_else() {
+    let (shape, _) = fleet(4);
+    let inserted = |strays: &[OwnedLease]| {
+        let (_, mut state) = fleet(3);
+        list(&mut state, strays, 10);
+        let mut plan = reconcile(&state, &shape, at(20));
+        for (slot, transition) in plan.take_transitions() {
+            let _folded = state.fold(Fact::Decided { slot, transition }, at(20));
+        }
+        state
+    };
+    let attempt = of(&inserted(&[]), "web-3").attempt;
+    let [own, twin] = ["own", "twin"].map(|lease| owned("web-3", attempt, lease));
+    let copy = OwnedLease { site: Site { unproven: true, ..own.site.clone() }, ..own.clone() };
+    for (strays, left) in
+        [(vec![own.clone()], 0), (vec![stray(false)], 1), (vec![copy], 1), (vec![own, twin], 2)]
+    {
+        let state = inserted(&strays);
+        assert_eq!(state.group(&group("web")).expect("the group").strays(), left, "{strays:?}");
+        assert_eq!(of(&state, "web-3").stage.lease().is_some(), left == 0, "{strays:?}");
+    }
+}

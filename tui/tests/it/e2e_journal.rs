@@ -64,6 +64,15 @@ fn a_check_tells_three_classes_apart() {
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
+/// Two nodes of the second generation: an empty journal begins with the first, so it derives the identity of neither.
+fn born_later() -> World {
+    let world = World::new(&servers("web", 0));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world.write(&servers("web", 2));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world
+}
+
 /// C15: a journal that was taken away or emptied is no run that never was: every verb tells it as a driver does, changes
 /// no file, and names what leads on; that keeps the nodes (C4).
 #[test]
@@ -74,8 +83,7 @@ fn a_lost_journal_is_told_alike_by_every_verb() {
         ("it is empty", |path| fs::write(path, b"").unwrap()),
     ];
     for (why, lose) in lose {
-        let mut world = World::new(&servers("web", 2));
-        world.expect(0, &["up", "--yes", "FILE"]);
+        let mut world = born_later();
         let pids = world.pids();
         lose(&world.state().join("journal.db"));
         let before = journal_files(&world);
@@ -122,8 +130,7 @@ fn a_lost_journal_is_told_alike_by_every_verb() {
 /// `quarantine` begins anew keeps the fence, and no node is ended by it (C4).
 #[test]
 fn a_damaged_journal_is_left_alone_until_it_is_set_aside() {
-    let mut world = World::new(&servers("web", 2));
-    world.expect(0, &["up", "--yes", "FILE"]);
+    let mut world = born_later();
     let pids = world.pids();
     let journal = world.state().join("journal.db");
     let whole = fs::read(&journal).unwrap();

@@ -128,3 +128,27 @@ fn an_orphan_that_was_told_of_is_a_reason_without_a_driver() {
         assert!(shown.contains("would be one too many") && !shown.contains("is to go"), "{shown}");
     }
 }
+
+/// R196, P3: plan, exit code and deed agree on an orphan that is the very attempt which its slot gets.
+#[test]
+fn an_orphan_that_is_the_attempt_of_a_new_slot_is_adopted_as_planned() {
+    for driven in [true, false] {
+        let mut world = World::new(&group("web", 1, r#"["sleep", "86391"]"#));
+        let scale = |how| ["scale", "web=2", how, "--file", "FILE"];
+        world.expect(0, &["up", "--yes", "FILE"]);
+        world.expect(0, &["journal", "backup", "one.db"]);
+        world.expect(0, &scale("--yes"));
+        let pids = world.pids();
+        let shown = world.json(&["journal", "restore", "one.db"]);
+        let hash = shown["hash"].as_str().unwrap();
+        world.expect(0, &["journal", "restore", "one.db", "--confirm", hash]);
+        if driven {
+            world.drive();
+            until_true("the orphan is seen", || !orphan(&world).is_null());
+        }
+        let plan = world.expect(0, &scale("--dry-run")).out;
+        assert!(plan.contains("is adopted") && !plan.contains("waits"), "{plan}");
+        world.expect(0, &scale("--yes"));
+        assert_eq!((world.pids(), orphan(&world)), (pids, Value::Null));
+    }
+}
