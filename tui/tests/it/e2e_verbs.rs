@@ -85,7 +85,41 @@ fn every_verb_shows_its_plan_and_does_what_its_hash_stands_for() {
     assert!(world.alive().is_empty() && world.leases().is_empty());
 }
 
-/// R86, R87: `plan` and `up --dry-run` show one plan, `apply` and `up` carry it out alike, and none is both.
+/// The operations, steps and events of a journal, but for when they were written.
+fn journaled(world: &World) -> [Vec<Value>; 3] {
+    let timeless = |line: &str| {
+        let mut row: Value = serde_json::from_str(line).unwrap();
+        let is_time = |key: &str| matches!(key, "at" | "pass") || key.ends_with("_at");
+        row.as_object_mut().unwrap().retain(|key, _| !is_time(key));
+        row
+    };
+    ["operations", "steps", "events"].map(|table| {
+        world
+            .expect(0, &["journal", "inspect", table, "--json"])
+            .out
+            .lines()
+            .map(timeless)
+            .collect()
+    })
+}
+
+/// R87: from the same beginning, `apply` and a confirmed `up` journal the same rows, identities and keys included.
+#[test]
+fn apply_and_up_journal_the_same_rows() {
+    let world = World::new(&servers("web", 1));
+    let shown = world.json(&["plan", "FILE"]);
+    let [by_apply, by_up] = ["apply", "up"].map(|verb| {
+        world.expect(0, &[verb, "--confirm", shown["hash"].as_str().unwrap(), "FILE"]);
+        let rows = journaled(&world);
+        world.expect(0, &["down", "--yes", "FILE"]);
+        fs::remove_dir_all(world.state()).unwrap();
+        rows
+    });
+    assert!(by_apply.iter().all(|rows| !rows.is_empty()), "{by_apply:?}");
+    assert_eq!(by_apply, by_up);
+}
+
+/// R86: `plan` and `up --dry-run` show one plan, `up` uses it up for `apply` as well, and none both shows and does.
 #[test]
 fn up_is_plan_and_apply_in_one() {
     let world = World::new(&servers("web", 1));
