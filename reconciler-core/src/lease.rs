@@ -44,6 +44,9 @@ pub struct Handle(Option<Arc<Vec<Named>>>);
 type Named = (Box<str>, Box<str>);
 
 impl Handle {
+    /// The one fact of a lease that others read: the mounts that it was made with, a line each.
+    pub const MOUNTS: &str = "mounts";
+
     /// Keeps a provider's facts.
     pub fn new(facts: HandleFacts) -> Self {
         let facts = facts.into_iter().map(|(name, fact)| (name.into(), fact.into()));

@@ -51,6 +51,7 @@ impl Instantly {
             probes: false,
             agents: false,
             secrets: false,
+            mounts: Vec::new(),
         };
         let (watched, leased) = (Mutex::default(), Mutex::default());
         let refusals = AtomicU32::new(0);

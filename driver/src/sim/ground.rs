@@ -52,6 +52,7 @@ impl Ground {
             probes: true,
             agents: false,
             secrets: false,
+            mounts: Vec::new(),
         };
         Self { stage, life, name, capabilities }
     }

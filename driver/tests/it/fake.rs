@@ -46,6 +46,7 @@ impl ProviderFactory for Factory {
             probes: false,
             agents: true,
             secrets: false,
+            mounts: Vec::new(),
         }
     }
 

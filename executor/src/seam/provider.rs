@@ -73,6 +73,8 @@ pub struct Capabilities {
     pub agents: bool,
     /// True if it hands secrets to nodes; others refuse a group that declares one.
     pub secrets: bool,
+    /// What it mounts into a node that is made now, a line each. Follows from its options, so no part of the digest.
+    pub mounts: Vec<String>,
 }
 
 impl Capabilities {

@@ -75,6 +75,7 @@ impl Fake {
                 probes: false,
                 agents: false,
                 secrets: false,
+                mounts: Vec::new(),
             },
             behaviour: Mutex::new(behaviour),
             effects: AtomicUsize::new(0),

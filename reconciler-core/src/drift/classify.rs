@@ -10,6 +10,7 @@ use alloc::{
 use super::{
     kind::{Drift, DriftKind, DriftSubject},
     slot,
+    spec::mounts,
 };
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
@@ -37,6 +38,7 @@ pub fn classify(
         let state = observed.group(name).map(AsRef::as_ref);
         group(name, spec, state, &mut out);
         if let Some(state) = state {
+            out.extend(state.records().filter_map(|record| mounts(observed, record)));
             unaccounted(state, Some(desired), fence, &mut out);
         }
     }

@@ -54,6 +54,8 @@ pub enum DriftKind {
     Image,
     /// The ports differ.
     Ports,
+    /// The mounts differ.
+    Mounts,
     /// Another part of what a node is differs.
     Revision,
     /// How a node is treated differs.
@@ -120,7 +122,7 @@ pub struct Drift {
 
 impl DriftKind {
     /// Every kind, in order.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::Unobserved,
         Self::PartlyObserved,
         Self::Implausible,
@@ -141,6 +143,7 @@ impl DriftKind {
         Self::HealthUnknown,
         Self::Image,
         Self::Ports,
+        Self::Mounts,
         Self::Revision,
         Self::Policy,
     ];
@@ -168,6 +171,7 @@ impl DriftKind {
             Self::HealthUnknown => "health-unknown",
             Self::Image => "image",
             Self::Ports => "ports",
+            Self::Mounts => "mounts",
             Self::Revision => "revision",
             Self::Policy => "policy",
         }
@@ -189,6 +193,7 @@ impl DriftKind {
             | Self::Unhealthy
             | Self::Image
             | Self::Ports
+            | Self::Mounts
             | Self::Revision => Severity::Warning,
             Self::Implausible | Self::MassUnhealthy | Self::Failed => Severity::Error,
             Self::DuplicateIdentity | Self::Fence => Severity::Blocker,
@@ -203,6 +208,7 @@ impl DriftKind {
             | Self::PartlyObserved
             | Self::Implausible
             | Self::MassUnhealthy
+            | Self::Mounts
             | Self::Unmanaged => Repair::Person,
             Self::Replicas
             | Self::Missing

@@ -12,6 +12,7 @@ use super::kind::{Drift, DriftKind, DriftSubject};
 use crate::{
     desired::{DesiredNodeShape, NodeSpec},
     id::LogicalNodeId,
+    observed::{ClusterState, Handle, NodeRecord},
 };
 
 /// The drifts between what an attempt implements and what is wanted.
@@ -57,8 +58,19 @@ pub(super) fn unreached_ports(
     Some(Drift::new(subject, DriftKind::Ports, both, "its provider gave other ports"))
 }
 
-fn names(ports: &[String]) -> BTreeSet<&str> {
-    ports.iter().map(String::as_str).collect()
+/// Mounts that a node was made with and its provider gives no more, and the other way round (R158).
+pub(super) fn mounts(observed: &ClusterState, record: &NodeRecord) -> Option<Drift> {
+    let present = record.stage.lease()?.handle.get(Handle::MOUNTS)?.lines().collect();
+    let wanted = names(observed.mounts.get(&record.spec.provider)?);
+    (wanted != present).then(|| {
+        let subject = DriftSubject::Slot(record.slot.clone());
+        let reason = "it was made with other mounts, and keeps them until it is replaced";
+        Drift::new(subject, DriftKind::Mounts, set_difference(&wanted, &present), reason)
+    })
+}
+
+fn names(all: &[String]) -> BTreeSet<&str> {
+    all.iter().map(String::as_str).collect()
 }
 
 /// What only one side has, for each side.

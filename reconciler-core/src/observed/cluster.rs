@@ -5,6 +5,7 @@
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
+    string::String,
     sync::Arc,
     vec::Vec,
 };
@@ -52,6 +53,8 @@ impl ProviderState {
 pub struct ClusterState {
     groups: Groups,
     pub(crate) providers: BTreeMap<ProviderName, ProviderState>,
+    /// What each provider says that it mounts into a node that is made now.
+    pub(crate) mounts: Arc<BTreeMap<ProviderName, Vec<String>>>,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) due: Calendar,
     /// The slots that changed, as they came; in order and each once only when they are taken.
@@ -106,12 +109,19 @@ impl ClusterState {
         &self.providers
     }
 
+    /// Takes note of what each provider mounts into a node that is made now; it bears on drift alone.
+    #[must_use]
+    pub fn with_mounts(self, mounts: BTreeMap<ProviderName, Vec<String>>) -> Self {
+        Self { mounts: Arc::new(mounts), ..self }
+    }
+
     /// The observed facts alone, to publish: no due index, no change marks. Costs next to nothing.
     #[must_use]
     pub fn snapshot(&self) -> Self {
         Self {
             groups: self.groups.clone(),
             providers: self.providers.clone(),
+            mounts: Arc::clone(&self.mounts),
             rollouts: self.rollouts.clone(),
             due: Calendar::default(),
             dirty: Vec::new(),

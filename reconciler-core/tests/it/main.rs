@@ -14,6 +14,7 @@ mod covering;
 mod decisions;
 mod drift;
 mod drift_alone;
+mod drift_mounts;
 mod drift_policy;
 mod edges;
 mod fair;

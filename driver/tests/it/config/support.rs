@@ -34,6 +34,7 @@ impl ProviderFactory for Factory {
             probes: self.kind == "process",
             agents: true,
             secrets: self.kind == "process",
+            mounts: Vec::new(),
         }
     }
 

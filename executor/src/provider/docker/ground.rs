@@ -195,8 +195,9 @@ pub(super) fn admit(given: Fence, seen: Fence) -> Result<(), Problem> {
 }
 
 /// The lease that a container is.
-pub(super) fn lease(id: &str, fence: Fence) -> LeaseFacts {
-    LeaseFacts { id: LeaseId::new(id), fence, handle: Handle::default() }
+pub(super) fn lease(id: &str, fence: Fence, mounts: Option<String>) -> LeaseFacts {
+    let facts = mounts.into_iter().map(|mounts| (Handle::MOUNTS.to_owned(), mounts));
+    LeaseFacts { id: LeaseId::new(id), fence, handle: Handle::new(facts.collect()) }
 }
 
 impl Container {

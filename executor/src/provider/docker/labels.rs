@@ -25,6 +25,8 @@ pub(super) const REVISION: &str = "levelhead.revision";
 /// The image by the name that the operator gave it.
 pub(super) const IMAGE: &str = "levelhead.image";
 pub(super) const PORTS: &str = "levelhead.ports";
+/// The mounts that were declared when it was made, a line each.
+pub(super) const MOUNTS: &str = "levelhead.mounts";
 /// Stands on a node that has volumes of its own, which go with it.
 pub(super) const VOLUMES: &str = "levelhead.volumes";
 /// Which hook, on the container of one.
@@ -66,6 +68,7 @@ pub(super) struct Mark {
     pub(super) role: Role,
     pub(super) key: Option<IdempotencyKey>,
     pub(super) ports: BTreeMap<String, PortPair>,
+    pub(super) mounts: Option<String>,
 }
 
 impl Mark {
@@ -96,6 +99,7 @@ impl Mark {
                 .ok_or_else(|| odd(ROLE))?,
             key: key.transpose()?,
             ports,
+            mounts: labels.get(MOUNTS).cloned(),
         })
     }
 

@@ -16,6 +16,7 @@ use super::{
     blueprint::Blueprint,
     ground::{Container, Ground, lease},
     labels::{self, Mark, Role},
+    mounts,
     ours::ours,
     ports::PortPair,
     problem::{EngineError, Problem},
@@ -51,7 +52,8 @@ pub(super) async fn create(
             if let Some(labels) = lone {
                 ground.lone.note(&made.id, name, labels);
             }
-            let (lease, endpoint) = (lease(&made.id, ctx.fence), ground.endpoint(&ports));
+            let mounts = Some(mounts::told(&ground.options).join("\n"));
+            let (lease, endpoint) = (lease(&made.id, ctx.fence, mounts), ground.endpoint(&ports));
             Ok(Leased { lease, endpoint: Some(endpoint) })
         }
         Err(error) if error.is_conflict() => {
@@ -141,7 +143,7 @@ async fn adopt(
     join(ground, ctx, blueprint, &container.id, &container.networks).await?;
     ground.ports.note(mark.ports.values().map(|pair| pair.outside));
     let endpoint = Some(ground.endpoint(&mark.ports));
-    Ok(Leased { lease: lease(&container.id, mark.fence), endpoint })
+    Ok(Leased { lease: lease(&container.id, mark.fence, mark.mounts.clone()), endpoint })
 }
 
 /// Connects a container to the networks that it is not made with: older engines take one at the creation.

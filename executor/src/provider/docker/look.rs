@@ -59,7 +59,12 @@ pub(super) async fn inspect(
         let workload = workload(ground, &container).await;
         let hook = hook::seen(ground, &all, limit).await?;
         let endpoint = Some(ground.endpoint(&mark.ports));
-        Ok(Look::Present { lease: lease(&container.id, mark.fence), endpoint, workload, hook })
+        Ok(Look::Present {
+            lease: lease(&container.id, mark.fence, mark.mounts.clone()),
+            endpoint,
+            workload,
+            hook,
+        })
     };
     let look: Result<Look, Problem> = look.await;
     look.unwrap_or_else(|problem| Look::Unknown { why: problem.told() })
@@ -107,7 +112,7 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
     for one in all.iter().filter(|one| !one.is(Role::Verify) && !one.is(Role::Hook)) {
         match Mark::read(&one.labels) {
             Ok(mark) => owned.push(OwnedLease {
-                lease: lease(&one.id, mark.fence),
+                lease: lease(&one.id, mark.fence, mark.mounts.clone()),
                 endpoint: Some(ground.endpoint(&mark.ports)),
                 // Since when it runs, or how it ended, only a look by id tells.
                 workload: if one.runs {

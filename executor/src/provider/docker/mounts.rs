@@ -42,3 +42,14 @@ pub(super) fn mounts(
     });
     volumes.chain(binds).collect()
 }
+
+/// What is declared, a line each: source, path, and what is special about it.
+pub(super) fn told(options: &Options) -> Vec<String> {
+    let line = |source: &str, path: &str, read_only: bool, keep: bool| {
+        let (mode, kept) = (if read_only { ":ro" } else { "" }, if keep { ":keep" } else { "" });
+        format!("{}:{}{mode}{kept}", source.escape_debug(), path.escape_debug())
+    };
+    let volumes = options.volumes.iter().map(|it| line(&it.name, &it.path, it.read_only, it.keep));
+    let binds = options.binds.iter().map(|it| line(&it.source, &it.path, it.read_only, false));
+    volumes.chain(binds).collect()
+}

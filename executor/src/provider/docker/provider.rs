@@ -11,7 +11,7 @@ use reconciler_core::{
 
 use super::{
     ground::Ground,
-    hook, lease, look, probe,
+    hook, lease, look, mounts, probe,
     problem::Problem,
     session,
     state::started_of,
@@ -46,6 +46,7 @@ pub(super) const fn capabilities() -> Capabilities {
         probes: true,
         agents: true,
         secrets: true,
+        mounts: Vec::new(),
     }
 }
 
@@ -58,7 +59,8 @@ pub(super) struct DockerProvider {
 
 impl DockerProvider {
     pub(super) fn new(ground: Ground) -> Self {
-        Self { ground: Arc::new(ground), capabilities: capabilities() }
+        let capabilities = Capabilities { mounts: mounts::told(&ground.options), ..capabilities() };
+        Self { ground: Arc::new(ground), capabilities }
     }
 }
 

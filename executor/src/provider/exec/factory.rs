@@ -67,5 +67,6 @@ fn capabilities(options: &Options) -> Capabilities {
         probes: false,
         agents: options.agent.is_some(),
         secrets: options.secrets,
+        mounts: Vec::new(),
     }
 }

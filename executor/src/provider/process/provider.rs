@@ -53,6 +53,7 @@ pub(super) const fn capabilities() -> Capabilities {
         probes: true,
         agents: true,
         secrets: true,
+        mounts: Vec::new(),
     }
 }
 

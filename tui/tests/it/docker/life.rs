@@ -173,3 +173,24 @@ fn holders(dir: &std::path::Path, text: &str) -> Vec<String> {
     }
     found
 }
+
+/// R158: a container keeps the mounts that it was made with, and what differs from the declared ones is told.
+#[test]
+fn other_mounts_are_drift() {
+    let file = |name: &str| {
+        let volumes =
+            format!(r#"[{{ name = "a", path = "/a" }}, {{ name = "{name}", path = "/b" }}]"#);
+        provider(&format!("networks = [\"none\"]\nvolumes = {volumes}"))
+            + &group("web", 1, r#"["sleep", "3600"]"#, "")
+    };
+    let Some(fleet) = Fleet::new("other_mounts_are_drift", &file("old")) else { return };
+    let world = &fleet.world;
+    let drift = || world.json(&["plan", "FILE"])["drift"][0].clone();
+    world.expect(0, &["up", "FILE", "--yes"]);
+    assert!(drift().is_null());
+    world.write(&file("new"));
+    let told = drift();
+    assert_eq!([&told["kind"], &told["expected"], &told["found"]], ["mounts", "new:/b", "old:/b"]);
+    world.expect(0, &["down", "FILE", "--yes"]);
+    fleet.is_bare();
+}
