@@ -25,18 +25,28 @@ fn reasons(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Vec<Re
     all.map(|(_, reason)| reason).collect()
 }
 
+fn thrown(seed: u64) {
+    let mut dice = Dice::new(seed);
+    for _ in 0..8 {
+        let shape = dice.shape();
+        let state = dice.state(&shape);
+        reasons(&state, &shape, at(NOW));
+    }
+}
+
+/// C9: a fleet that few throws give.
+#[test]
+fn one_sign_too_many_waits_under_an_update_that_stalled() {
+    thrown(4_945_434_704_545_766_745);
+}
+
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, max_shrink_iters: 0, ..Default::default() })]
 
     /// R1 to R7, R46, D10: a plain second writing of the rules decides any fleet in the same way, reason by reason.
     #[test]
     fn a_plain_writing_of_the_rules_decides_the_same(seed: u64) {
-        let mut dice = Dice::new(seed);
-        for _ in 0..8 {
-            let shape = dice.shape();
-            let state = dice.state(&shape);
-            reasons(&state, &shape, at(NOW));
-        }
+        thrown(seed);
     }
 }
 

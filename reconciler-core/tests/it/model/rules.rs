@@ -3,6 +3,7 @@
 use reconciler_core::{
     desired::{GroupKind, ProbeKind, RunNodeGroupSpec},
     hold::HoldCode,
+    limits,
     observed::{DeleteReason, NodeRecord, StageName},
     reconcile::Rung,
 };
@@ -32,10 +33,21 @@ impl Sight<'_> {
             .or_else(|| open(record, self.now))
             .or_else(|| self.held_back(record))
             .or_else(|| self.power(record, wanted))
-            .or_else(|| gives_up(record));
+            .or_else(|| self.gives_up(record));
         let answer =
             answer.unwrap_or_else(|| self.admits(by_stage(record, self.now), record, false));
         self.in_turn(answer, record, wanted)
+    }
+
+    /// Under an update that stalled, one sign too many waits for the hold that is there already (C9).
+    pub(super) fn gives_up(&self, record: &NodeRecord) -> Option<Answer> {
+        let revived =
+            |r: &NodeRecord| r.revived.iter().any(|at| self.now.since(*at) < limits::MASS_WINDOW);
+        let most = record.policy.mass_max(count(self.records(), |_| true));
+        let believed = revived(record) || record.health.as_ref().is_some_and(|it| it.believed);
+        let sign = failing(record) == Some(ProbeKind::Liveness) && !believed;
+        let held = self.stalled().filter(|_| sign && count(self.records(), revived) >= most);
+        gives_up(record).map(|ends| held.map_or(ends, |code| wait(Rung::GroupHeld(code), None)))
     }
 
     /// Nothing is left of the attempt (R33, R43).

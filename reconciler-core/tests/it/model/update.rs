@@ -12,9 +12,9 @@ use reconciler_core::{
 use super::{
     group::{Sight, count, is_off, second, to_run},
     node::{
-        Answer, act, backs_off, by_stage, forbidden, gives_up, has_ended_well, is_deleting,
-        is_destroyed, is_held, is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open,
-        ready_since, serves, unproven, wait,
+        Answer, act, backs_off, by_stage, forbidden, has_ended_well, is_deleting, is_destroyed,
+        is_held, is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open, ready_since,
+        serves, unproven, wait,
     },
 };
 
@@ -167,7 +167,7 @@ impl Sight<'_> {
             .or_else(|| beside_to_go(record, wanted))
             .or_else(|| open(record, self.now))
             .or_else(|| self.held_back(record))
-            .or_else(|| gives_up(record))
+            .or_else(|| self.gives_up(record))
             .or_else(|| self.promotes(beside));
         answer.unwrap_or_else(|| self.admits(by_stage(record, self.now), record, true))
     }
