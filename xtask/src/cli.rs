@@ -46,7 +46,7 @@ pub(crate) enum Verb {
         #[arg(long, requires = "counts")]
         demand: bool,
     },
-    /// Change the core one place at a time, and see whether a test notices; takes an hour or so.
+    /// Change the core one place at a time, and see whether a test notices; takes ten minutes or so.
     Mutants {
         /// Files of the core, such as `reconciler-core/src/time.rs`; all of them when absent.
         files: Vec<String>,
