@@ -64,10 +64,8 @@ impl State {
         // What such a hold was made from may be readable again once its steps go on; the hold stays until it is ended.
         let unwritten_holds = holds.iter().filter(|(_, hold)| hold.code.is_of_operation());
         let unwritten_holds = unwritten_holds.map(|(group, _)| group.clone()).collect();
-        let mounts =
-            given.capabilities.iter().map(|(name, can)| (name.clone(), can.mounts.clone()));
         let cluster = ClusterState::restore(recovered.records, holds, now)
-            .with_mounts(mounts.collect())
+            .with_mounts(mounts(&given.capabilities))
             .with_rollouts(recovered.rollouts, now)
             .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
         let open = recovered
@@ -247,4 +245,8 @@ pub(crate) fn event_view(row: &checkpoint::event::EventRow) -> EventView {
         text: row.text.to_string(),
         count: row.count,
     }
+}
+
+fn mounts(providers: &BTreeMap<ProviderName, Capabilities>) -> BTreeMap<ProviderName, Vec<String>> {
+    providers.iter().map(|(name, can)| (name.clone(), can.mounts.clone())).collect()
 }

@@ -18,7 +18,9 @@ impl<'a> Waiters<'a> {
     pub(crate) fn of(gates: impl Iterator<Item = (&'a GroupId, &'a Gates)>) -> Self {
         let mut waiters: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (name, after) in gates {
-            after.keys().for_each(|on| waiters.entry(on).or_default().push(name));
+            for on in after.keys() {
+                waiters.entry(on).or_default().push(name);
+            }
         }
         Self(waiters)
     }

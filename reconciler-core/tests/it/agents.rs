@@ -171,7 +171,7 @@ fn under_way() -> Vec<UnderWay> {
         }),
         ("the hook of a stop", true, |r| r.pending = Some(pending(PRE_STOP, 1, at(9)))),
         ("a doubted hook of a stop", true, |r| {
-            r.ambiguity = Some(Box::new(ambiguity(PRE_STOP, at(9))))
+            r.ambiguity = Some(Box::new(ambiguity(PRE_STOP, at(9))));
         }),
         ("a stop whose hook ran", true, |r| {
             let session = SessionId::new(1);

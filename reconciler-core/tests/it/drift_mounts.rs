@@ -14,8 +14,8 @@ fn told(made: Option<&str>) -> Option<String> {
         lease.handle = Handle::new([(Handle::MOUNTS.to_owned(), made.to_owned())].into());
     }
     let now = [(provider(), vec!["a".to_owned(), "b".to_owned()])];
-    let state = state([in_stage(&shape, "web-0", stage)]).with_mounts(now.into()).snapshot();
-    let drift = classify(&state, &shape, None).into_iter().find(|it| it.kind == DriftKind::Mounts);
+    let seen = state([in_stage(&shape, "web-0", stage)]).with_mounts(now.into()).snapshot();
+    let drift = classify(&seen, &shape, None).into_iter().find(|it| it.kind == DriftKind::Mounts);
     drift.map(|drift| format!("{} / {}", drift.expected, drift.found))
 }
 

@@ -109,7 +109,7 @@ fn an_outlook_names_whose_liveness_is_awaited() {
         rows.map(|row| (row.slot, row.count, row.waits_for)).collect::<Vec<_>>()
     };
     let held = with(node(&new, "web-1", Dormant), |one| {
-        one.hold = Some(Box::new(hold(HoldCode::Unrecognised)))
+        one.hold = Some(Box::new(hold(HoldCode::Unrecognised)));
     });
     let records = [node(&new, "web-0", Dormant), held, node(&old, "web-2", Dormant)];
     let state = updating(records, &new);

@@ -177,7 +177,7 @@ fn a_listing_says_nothing_of_what_is_open() {
     let kind = ActionKind::from(CommandKind::CancelBootstrap);
     let sent = with(node(StageName::Dormant), |r| r.pending = Some(pending(kind, 1, at(900_000))));
     let open = with(node(StageName::Dormant), |r| {
-        r.ambiguity = Some(Box::new(ambiguity(kind, at(900_000))))
+        r.ambiguity = Some(Box::new(ambiguity(kind, at(900_000))));
     });
     for (record, missed) in [(sent, 0), (open, 0), (node(StageName::Dormant), 1)] {
         let mut state = state([record]);
