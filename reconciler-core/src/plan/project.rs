@@ -195,8 +195,7 @@ impl<'a> Projection<'a> {
     /// True if all serve as wanted: time only makes them stable, which takes no step.
     fn has_arrived(&self) -> bool {
         let target = self.input.target;
-        self.state.rollouts.is_empty()
-            && target.groups().all(|group| group.power.is_plain())
+        target.groups().all(|group| group.power.is_plain())
             && standing(&self.state, target).converged
     }
 

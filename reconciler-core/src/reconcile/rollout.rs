@@ -104,7 +104,7 @@ pub(super) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
 }
 
 /// True if the way back may be forgotten: the last nodes were observed like all others, and in a group that is off
-/// some node had come up (R172).
+/// some node had come up (R172). What is gone back to has served before.
 fn is_judged(
     known: &Rollout,
     state: &GroupState,
@@ -112,7 +112,9 @@ fn is_judged(
     now: Timestamp,
 ) -> bool {
     let untried = wanted.count_on() == 0 && known.done == 0 && known.way_back(known.target).is_ok();
-    wanted.policy.kind == GroupKind::Job || (!untried && young(state, wanted, now) == 0)
+    wanted.policy.kind == GroupKind::Job
+        || known.reverts
+        || (!untried && young(state, wanted, now) == 0)
 }
 
 /// How many nodes of a group are to serve: those of a job never do, nor those that are declared off.

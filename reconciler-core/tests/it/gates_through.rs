@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind},
-    effect::CommandKind,
     id::PlanSerial,
-    plan::{PlanInput, Scope, project},
+    plan::{PlanInput, Scope, StoredPlan, project},
 };
 
 use crate::fleet::{FENCE, T0, gated, group, powered, slot};
@@ -16,7 +15,8 @@ use crate::world::{Fate, World};
 #[test]
 fn who_waits_through_a_job_ends_first() {
     let groups = [
-        ("db", 1, GroupKind::Service, &[][..]),
+        ("apart", 1, GroupKind::Service, &[][..]),
+        ("db", 1, GroupKind::Service, &[]),
         ("job", 1, GroupKind::Job, &[("db", GateCondition::Ready)]),
         ("web", 1, GroupKind::Service, &[("job", GateCondition::Completed)]),
     ];
@@ -37,6 +37,7 @@ fn who_waits_through_a_job_ends_first() {
         let plan = project(&world.state, &input, Scope::All, world.now).expect("a plan");
         let first = plan.steps.iter().find(|step| step.slot == slot("db-0")).expect("a step");
         assert_eq!(*first.after, ["web-0.1.CancelBootstrap".parse().expect("a key")]);
+        assert_eq!(StoredPlan::read(&plan.canonical(), plan.hash).err(), None, "in their order");
         world.reshape(target);
         world.log.clear();
         for _ in 0..10 {
@@ -45,8 +46,8 @@ fn who_waits_through_a_job_ends_first() {
                 world.deliver(at, Fate::Succeed);
             }
         }
-        let told = world.log.iter().filter(|(.., kind)| *kind == CommandKind::CancelBootstrap);
-        assert_eq!(told.map(|(at, ..)| at.to_string()).collect::<Vec<_>>(), ["web-0"]);
+        let told = |name| world.log.iter().any(|(at, ..)| *at == slot(name));
+        assert!(told("web-0") && !told("db-0"), "{:?}", world.log);
         assert!(world.settle().is_some());
     }
 }

@@ -305,3 +305,17 @@ fn a_candidate_behind_a_gate_is_stopped_with_its_group() {
     converges(&mut world);
     assert!(!record(&world, "web-0").attempts().any(NodeRecord::may_run));
 }
+
+/// P7: a node that rests at its old revision says which job its update waits for.
+#[test]
+fn who_rests_behind_a_job_names_it() {
+    let of = |image| pair(GateCondition::Completed, 1, 0, [image; 2]);
+    let mut world = up(of("v1"));
+    world.reshape(of("v2"));
+    switch(&mut world, "web", true);
+    live(&mut world, 30, None);
+    let plan = reconcile(&world.state, &world.shape, world.now);
+    let told = outlook(&world.state, &world.shape, &plan, world.now).outstanding;
+    let web = told.iter().find(|row| row.group == group("web")).expect("a row");
+    assert!(web.why.to_string().contains("db (0 of 1 completed"), "{web:?}");
+}

@@ -157,10 +157,13 @@ fn a_new_record_adopts_its_own_attempt_and_nothing_else() {
     let inserted = |strays: &[OwnedLease]| {
         let (_, mut state) = fleet(3);
         list(&mut state, strays, 10);
+        let drifts = reconciler_core::drift::classify(&state, &shape, None);
+        let foretold = drifts.iter().any(|drift| drift.reason.ends_with("is adopted"));
         let mut plan = reconcile(&state, &shape, at(20));
         for (slot, transition) in plan.take_transitions() {
             let _folded = state.fold(Fact::Decided { slot, transition }, at(20));
         }
+        assert_eq!(of(&state, "web-3").stage.lease().is_some(), foretold, "{drifts:?}");
         state
     };
     let attempt = of(&inserted(&[]), "web-3").attempt;

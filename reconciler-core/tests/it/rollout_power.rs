@@ -101,3 +101,25 @@ fn an_update_and_a_restart_share_the_node_that_may_be_missing() {
     }
     assert_eq!(stands(&world), (true, false));
 }
+
+/// R172: what is gone back to has served before, and is not waited for once it is ready.
+#[test]
+fn a_way_back_ends_without_an_observation() {
+    let mut world = updating(0, 20);
+    let policy = world.shape.group(&group("web")).expect("a group").policy.clone();
+    world.reshape(web(3, 1, "v1", &policy));
+    live(&mut world, 20);
+    assert_eq!(stands(&world), (true, false));
+}
+
+/// R51: without an observation time, ready is converged at once.
+#[test]
+fn what_is_not_observed_is_not_on_trial() {
+    let mut world = World::new(web(1, 2, "v1", &policy(0, 1)), T0);
+    live(&mut world, 20);
+    world.reshape(web(2, 2, "v2", &policy(0, 1)));
+    for _ in 0..30 {
+        live(&mut world, 1);
+        assert!(!world.state.is_on_trial(&group("web")));
+    }
+}
