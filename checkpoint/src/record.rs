@@ -6,7 +6,7 @@ use reconciler_core::{
     desired::ClusterShape,
     hold::Hold,
     id::{GroupId, LogicalNodeId, PlanHash, PlanSerial},
-    observed::{NodeRecord, Rollout},
+    observed::{NodeRecord, Rollout, Shared},
     redact::Redacted,
     time::Timestamp,
 };
@@ -21,7 +21,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordWrite {
     /// It is this now.
-    Put(Arc<NodeRecord>),
+    Put(Shared<NodeRecord>),
     /// The slot is gone for good.
     Remove(LogicalNodeId),
 }

@@ -1,6 +1,6 @@
 //! Observing: listings, looks by id and watches are asked for, and what comes back turns into facts.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use executor::dispatch::Report;
 use reconciler_core::{
@@ -8,7 +8,7 @@ use reconciler_core::{
     fold::Fact,
     id::{AttemptId, LogicalNodeId, ProviderName},
     limits,
-    observed::{ClusterState, NodeRecord},
+    observed::{ClusterState, NodeRecord, Shared},
     time::{Millis, Timestamp},
 };
 
@@ -103,7 +103,7 @@ impl Loop {
 
     /// Watches every workload: a driver that begins to drive knows none of them.
     pub(crate) fn watch_all(&mut self) {
-        let records: Vec<Arc<NodeRecord>> =
+        let records: Vec<Shared<NodeRecord>> =
             self.state.cluster.groups().flat_map(|(_, g)| g.records().cloned()).collect();
         for record in records {
             self.miss_agents(&record);

@@ -2,7 +2,7 @@
 //!
 //! Synchronous and exclusive: nothing here waits, and the loop never runs two at once (R10, R11).
 
-use std::{collections::BTreeSet, sync::Arc, time::Instant};
+use std::{collections::BTreeSet, time::Instant};
 
 use checkpoint::{event::PassRow, store::Commit};
 use executor::dispatch::Room;
@@ -10,7 +10,7 @@ use reconciler_core::{
     effect::{Action, Intent},
     fold::Fact,
     id::{AttemptId, GroupId, LogicalNodeId},
-    observed::{ClusterState, Pending, Side},
+    observed::{ClusterState, Pending, Shared, Side},
     ownership::Admission,
     reconcile::{RolloutChange, reconcile_some},
     redact::Redacted,
@@ -289,7 +289,7 @@ impl State {
 
 fn same_record(before: &ClusterState, after: &ClusterState, slot: &LogicalNodeId) -> bool {
     match (before.record(slot), after.record(slot)) {
-        (Some(before), Some(after)) => Arc::ptr_eq(before, after) || before == after,
+        (Some(before), Some(after)) => Shared::ptr_eq(before, after) || before == after,
         (None, None) => true,
         (Some(_), None) | (None, Some(_)) => false,
     }

@@ -6,7 +6,7 @@ use checkpoint::record::ShapeSource;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, LogicalNodeId, PassNumber},
-    observed::{ClusterState, NodeRecord},
+    observed::{ClusterState, NodeRecord, Shared},
     ownership::Shortage,
     reconcile::{Outlook, ReconcilePlan, Standing, outlook, standing},
     time::Timestamp,
@@ -59,7 +59,7 @@ impl Published {
     /// number of nodes.
     pub fn retry_in(&self, now: Timestamp) -> Option<std::time::Duration> {
         let records = self.cluster.groups().flat_map(|(_, group)| group.records());
-        let until = |record: &Arc<NodeRecord>| record.backoff.not_before.filter(|at| *at > now);
+        let until = |record: &Shared<NodeRecord>| record.backoff.not_before.filter(|at| *at > now);
         let first = records.filter_map(until).min();
         first.map(|at| std::time::Duration::from_millis(at.since(now).get()))
     }

@@ -11,7 +11,7 @@ use reconciler_core::{
     fold::Fact,
     hold::HoldCode,
     id::{AttemptId, GroupId, LogicalNodeId, OperationId, PlanHash},
-    observed::{ClusterState, GroupState, NodeRecord},
+    observed::{ClusterState, GroupState, NodeRecord, Shared},
 };
 
 use crate::{
@@ -265,9 +265,8 @@ impl State {
 fn released(cluster: &ClusterState, group: &GroupId) -> Vec<Fact> {
     let Some(state) = cluster.group(group) else { return Vec::new() };
     let own = state.hold().map(|_| Fact::ReleasedGroup(group.clone()));
-    let held = |record: &&std::sync::Arc<NodeRecord>| {
-        record.attempts().any(|attempt| attempt.hold.is_some())
-    };
+    let held =
+        |record: &&Shared<NodeRecord>| record.attempts().any(|attempt| attempt.hold.is_some());
     let slots = state.records().filter(held).map(|record| Fact::ReleasedSlot(record.slot.clone()));
     own.into_iter().chain(slots).collect()
 }

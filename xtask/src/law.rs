@@ -57,7 +57,7 @@ pub(crate) const CRATES: [CrateLaw; 6] = [
         name: "reconciler-core",
         does: "every decision; no clock, no I/O",
         may_name: &[],
-        outside: Outside::Only(&["serde", "sha2", "thiserror"]),
+        outside: Outside::Only(&["serde", "sha2", "thiserror", "triomphe"]),
     },
     CrateLaw {
         name: "xtask",

@@ -14,7 +14,7 @@ use reconciler_core::{
     effect::Intent,
     hold::Hold,
     id::{Fence, GroupId, LogicalNodeId, OperationId, PassNumber, PlanHash, PlanSerial, StepId},
-    observed::{NodeRecord, Rollout},
+    observed::{NodeRecord, Rollout, Shared},
     ownership::{OperationLease, Ownership},
 };
 
@@ -50,7 +50,7 @@ pub(super) struct State {
     pub(super) used: BTreeMap<PlanHash, PlanSerial>,
     pub(super) operations: BTreeMap<OperationId, OperationRow>,
     pub(super) steps: BTreeMap<StepId, Arc<StepRow>>,
-    pub(super) records: BTreeMap<LogicalNodeId, Arc<NodeRecord>>,
+    pub(super) records: BTreeMap<LogicalNodeId, Shared<NodeRecord>>,
     pub(super) holds: BTreeMap<GroupId, Hold>,
     pub(super) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) leases: BTreeMap<OperationId, OperationLease>,
@@ -97,12 +97,12 @@ impl MemoryStore {
     }
 
     /// The records as they are written, in the order of slots.
-    pub fn records(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub fn records(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.state.records.values()
     }
 
     /// One slot's record as it is written.
-    pub fn record(&self, slot: &LogicalNodeId) -> Option<&Arc<NodeRecord>> {
+    pub fn record(&self, slot: &LogicalNodeId) -> Option<&Shared<NodeRecord>> {
         self.state.records.get(slot)
     }
 
@@ -233,7 +233,7 @@ impl State {
     fn record(&mut self, write: &RecordWrite) -> Result<(), StoreError> {
         match write {
             RecordWrite::Put(record) => {
-                self.records.insert(record.slot.clone(), Arc::clone(record));
+                self.records.insert(record.slot.clone(), Shared::clone(record));
             }
             RecordWrite::Remove(slot) => drop(self.records.remove(slot)),
         }

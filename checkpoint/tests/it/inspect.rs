@@ -31,7 +31,7 @@ fn no_secret_is_shown() {
     spec.boot.env.insert("API_TOKEN".to_owned(), "canary-one".to_owned());
     spec.boot.command.push("--password=canary-two".to_owned());
     record.spec = Arc::new(spec);
-    let records = vec![RecordWrite::Put(Arc::new(record))];
+    let records = vec![RecordWrite::Put(record.into())];
     keep(&mut journal, Commit { records, ..Commit::default() }).unwrap();
     let file = home.path().join("rows.jsonl");
     inspect::export_to(&dir, &file).unwrap();

@@ -1,7 +1,5 @@
 //! What attempts own: written before the first effect, given back in order, and forgotten only when its absence was seen.
 
-use std::sync::Arc;
-
 use checkpoint::{
     care::{finding::Integrity, verify},
     reader::Reader,
@@ -60,7 +58,7 @@ fn gone() -> NodeRecord {
 }
 
 fn put(record: NodeRecord) -> Commit {
-    Commit { records: vec![RecordWrite::Put(Arc::new(record))], ..Commit::default() }
+    Commit { records: vec![RecordWrite::Put(record.into())], ..Commit::default() }
 }
 
 fn destroys(step: u64, fence: Fence) -> Intent {

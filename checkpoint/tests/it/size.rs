@@ -12,7 +12,7 @@ use checkpoint::{
 use reconciler_core::{
     checkpoint::StepMark,
     id::{OperationId, PassNumber, StepId},
-    observed::NodeRecord,
+    observed::{NodeRecord, Shared},
     time::Timestamp,
 };
 
@@ -26,14 +26,14 @@ const HOUR: u64 = 3_600_000;
 const PER_NODE: u64 = 4_096;
 
 /// A record as large as that of a node that serves, with its lease, its address and its environment.
-fn serving(index: u32, at: u64) -> Arc<NodeRecord> {
+fn serving(index: u32, at: u64) -> Shared<NodeRecord> {
     let mut record = record(index, at);
     let mut spec = (*record.spec).clone();
     spec.boot.command.extend((0..31).map(|n| format!("--an-option-of-the-workload={index}-{n}")));
     record.spec = Arc::new(spec);
     let size = serde_json::to_vec(&record).unwrap().len();
     assert!((1_400..1_500).contains(&size), "{size}");
-    Arc::new(record)
+    Shared::new(record)
 }
 
 /// One round: each node ends, is told of, gives its lease back and gets another; an operation for every ten of them.

@@ -118,21 +118,21 @@ pub(crate) fn record(index: u32, at: u64) -> NodeRecord {
 }
 
 pub(crate) fn put(index: u32, at: u64) -> RecordWrite {
-    RecordWrite::Put(Arc::new(record(index, at)))
+    RecordWrite::Put(record(index, at).into())
 }
 
 /// A slot whose lease was asked for.
 pub(crate) fn asked(index: u32, at: u64) -> RecordWrite {
     let mut record = record(index, at);
     record.stage = NodeStage::LeaseRequested;
-    RecordWrite::Put(Arc::new(record))
+    RecordWrite::Put(record.into())
 }
 
 /// A slot of which nothing is left.
 pub(crate) fn gone(index: u32, at: u64) -> RecordWrite {
     let mut record = record(index, at);
     record.stage = NodeStage::Destroyed { at: Timestamp::from_millis(at), failure: None };
-    RecordWrite::Put(Arc::new(record))
+    RecordWrite::Put(record.into())
 }
 
 pub(crate) fn intent(step: u64, operation: u64, index: u32, fence: Fence) -> Intent {

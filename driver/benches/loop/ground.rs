@@ -23,7 +23,7 @@ use reconciler_core::{
     durable::Durable,
     effect::Intent,
     id::{Generation, PlanHash, RunName, Uuid},
-    observed::NodeRecord,
+    observed::{NodeRecord, Shared},
     time::Millis,
 };
 
@@ -119,12 +119,12 @@ pub(crate) fn claim() -> io::Result<OwnerClaim> {
 }
 
 /// Fills a journal with `records`, and with a shape that wants `n` nodes.
-pub(crate) fn fill(dir: &Path, records: &[Arc<NodeRecord>], n: u32) -> io::Result<()> {
+pub(crate) fn fill(dir: &Path, records: &[Shared<NodeRecord>], n: u32) -> io::Result<()> {
     let opened = Journal::open(dir, &claim()?, Box::new(|| {}));
     let (mut journal, _) = opened.map_err(io::Error::other)?;
     journal.submit(Commit {
         shape: Some(shape_row(n)?),
-        records: records.iter().map(|record| RecordWrite::Put(Arc::clone(record))).collect(),
+        records: records.iter().map(|record| RecordWrite::Put(Shared::clone(record))).collect(),
         ..Commit::default()
     });
     let done = journal.wait().ok_or_else(|| io::Error::other("the journal did not answer"))?;

@@ -23,7 +23,7 @@ use executor::{dispatch::FenceReader, seam::Provider, secret::Secrets};
 use reconciler_core::{
     effect::{OwnedLease, Site, WorkloadState},
     id::{LogicalNodeId, ProviderName},
-    observed::{NodeRecord, NodeStage},
+    observed::{NodeRecord, NodeStage, Shared},
     time::{Millis, Timestamp},
 };
 use tempfile::TempDir;
@@ -141,7 +141,7 @@ impl Rig {
     }
 
     /// The records of the fleet.
-    pub(crate) fn records(&self) -> Vec<Arc<NodeRecord>> {
+    pub(crate) fn records(&self) -> Vec<Shared<NodeRecord>> {
         let published = self.handle.published();
         let published = published.borrow();
         published.cluster().groups().flat_map(|(_, group)| group.records().cloned()).collect()
@@ -234,8 +234,8 @@ impl Rig {
 }
 
 /// What a provider lists of these records.
-fn owned(records: &[Arc<NodeRecord>]) -> Vec<OwnedLease> {
-    let of = |record: &Arc<NodeRecord>| {
+fn owned(records: &[Shared<NodeRecord>]) -> Vec<OwnedLease> {
+    let of = |record: &Shared<NodeRecord>| {
         let (NodeStage::Dormant { lease, endpoint, member, .. }
         | NodeStage::HandedOff { lease, endpoint, member, .. }) = &record.stage
         else {
@@ -255,7 +255,7 @@ fn owned(records: &[Arc<NodeRecord>]) -> Vec<OwnedLease> {
 }
 
 /// Opens a journal of `records` whose shape wants one node more: the time until that node's lease is asked for.
-pub(crate) fn restart(home: &Path, records: &[Arc<NodeRecord>], n: u32) -> io::Result<Duration> {
+pub(crate) fn restart(home: &Path, records: &[Shared<NodeRecord>], n: u32) -> io::Result<Duration> {
     let dir = tempfile::tempdir_in(home)?;
     let state = dir.path().join("state");
     ground::fill(&state, records, n + 1)?;

@@ -15,7 +15,7 @@ use checkpoint::{
 use reconciler_core::{
     effect::Intent,
     id::{Fence, LogicalNodeId, PlanHash},
-    observed::NodeRecord,
+    observed::{NodeRecord, Shared},
 };
 use tokio::time::Instant;
 
@@ -193,13 +193,13 @@ fn keep(scene: &mut Scene, (life, mine): (usize, Fence), commit: Commit) -> Kept
 }
 
 /// What passed for gone because nothing showed it yet is nobody's from now on.
-fn disown(scene: &mut Scene, before: &BTreeMap<LogicalNodeId, Option<Arc<NodeRecord>>>) {
+fn disown(scene: &mut Scene, before: &BTreeMap<LogicalNodeId, Option<Shared<NodeRecord>>>) {
     let leases = |record: Option<&NodeRecord>| -> BTreeSet<String> {
         let attempts = record.into_iter().flat_map(NodeRecord::attempts);
         attempts.filter_map(|one| Some(one.stage.lease()?.id.to_string())).collect()
     };
     for (slot, before) in before {
-        let kept = leases(scene.disk.record(slot).map(Arc::as_ref));
+        let kept = leases(scene.disk.record(slot).map(AsRef::as_ref));
         for lease in leases(before.as_deref()).difference(&kept) {
             let hidden = scene.land.things.get(lease).is_some_and(|thing| scene.hides(thing));
             if let Some(thing) = scene.land.things.get_mut(lease).filter(|_| hidden) {
@@ -214,7 +214,7 @@ fn keep_whole(scene: &mut Scene, (life, mine): (usize, Fence), commit: Commit) -
         RecordWrite::Put(record) => record.slot.clone(),
         RecordWrite::Remove(slot) => slot.clone(),
     });
-    let before: BTreeMap<LogicalNodeId, Option<Arc<NodeRecord>>> = slots
+    let before: BTreeMap<LogicalNodeId, Option<Shared<NodeRecord>>> = slots
         .map(|slot| {
             let record = scene.disk.record(&slot).cloned();
             (slot, record)

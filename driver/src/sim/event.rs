@@ -1,11 +1,11 @@
 //! What happens in a story as laws see it, and the law that broke.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt};
 
 use checkpoint::store::Commit;
 use reconciler_core::{
     id::{Fence, LogicalNodeId, OperationId, PassNumber, StepId},
-    observed::NodeRecord,
+    observed::{NodeRecord, Shared},
 };
 
 use super::book::Call;
@@ -38,9 +38,9 @@ pub(crate) struct Written<'a> {
     pub(crate) mine: Fence,
     pub(crate) commit: &'a Commit,
     /// The records of its slots before it.
-    pub(crate) before: &'a BTreeMap<LogicalNodeId, Option<Arc<NodeRecord>>>,
+    pub(crate) before: &'a BTreeMap<LogicalNodeId, Option<Shared<NodeRecord>>>,
     /// Every record before it, where it has intents.
-    pub(crate) all: &'a [Arc<NodeRecord>],
+    pub(crate) all: &'a [Shared<NodeRecord>],
     /// The newest numbers before it.
     pub(crate) numbers: (PassNumber, OperationId, StepId),
 }

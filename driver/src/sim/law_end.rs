@@ -1,9 +1,7 @@
 //! Laws of a driver at a safe point: what it knows is what is synced, and what rests is as it should be.
 
-use std::sync::Arc;
-
 use reconciler_core::{
-    observed::{NodeRecord, Respite, Rollout},
+    observed::{NodeRecord, Respite, Rollout, Shared},
     reconcile::reconcile,
 };
 
@@ -64,9 +62,9 @@ fn agree(scene: &Scene, driver: &Loop, seen: impl Fn(NodeRecord) -> NodeRecord) 
     let state = &driver.state;
     let mut known = state.cluster.groups().flat_map(|(_, group)| group.records());
     let mut kept = scene.disk.records();
-    let same = |known: &Arc<NodeRecord>, kept: &Arc<NodeRecord>| {
+    let same = |known: &Shared<NodeRecord>, kept: &Shared<NodeRecord>| {
         let shown = |record: &NodeRecord| serde_json::to_string(&seen(record.clone())).ok();
-        Arc::ptr_eq(known, kept) || known.slot == kept.slot && shown(known) == shown(kept)
+        Shared::ptr_eq(known, kept) || known.slot == kept.slot && shown(known) == shown(kept)
     };
     loop {
         match (known.next(), kept.next()) {
@@ -99,9 +97,10 @@ fn with_respite(kept: &Rollout) -> Rollout {
 }
 
 /// How two records differ, field by field as they are written.
-fn differs(known: Option<&Arc<NodeRecord>>, kept: Option<&Arc<NodeRecord>>) -> String {
+fn differs(known: Option<&Shared<NodeRecord>>, kept: Option<&Shared<NodeRecord>>) -> String {
     let (Some(known), Some(kept)) = (known, kept) else {
-        let slot = |record: Option<&Arc<NodeRecord>>| record.map(|record| record.slot.to_string());
+        let slot =
+            |record: Option<&Shared<NodeRecord>>| record.map(|record| record.slot.to_string());
         return format!("known is {:?}, synced is {:?}", slot(known), slot(kept));
     };
     let fields = |record| serde_json::to_value(record).unwrap_or_default();

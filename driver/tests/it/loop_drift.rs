@@ -143,7 +143,7 @@ fn write_before(stand: &Stand) {
     let records = found.records.iter().map(|record| {
         let mut record = NodeRecord::clone(record);
         (record.revision, record.revision_version) = (other, 0);
-        RecordWrite::Put(Arc::new(record))
+        RecordWrite::Put(record.into())
     });
     let row = found.shape.clone().unwrap();
     let mut shape = serde_json::to_value(row.shape.as_ref()).unwrap();

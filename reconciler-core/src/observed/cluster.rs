@@ -19,6 +19,7 @@ use super::{
     pull::pull_in,
     record::NodeRecord,
     rollout::Rollout,
+    shared::Shared,
 };
 use crate::{
     desired::{Brief, revision::Redigest},
@@ -75,12 +76,12 @@ pub struct ClusterState {
 
 impl ClusterState {
     /// The groups in order of their names.
-    pub fn groups(&self) -> impl Iterator<Item = (&GroupId, &Arc<GroupState>)> {
+    pub fn groups(&self) -> impl Iterator<Item = (&GroupId, &Shared<GroupState>)> {
         self.groups.iter()
     }
 
     /// One group.
-    pub fn group(&self, group: &GroupId) -> Option<&Arc<GroupState>> {
+    pub fn group(&self, group: &GroupId) -> Option<&Shared<GroupState>> {
         self.groups.get(group)
     }
 
@@ -90,7 +91,7 @@ impl ClusterState {
     }
 
     /// One slot's record.
-    pub fn record(&self, slot: &LogicalNodeId) -> Option<&Arc<NodeRecord>> {
+    pub fn record(&self, slot: &LogicalNodeId) -> Option<&Shared<NodeRecord>> {
         self.groups.get(&slot.group)?.record(slot.index)
     }
 
@@ -258,7 +259,7 @@ impl ClusterState {
                 group.tally.take(old);
             }
             group.tally.add(&mut record);
-            group.fleet.put(slot.index, Arc::new(record));
+            group.fleet.put(slot.index, Shared::new(record));
             old_due
         });
         self.move_due(&slot, old.flatten(), due);

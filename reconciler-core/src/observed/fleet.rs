@@ -1,23 +1,24 @@
 //! The records of one group in shared blocks: a snapshot is a handful of reference counts, a change copies
 //! one path of the tree and nothing that grows with the group.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::vec::Vec;
 
 use super::{
     leaf::{Kind, Leaf},
     record::NodeRecord,
+    shared::{Shared, own},
 };
 use crate::desired::{Brief, RunNodeGroupSpec};
 
 /// Leaves of a branch.
 const WIDTH: usize = Leaf::WIDTH;
 
-type Branch = Vec<Option<Arc<Leaf>>>;
+type Branch = Vec<Option<Shared<Leaf>>>;
 
 /// The records of a group by index.
 #[derive(Clone, Debug, Default)]
 pub struct Fleet {
-    branches: Vec<Arc<Branch>>,
+    branches: Vec<Shared<Branch>>,
     len: usize,
     /// One behind the last index that has a record.
     end: usize,
@@ -52,13 +53,13 @@ impl Fleet {
     }
 
     /// The record of one index.
-    pub fn get(&self, index: u32) -> Option<&Arc<NodeRecord>> {
+    pub fn get(&self, index: u32) -> Option<&Shared<NodeRecord>> {
         let p = place(index);
         self.branches.get(p.branch)?.get(p.leaf)?.as_ref()?.get(p.at)
     }
 
     /// Every record in order of its index.
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub fn iter(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.branches
             .iter()
             .flat_map(|branch| branch.iter().flatten())
@@ -90,7 +91,7 @@ impl Fleet {
     }
 
     fn find_end(&self) -> usize {
-        let last = |branch: &Arc<Branch>| Some((branch.len(), branch.last()?.as_ref()?.end()));
+        let last = |branch: &Shared<Branch>| Some((branch.len(), branch.last()?.as_ref()?.end()));
         let Some((leaves, end)) = self.branches.last().and_then(last) else { return 0 };
         let before = self.branches.len().saturating_sub(1).saturating_mul(WIDTH);
         let leaves = before.saturating_add(leaves.saturating_sub(1));
@@ -98,14 +99,14 @@ impl Fleet {
     }
 
     /// Every record from the highest index down.
-    pub(crate) fn iter_down(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub(crate) fn iter_down(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         let branches = self.branches.iter().rev();
         let leaves = branches.flat_map(|branch| branch.iter().rev().flatten());
         leaves.flat_map(|leaf| leaf.records_down())
     }
 
     /// Every record from one index on; costs what stands there.
-    pub fn iter_from(&self, index: u32) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub fn iter_from(&self, index: u32) -> impl Iterator<Item = &Shared<NodeRecord>> {
         let p = place(index);
         let first = if (index as usize) < self.end { p.branch } else { self.branches.len() };
         let branches = self.branches.iter().enumerate().skip(first);
@@ -117,17 +118,17 @@ impl Fleet {
     }
 
     /// Puts a record in its place.
-    pub(crate) fn put(&mut self, index: u32, record: Arc<NodeRecord>) {
+    pub(crate) fn put(&mut self, index: u32, record: Shared<NodeRecord>) {
         let p = place(index);
         while self.branches.len() <= p.branch {
-            self.branches.push(Arc::default());
+            self.branches.push(Shared::default());
         }
-        let Some(branch) = self.branches.get_mut(p.branch).map(Arc::make_mut) else { return };
+        let Some(branch) = self.branches.get_mut(p.branch).and_then(own) else { return };
         while branch.len() <= p.leaf {
             branch.push(None);
         }
         let Some(leaf) = branch.get_mut(p.leaf) else { return };
-        let leaf = Arc::make_mut(leaf.get_or_insert_default());
+        let leaf = Shared::make_mut(leaf.get_or_insert_default());
         let before = settled_of(leaf, self.kind.as_ref());
         self.len = self.len.saturating_add(usize::from(leaf.put(p.at, record)));
         self.end = self.end.max((index as usize).saturating_add(1));
@@ -145,8 +146,8 @@ impl Fleet {
         let p = place(index);
         // Checked first, so that a miss copies nothing.
         self.get(index)?;
-        let branch = Arc::make_mut(self.branches.get_mut(p.branch)?);
-        let leaf = Arc::make_mut(branch.get_mut(p.leaf)?.as_mut()?);
+        let branch = own(self.branches.get_mut(p.branch)?)?;
+        let leaf = own(branch.get_mut(p.leaf)?.as_mut()?)?;
         let before = settled_of(leaf, self.kind.as_ref());
         let changed = leaf.change(p.at, change);
         let after = settled_of(leaf, self.kind.as_ref());
@@ -156,12 +157,12 @@ impl Fleet {
     }
 
     /// Takes a record out, and the empty space behind it.
-    pub(crate) fn take(&mut self, index: u32) -> Option<Arc<NodeRecord>> {
+    pub(crate) fn take(&mut self, index: u32) -> Option<Shared<NodeRecord>> {
         let p = place(index);
         self.get(index)?;
-        let branch = Arc::make_mut(self.branches.get_mut(p.branch)?);
+        let branch = own(self.branches.get_mut(p.branch)?)?;
         let slot = branch.get_mut(p.leaf)?;
-        let leaf = Arc::make_mut(slot.as_mut()?);
+        let leaf = own(slot.as_mut()?)?;
         let before = settled_of(leaf, self.kind.as_ref());
         let taken = leaf.take(p.at);
         let after = settled_of(leaf, self.kind.as_ref());

@@ -4,7 +4,6 @@
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     vec::Vec,
 };
 
@@ -12,6 +11,7 @@ use super::{
     fleet::Fleet,
     leaf::Leaf,
     record::{NodeRecord, Side},
+    shared::Shared,
     stage::{NodeStage, StageName},
     tally::{Count, Share, Tally},
 };
@@ -39,17 +39,17 @@ pub struct GroupState {
 
 impl GroupState {
     /// The record of one index.
-    pub fn record(&self, index: u32) -> Option<&Arc<NodeRecord>> {
+    pub fn record(&self, index: u32) -> Option<&Shared<NodeRecord>> {
         self.fleet.get(index)
     }
 
     /// Every record in order.
-    pub fn records(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub fn records(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.fleet.iter()
     }
 
     /// Every record from one index on.
-    pub fn records_from(&self, index: u32) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub fn records_from(&self, index: u32) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.fleet.iter_from(index)
     }
 
@@ -57,7 +57,7 @@ impl GroupState {
     pub(crate) fn unsettled_as(
         &self,
         wanted: &RunNodeGroupSpec,
-    ) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    ) -> impl Iterator<Item = &Shared<NodeRecord>> {
         let open = |(_, leaf): &(u32, &Leaf)| leaf.settled_as(wanted) != u64::MAX;
         self.fleet.leaves().filter(open).flat_map(|(_, leaf)| leaf.records())
     }
@@ -66,7 +66,7 @@ impl GroupState {
     pub(crate) fn others(
         &self,
         revision: RevisionDigest,
-    ) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    ) -> impl Iterator<Item = &Shared<NodeRecord>> {
         let mixed = self.fleet.leaves().filter(move |(_, leaf)| !leaf.is_all_of(revision));
         mixed.flat_map(|(_, leaf)| leaf.records()).filter(move |it| it.revision != revision)
     }
@@ -76,7 +76,7 @@ impl GroupState {
         &self,
         span: Millis,
         now: Timestamp,
-    ) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    ) -> impl Iterator<Item = &Shared<NodeRecord>> {
         let new = move |since: Option<Timestamp>| since.is_some_and(|at| at.after(span) > now);
         let blocks = self.fleet.leaves().filter(move |(_, leaf)| new(leaf.last_ready));
         let records = blocks.flat_map(|(_, leaf)| leaf.records());
@@ -279,7 +279,7 @@ impl GroupState {
         if self.hold().is_some_and(|hold| !hold.code.is_of_update()) {
             return false;
         }
-        let runs = |record: &Arc<NodeRecord>| {
+        let runs = |record: &Shared<NodeRecord>| {
             record.hold.is_none() && record.is_live() && record.may_run()
         };
         if wanted.power.is_all_off() {

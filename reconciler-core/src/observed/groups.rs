@@ -3,7 +3,10 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use super::group::GroupState;
+use super::{
+    group::GroupState,
+    shared::{Shared, own},
+};
 use crate::{desired::Brief, id::GroupId};
 
 /// Groups of a block.
@@ -12,20 +15,20 @@ const WIDTH: usize = 32;
 /// Some groups in the order of their names.
 #[derive(Clone, Debug, Default)]
 struct Block {
-    states: Vec<Arc<GroupState>>,
+    states: Vec<Shared<GroupState>>,
     /// What the records of each are in brief; nothing where that is not known, and then they are read.
     briefs: Vec<Option<Brief>>,
 }
 
 impl Block {
-    fn push(&mut self, state: Arc<GroupState>) {
+    fn push(&mut self, state: Shared<GroupState>) {
         self.briefs.push(state.brief());
         self.states.push(state);
     }
 }
 
-impl FromIterator<Arc<GroupState>> for Block {
-    fn from_iter<T: IntoIterator<Item = Arc<GroupState>>>(states: T) -> Self {
+impl FromIterator<Shared<GroupState>> for Block {
+    fn from_iter<T: IntoIterator<Item = Shared<GroupState>>>(states: T) -> Self {
         let mut block = Self::default();
         states.into_iter().for_each(|state| block.push(state));
         block
@@ -38,7 +41,7 @@ pub(super) struct Groups {
     /// The names in order; changes only when a group comes to be known.
     names: Arc<Vec<GroupId>>,
     /// The states at the places of their names.
-    blocks: Vec<Arc<Block>>,
+    blocks: Vec<Shared<Block>>,
     /// The place of the group that was changed last: slots come group by group, so the next one asked for is
     /// mostly this one.
     latest: usize,
@@ -46,7 +49,7 @@ pub(super) struct Groups {
 
 impl Groups {
     /// The groups in order of their names.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&GroupId, &Arc<GroupState>)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&GroupId, &Shared<GroupState>)> {
         self.names.iter().zip(self.blocks.iter().flat_map(|block| block.states.iter()))
     }
 
@@ -56,7 +59,7 @@ impl Groups {
     }
 
     /// One group.
-    pub(super) fn get(&self, group: &GroupId) -> Option<&Arc<GroupState>> {
+    pub(super) fn get(&self, group: &GroupId) -> Option<&Shared<GroupState>> {
         let place = self.place(group).ok()?;
         self.blocks.get(place / WIDTH)?.states.get(place % WIDTH)
     }
@@ -85,8 +88,8 @@ impl Groups {
     fn place_mut(&mut self, group: &GroupId) -> Option<(&mut GroupState, &mut Option<Brief>)> {
         let place = self.place(group).ok()?;
         self.latest = place;
-        let block = Arc::make_mut(self.blocks.get_mut(place / WIDTH)?);
-        let state = block.states.get_mut(place % WIDTH).map(Arc::make_mut)?;
+        let block = own(self.blocks.get_mut(place / WIDTH)?)?;
+        let state = block.states.get_mut(place % WIDTH).and_then(own)?;
         Some((state, block.briefs.get_mut(place % WIDTH)?))
     }
 
@@ -109,15 +112,16 @@ impl Groups {
         let Err(place) = self.place(group) else { return };
         if place == self.names.len() {
             if place.is_multiple_of(WIDTH) {
-                self.blocks.push(Arc::default());
+                self.blocks.push(Shared::default());
             }
             if let Some(last) = self.blocks.last_mut() {
-                Arc::make_mut(last).push(Arc::default());
+                Shared::make_mut(last).push(Shared::default());
             }
         } else {
-            let mut all: Vec<_> = self.iter().map(|(_, state)| Arc::clone(state)).collect();
-            all.insert(place, Arc::default());
-            let block = |states: &[Arc<GroupState>]| Arc::new(states.iter().cloned().collect());
+            let mut all: Vec<_> = self.iter().map(|(_, state)| Shared::clone(state)).collect();
+            all.insert(place, Shared::default());
+            let block =
+                |states: &[Shared<GroupState>]| Shared::new(states.iter().cloned().collect());
             self.blocks = all.chunks(WIDTH).map(block).collect();
         }
         Arc::make_mut(&mut self.names).insert(place, group.clone());

@@ -2,7 +2,10 @@
 
 use alloc::sync::Arc;
 
-use super::record::NodeRecord;
+use super::{
+    record::NodeRecord,
+    shared::{Shared, own},
+};
 use crate::{
     desired::{Brief, Policy, RunNodeGroupSpec},
     id::RevisionDigest,
@@ -43,7 +46,7 @@ pub(crate) struct Leaf {
     revision: Option<RevisionDigest>,
     /// None of its records became ready later than this: an update observes nobody in a block that is older.
     pub(super) last_ready: Option<Timestamp>,
-    cells: [Option<Arc<NodeRecord>>; Leaf::WIDTH],
+    cells: [Option<Shared<NodeRecord>>; Leaf::WIDTH],
 }
 
 impl Default for Leaf {
@@ -63,22 +66,22 @@ impl Leaf {
     pub(super) const WIDTH: usize = 64;
 
     /// The record at a place.
-    pub(super) fn get(&self, at: usize) -> Option<&Arc<NodeRecord>> {
+    pub(super) fn get(&self, at: usize) -> Option<&Shared<NodeRecord>> {
         self.cells.get(at)?.as_ref()
     }
 
     /// The records that are there.
-    pub(super) fn records(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub(super) fn records(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.cells.iter().flatten()
     }
 
     /// The records that are there, from the last one.
-    pub(super) fn records_down(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
+    pub(super) fn records_down(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.cells.iter().rev().flatten()
     }
 
     /// Every place with what is there.
-    pub(crate) fn cells(&self) -> impl Iterator<Item = Option<&Arc<NodeRecord>>> {
+    pub(crate) fn cells(&self) -> impl Iterator<Item = Option<&Shared<NodeRecord>>> {
         self.cells.iter().map(Option::as_ref)
     }
 
@@ -109,7 +112,7 @@ impl Leaf {
     }
 
     /// Puts a record in its place; true if there was none.
-    pub(super) fn put(&mut self, at: usize, record: Arc<NodeRecord>) -> bool {
+    pub(super) fn put(&mut self, at: usize, record: Shared<NodeRecord>) -> bool {
         let Some(cell) = self.cells.get_mut(at) else { return false };
         let revision = record.revision;
         let is_new = cell.replace(record).is_none();
@@ -124,7 +127,7 @@ impl Leaf {
         at: usize,
         change: impl FnOnce(&mut NodeRecord) -> T,
     ) -> Option<T> {
-        let record = Arc::make_mut(self.cells.get_mut(at)?.as_mut()?);
+        let record = own(self.cells.get_mut(at)?.as_mut()?)?;
         let before = record.revision;
         let changed = change(record);
         if record.revision != before {
@@ -136,7 +139,7 @@ impl Leaf {
     }
 
     /// Takes a record out.
-    pub(super) fn take(&mut self, at: usize) -> Option<Arc<NodeRecord>> {
+    pub(super) fn take(&mut self, at: usize) -> Option<Shared<NodeRecord>> {
         let taken = self.cells.get_mut(at)?.take();
         self.note(at);
         taken

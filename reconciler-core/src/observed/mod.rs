@@ -21,6 +21,7 @@ mod pull;
 mod record;
 mod rollout;
 mod rollouts;
+mod shared;
 mod stage;
 mod tally;
 mod unvouched;
@@ -38,6 +39,7 @@ pub use hooks::{HookFacts, HookMark};
 pub use note::{About, Note, NoteKind, Settlement, StepEnd};
 pub use record::{Ambiguity, Backoff, NodeRecord, Pending, Retry, Second, Side};
 pub use rollout::{Failing, Freeze, Hooked, NoWayBack, Prior, Respite, Rollout};
+pub use shared::Shared;
 pub use stage::{FailureFacts, NodeStage, Remains, StageName};
 
 pub use crate::lease::{Endpoint, Handle, LeaseFacts, LeaseId};

@@ -7,6 +7,7 @@ use super::{
     group::GroupState,
     record::NodeRecord,
     rollout::{Freeze, Prior, Rollout},
+    shared::Shared,
     stage::NodeStage,
 };
 use crate::{
@@ -125,7 +126,7 @@ impl GroupState {
     /// that served until it was stopped, or was stable before its readiness failed.
     pub fn serving_beside(&self, target: RevisionDigest) -> Option<Prior> {
         let others = || self.others(target);
-        let served = |record: &&Arc<NodeRecord>| {
+        let served = |record: &&Shared<NodeRecord>| {
             record.is_live() && (record.served || matches!(record.stage, NodeStage::Dormant { .. }))
         };
         let record = others().find(|record| record.is_ready()).or_else(|| others().find(served))?;

@@ -54,7 +54,7 @@ pub(super) fn of_slot(
     observed: &ClusterState,
     target: &ClusterShape,
 ) -> Option<Change> {
-    let record = observed.record(slot).map(alloc::sync::Arc::as_ref);
+    let record = observed.record(slot).map(AsRef::as_ref);
     let ready = record.is_some_and(NodeRecord::is_ready);
     let (kind, why) = match (record, target.wanted(slot)) {
         (None, None) => return None,

@@ -3,7 +3,6 @@
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     string::String,
-    sync::Arc,
 };
 
 use crate::{
@@ -11,7 +10,7 @@ use crate::{
     desired::{ClusterShape, Guardrail},
     hex::with_hex,
     id::{Fence, Generation, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName, Uuid},
-    observed::{ClusterState, GroupState, NodeRecord},
+    observed::{ClusterState, GroupState, NodeRecord, Shared},
 };
 
 /// The version of the plan's form; part of the hash.
@@ -167,7 +166,7 @@ pub fn observation_text(observed: &ClusterState) -> String {
         text.push('\n');
     }
     // A group without records says nothing: it is not there any more after a restart.
-    let doubtful = |(_, group): &(&GroupId, &Arc<GroupState>)| {
+    let doubtful = |(_, group): &(&GroupId, &Shared<GroupState>)| {
         group.hold().is_some() || group.orphans().next().is_some()
     };
     for (name, group) in observed.groups().filter(doubtful) {

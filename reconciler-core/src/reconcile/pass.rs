@@ -18,7 +18,9 @@ use crate::{
     effect::Action,
     fold::Transition,
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
-    observed::{ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Side, StageName},
+    observed::{
+        ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Side, StageName,
+    },
     time::Timestamp,
 };
 
@@ -328,7 +330,7 @@ pub fn reconcile_some(
         let mut turns = called(&group).into_iter().peekable();
         let state = observed.group(name);
         let mut decide = |index: u32| {
-            let record = state.and_then(|state| state.record(index)).map(Arc::as_ref);
+            let record = state.and_then(|state| state.record(index)).map(Shared::as_ref);
             plan.decide(name, index, record, &mut group, now);
         };
         // Who is called for is asked as well: it waits for others, not for itself.
@@ -357,7 +359,7 @@ fn whole_group(
     plan: &mut ReconcilePlan,
     group: &GroupId,
     spec: Option<&Arc<RunNodeGroupSpec>>,
-    state: Option<&Arc<GroupState>>,
+    state: Option<&Shared<GroupState>>,
     context: &mut GroupContext<'_>,
     now: Timestamp,
 ) {
@@ -380,7 +382,7 @@ fn whole_group(
         for ((index, cell), bit) in (first..).zip(leaf.cells()).zip(0..) {
             let is_settled = index < count && (settled >> bit) & 1 == 1 && !is_called(index);
             if !is_settled && (cell.is_some() || index < count) {
-                decide(index, cell.map(Arc::as_ref));
+                decide(index, cell.map(Shared::as_ref));
             }
         }
     }

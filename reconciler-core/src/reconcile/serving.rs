@@ -1,10 +1,8 @@
 //! How many nodes of a group are to serve, and how many of them may begin anew; `power` decides who does.
 
-use alloc::sync::Arc;
-
 use crate::{
     desired::RunNodeGroupSpec,
-    observed::{Freeze, GroupState, NodeRecord},
+    observed::{Freeze, GroupState, NodeRecord, Shared},
 };
 
 /// How many nodes of a group that serve may begin anew now.
@@ -24,7 +22,7 @@ pub(super) fn to_serve(seen: &GroupState, spec: &RunNodeGroupSpec, freeze: Optio
     if !freeze.is_some_and(Freeze::is_stalled) {
         return spec.count_on();
     }
-    let kept_away = |record: &&Arc<NodeRecord>| {
+    let kept_away = |record: &&Shared<NodeRecord>| {
         let on = record.slot.index < spec.count && !spec.power.is_off(record.slot.index);
         on && record.revision == spec.revision && !record.is_ready()
     };

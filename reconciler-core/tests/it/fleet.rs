@@ -1,7 +1,5 @@
 //! Builders of shapes, records and facts, each as small as a test needs it.
 
-use std::sync::Arc;
-
 use reconciler_core::{
     desired::{
         BootSpec, ClusterShape, GateCondition, GroupKind, NodeSpec, Policy, Power,
@@ -19,7 +17,7 @@ use reconciler_core::{
     },
     observed::{
         Ambiguity, Backoff, ClusterState, Endpoint, FailureFacts, Handle, LeaseFacts, LeaseId,
-        MemberFacts, NodeRecord, NodeStage, Pending, Remains, SessionFacts, SessionStage,
+        MemberFacts, NodeRecord, NodeStage, Pending, Remains, SessionFacts, SessionStage, Shared,
         StageName,
     },
     reconcile::{ReconcilePlan, reconcile},
@@ -254,8 +252,8 @@ pub(crate) fn command(plan: &ReconcilePlan) -> Option<CommandKind> {
 }
 
 /// The record of a slot.
-pub(crate) fn of(state: &ClusterState, text: &str) -> Arc<NodeRecord> {
-    Arc::clone(state.record(&slot(text)).expect("a record"))
+pub(crate) fn of(state: &ClusterState, text: &str) -> Shared<NodeRecord> {
+    Shared::clone(state.record(&slot(text)).expect("a record"))
 }
 
 /// Dispatches `kind` for a slot as step `step`.

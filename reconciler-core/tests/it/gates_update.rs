@@ -1,14 +1,12 @@
 //! Groups that wait for each other and are changed together, and jobs that are changed (R167, R168, C10, P3).
 
-use std::sync::Arc;
-
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, Policy, RunNodeGroupSpec},
     effect::{CommandKind, ExitStatus, WorkloadState},
     fold::{Fact, Verdict},
     hold::HoldCode,
     id::Generation,
-    observed::{Handle, NodeRecord, Side},
+    observed::{Handle, NodeRecord, Shared, Side},
     plan::{ChangeKind, Scope},
     reconcile::{explain, outlook, reconcile, standing},
     redact::Redacted,
@@ -68,7 +66,7 @@ fn converges(world: &mut World) {
     assert!(standing(&world.state, &world.shape).converged, "{:#?}", records(&world.state));
 }
 
-fn record(world: &World, name: &str) -> Arc<NodeRecord> {
+fn record(world: &World, name: &str) -> Shared<NodeRecord> {
     world.state.record(&slot(name)).expect("a record").clone()
 }
 
@@ -176,7 +174,7 @@ fn a_job_that_becomes_a_service_is_shown_as_replaced() {
     assert!(!standing(&world.state, &service).converged);
 }
 
-fn lose(world: &mut World, name: &str) -> Arc<NodeRecord> {
+fn lose(world: &mut World, name: &str) -> Shared<NodeRecord> {
     let lost = record(world, name);
     world.things.remove(&lost.attempt.uuid);
     world.look(&lost.slot, Side::Present);

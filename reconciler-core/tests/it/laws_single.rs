@@ -1,7 +1,6 @@
 //! The laws of one decision and of one state, asked in every pass of every trace.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use reconciler_core::{
     desired::ClusterShape,
@@ -9,7 +8,7 @@ use reconciler_core::{
     fold::Transition,
     hold::Hold,
     id::{GroupId, LogicalNodeId, Uuid},
-    observed::{ClusterState, GroupState, NodeRecord, Side, StageName, next_due},
+    observed::{ClusterState, GroupState, NodeRecord, Shared, Side, StageName, next_due},
     reconcile::{ReconcilePlan, outlook, reconcile, reconcile_some, standing},
     time::Timestamp,
 };
@@ -17,7 +16,7 @@ use reconciler_core::{
 use crate::model::agrees;
 
 /// Every record of a state.
-pub(crate) fn records(state: &ClusterState) -> Vec<Arc<NodeRecord>> {
+pub(crate) fn records(state: &ClusterState) -> Vec<Shared<NodeRecord>> {
     state.groups().flat_map(|(_, group)| group.records().cloned()).collect()
 }
 

@@ -1,13 +1,11 @@
 //! One machine: what is folded and what is decided are two readings of the same record (R8, R9, R15, R16, D1).
 
-use std::sync::Arc;
-
 use proptest::prelude::*;
 use reconciler_core::{
     effect::{Action, EffectOutcome, EffectReport, FailureClass},
     fold::{Fact, Verdict},
     id::{AttemptId, LogicalNodeId, StepId},
-    observed::{ClusterState, Side},
+    observed::{ClusterState, Shared, Side},
     reconcile::{ReconcilePlan, reconcile, reconcile_node},
     time::Millis,
 };
@@ -105,8 +103,8 @@ fn what_is_handed_out_is_no_way_in() {
     let mut world = World::new(shape(&[("web", 2)]), T0);
     assert!(world.settle().is_some());
     let (before, snapshot) = (records(&world.state), world.state.snapshot());
-    let mut mine = Arc::clone(world.state.record(&slot("web-0")).expect("a record"));
-    Arc::make_mut(&mut mine).pending =
+    let mut mine = Shared::clone(world.state.record(&slot("web-0")).expect("a record"));
+    Shared::make_mut(&mut mine).pending =
         Some(pending(reconciler_core::effect::CommandKind::DestroyLease, 1, at(1)));
     assert_eq!(records(&world.state), before);
     // Nor does what is folded later change what was handed out before.

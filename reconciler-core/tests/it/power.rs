@@ -7,7 +7,7 @@ use reconciler_core::{
     effect::{CommandKind, EffectOutcome, ExitStatus, FailureClass, HandleFacts, WorkloadState},
     fold::{Fact, Verdict},
     id::{Fence, PlanSerial},
-    observed::{Handle, NodeStage, StageName},
+    observed::{Handle, NodeStage, Shared, StageName},
     plan::{ChangeKind, LifecyclePlan, PlanInput, Scope, project},
     reconcile::{Rung, reconcile, standing},
     redact::Redacted,
@@ -139,7 +139,7 @@ fn a_restart_goes_one_by_one() {
     let mut least = 3;
     for _ in 0..200 {
         let _plan = world.pass();
-        let serve = |r: &&std::sync::Arc<_>| is_serving(r);
+        let serve = |r: &&Shared<_>| is_serving(r);
         least = least.min(records(&world.state).iter().filter(serve).count());
         world.deliver(0, Fate::Succeed);
         world.advance(Millis::from_secs(1));

@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn core_ships_with_three_crates_and_none_of_their_std() {
         let wrong = with("reconciler-core", &["serde", "tokio"]);
-        let want = "reconciler-core: law: may ship only with serde, sha2, thiserror, not `tokio`";
+        let want = "reconciler-core: law: may ship only with serde, sha2, thiserror, triomphe, not `tokio`";
         assert!(found(&wrong).iter().any(|line| line == want));
 
         let mut wrong = graph(&GOOD);

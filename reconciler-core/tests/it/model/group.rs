@@ -1,13 +1,11 @@
 //! What the model asks of a group: counted anew each time, by walking its records.
 
-use std::sync::Arc;
-
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, Gates, GroupKind, HookPoint, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind, OwnedLease},
     hold::{Hold, HoldCode},
     id::{GroupId, ProviderName},
-    observed::{ClusterState, GroupState, NodeRecord, StageName},
+    observed::{ClusterState, GroupState, NodeRecord, Shared, StageName},
     reconcile::{Lack, Rung},
     time::Timestamp,
 };
@@ -92,7 +90,7 @@ impl<'a> Sight<'a> {
         records(self.state, self.name)
     }
 
-    fn group(&self) -> Option<&'a Arc<GroupState>> {
+    fn group(&self) -> Option<&'a Shared<GroupState>> {
         self.state.group(self.name)
     }
 
