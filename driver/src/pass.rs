@@ -2,7 +2,7 @@
 //!
 //! Synchronous and exclusive: nothing here waits, and the loop never runs two at once (R10, R11).
 
-use std::{collections::BTreeSet, time::Instant};
+use std::time::Instant;
 
 use checkpoint::{event::PassRow, store::Commit};
 use executor::dispatch::Room;
@@ -10,7 +10,7 @@ use reconciler_core::{
     effect::{Action, Intent},
     fold::Fact,
     id::{AttemptId, GroupId, LogicalNodeId},
-    observed::{ClusterState, Pending, Shared, Side},
+    observed::{ClusterState, Pending, Shared, Side, Slots},
     ownership::Admission,
     reconcile::{RolloutChange, reconcile_some},
     redact::Redacted,
@@ -124,10 +124,10 @@ impl State {
 
     /// Adds the slots that changed to the worklist and to `changed`; true if there were any.
     fn take_up_changes(&mut self, changed: &mut Vec<LogicalNodeId>) -> bool {
-        let mut dirty = self.cluster.take_dirty();
+        let dirty = self.cluster.take_dirty();
         let any = !dirty.is_empty();
-        changed.extend(dirty.iter().cloned());
-        self.work.append(&mut dirty);
+        changed.extend(dirty.iter());
+        self.work.merge(dirty);
         any
     }
 
@@ -197,17 +197,17 @@ impl State {
     /// The slots to decide now: those with news, and of those that only wait for a place the first that may get one.
     ///
     /// Any other of them would be decided and sent back: a burst would cost the square of its size.
-    fn slots_at_hand(&mut self, room: &Room) -> BTreeSet<LogicalNodeId> {
+    fn slots_at_hand(&mut self, room: &Room) -> Slots {
         let mut slots = std::mem::take(&mut self.work);
-        for slot in &slots {
-            self.short.remove(slot);
+        for slot in slots.iter() {
+            self.short.remove(&slot);
         }
         self.parked.release(&self.cluster, &self.shape, &mut slots);
         for (provider, queue) in &mut self.queued {
             // A burst is served from its front: those with news are mostly ahead of all who wait.
             if let Some(first) = queue.first().cloned() {
-                for slot in slots.range(first..) {
-                    queue.remove(slot);
+                for slot in slots.iter().skip_while(|slot| *slot < first) {
+                    queue.remove(&slot);
                 }
             }
             slots.extend(std::iter::from_fn(|| queue.pop_first()).take(room.left(provider)));

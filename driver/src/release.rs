@@ -189,7 +189,7 @@ impl State {
         };
         self.tell(about, "hold", &text, now, &mut commit);
         // The release and what it changed are one commit: who is told of it can rely on it.
-        let changed = Vec::from_iter(self.cluster.take_dirty());
+        let changed: Vec<_> = self.cluster.take_dirty().iter().collect();
         self.journal_changes(&changed, now, &mut commit, &mut Tally::default());
         self.work.extend(changed);
         Ok((view, Some(commit)))

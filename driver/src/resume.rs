@@ -19,7 +19,7 @@ use reconciler_core::{
     fold::{Fact, Transition},
     hold::{Hold, HoldCode},
     id::{AttemptOrdinal, Fence, GroupId, LogicalNodeId, OperationId, ProviderName, RunName, Uuid},
-    observed::ClusterState,
+    observed::{ClusterState, Slots},
     ownership::HandoffTarget,
     reconcile::Parked,
     redact::Redacted,
@@ -88,7 +88,7 @@ impl State {
                 serial: recovered.serial,
             },
             operations: Operations::restore(open, unread(&recovered.unreadable), &handed),
-            work: BTreeSet::new(),
+            work: Slots::default(),
             queued: BTreeMap::new(),
             parked: Parked::default(),
             requeue_at: None,
@@ -113,7 +113,7 @@ impl State {
             drop(state.cluster.take_dirty());
             state.fold(Fact::Resumed, now);
             // Who is in doubt now is written with the first pass, whatever else that brings.
-            state.unwritten = state.cluster.take_dirty();
+            state.unwritten = state.cluster.take_dirty().iter().collect();
         }
         state.mark_all();
         state

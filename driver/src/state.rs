@@ -14,7 +14,7 @@ use reconciler_core::{
         AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PassNumber, PlanSerial,
         ProviderName, StepId,
     },
-    observed::ClusterState,
+    observed::{ClusterState, Slots},
     ownership::Shortage,
     reconcile::Parked,
     time::{Millis, Timestamp},
@@ -70,7 +70,7 @@ pub(crate) struct State {
     /// Open operations.
     pub(crate) operations: Operations,
     /// Slots to decide in the next pass.
-    pub(crate) work: BTreeSet<LogicalNodeId>,
+    pub(crate) work: Slots,
     /// Slots that have a command and wait for a place among those in flight; disjoint from `work`.
     pub(crate) queued: BTreeMap<ProviderName, BTreeSet<LogicalNodeId>>,
     /// Slots that wait for what other slots come to.

@@ -2,6 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
+use super::slots::{indices, row_of};
 use crate::{
     id::{GroupId, LogicalNodeId},
     time::Timestamp,
@@ -24,10 +25,6 @@ type Row = (Timestamp, GroupId, u32);
 /// Rows that stay open: the moments before an effect, during it and after it, and one to spare.
 const OPEN_MAX: usize = 4;
 
-const fn bit(slot: &LogicalNodeId) -> u64 {
-    1 << (slot.index % u64::BITS)
-}
-
 impl Calendar {
     /// The earliest moment.
     pub(super) fn first(&self) -> Option<Timestamp> {
@@ -37,22 +34,22 @@ impl Calendar {
 
     /// Notes that a slot falls due.
     pub(super) fn insert(&mut self, at: Timestamp, slot: &LogicalNodeId) {
-        self.write(at, slot, |bits| bits | bit(slot));
+        self.write(at, slot, |bits, bit| bits | bit);
     }
 
     /// Takes a slot out again.
     pub(super) fn remove(&mut self, at: Timestamp, slot: &LogicalNodeId) {
-        self.write(at, slot, |bits| bits & !bit(slot));
+        self.write(at, slot, |bits, bit| bits & !bit);
     }
 
-    fn write(&mut self, at: Timestamp, slot: &LogicalNodeId, change: impl FnOnce(u64) -> u64) {
-        let first = slot.index.saturating_sub(slot.index % u64::BITS);
+    fn write(&mut self, at: Timestamp, slot: &LogicalNodeId, change: impl FnOnce(u64, u64) -> u64) {
+        let (first, bit) = row_of(slot.index);
         let is_its = |row: &Row| (row.0, row.2, &row.1) == (at, first, &slot.group);
         if let Some((_, bits)) = self.open.iter_mut().rfind(|(row, _)| is_its(row)) {
-            *bits = change(*bits);
+            *bits = change(*bits, bit);
             return;
         }
-        self.open((at, slot.group.clone(), first), change);
+        self.open((at, slot.group.clone(), first), |bits| change(bits, bit));
     }
 
     #[cold]
@@ -76,8 +73,7 @@ impl Calendar {
         self.close();
         let row = self.rows.first_entry().filter(|row| row.key().0 <= now)?;
         let ((_, group, first), bits) = row.remove_entry();
-        let due = (0..u64::BITS).filter(move |bit| (bits >> bit) & 1 == 1);
-        Some(due.map(move |bit| LogicalNodeId::new(group.clone(), first.saturating_add(bit))))
+        Some(indices(first, bits).map(move |index| LogicalNodeId::new(group.clone(), index)))
     }
 }
 

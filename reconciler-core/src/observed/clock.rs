@@ -13,7 +13,7 @@ impl ClusterState {
         while let Some(slots) = self.due.pop_due(now) {
             for slot in slots {
                 self.reindex(&slot, now, None);
-                self.dirty.push(slot);
+                self.dirty.mark(&slot.group, slot.index);
             }
         }
         self.mark_overdue(now);

@@ -20,6 +20,7 @@ use super::{
     record::NodeRecord,
     rollout::Rollout,
     shared::Shared,
+    slots::{Marks, Slots},
 };
 use crate::{
     desired::{Brief, revision::Redigest},
@@ -58,8 +59,8 @@ pub struct ClusterState {
     pub(crate) mounts: Arc<BTreeMap<ProviderName, Vec<String>>>,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) due: Calendar,
-    /// The slots that changed, as they came; in order and each once only when they are taken.
-    pub(super) dirty: Vec<LogicalNodeId>,
+    /// The slots that changed.
+    pub(super) dirty: Marks,
     dirty_groups: BTreeSet<GroupId>,
     pub(crate) dirty_rollouts: BTreeSet<GroupId>,
     /// The latest time that was seen; shows that the clock went back.
@@ -95,6 +96,12 @@ impl ClusterState {
         self.groups.get(&slot.group)?.record(slot.index)
     }
 
+    /// The records of those of `slots` that have one.
+    pub(crate) fn records_of(&self, slots: &Slots) -> impl Iterator<Item = &Shared<NodeRecord>> {
+        let known = slots.rows().filter_map(|(group, row)| Some((self.group(group)?, row)));
+        known.flat_map(|(group, row)| row.filter_map(|index| group.record(index)))
+    }
+
     /// How many records there are in all.
     pub fn len(&self) -> usize {
         self.groups().map(|(_, g)| g.len()).sum()
@@ -125,7 +132,7 @@ impl ClusterState {
             mounts: Arc::clone(&self.mounts),
             rollouts: self.rollouts.clone(),
             due: Calendar::default(),
-            dirty: Vec::new(),
+            dirty: Marks::default(),
             dirty_groups: BTreeSet::new(),
             dirty_rollouts: BTreeSet::new(),
             latest: self.latest,
@@ -155,15 +162,15 @@ impl ClusterState {
     }
 
     /// The facts with the due index of `slots`, for a projection; a pause of a provider is only a delay there.
-    pub(crate) fn predicted(&self, slots: &BTreeSet<LogicalNodeId>) -> Self {
+    pub(crate) fn predicted(&self, slots: &Slots) -> Self {
         let mut state = Self { quiet: true, ..self.snapshot() };
         for provider in state.providers.values_mut() {
             provider.paused_until = None;
         }
         state.forget_deadlines();
-        for slot in slots {
-            if let Some(at) = self.record(slot).and_then(|record| record.due) {
-                state.due.insert(at, slot);
+        for record in self.records_of(slots) {
+            if let Some(at) = record.due {
+                state.due.insert(at, &record.slot);
             }
         }
         state
@@ -185,8 +192,8 @@ impl ClusterState {
     }
 
     /// The slots whose record changed since the last call.
-    pub fn take_dirty(&mut self) -> BTreeSet<LogicalNodeId> {
-        turn_over(&mut self.dirty).into_iter().collect()
+    pub fn take_dirty(&mut self) -> Slots {
+        self.dirty.take()
     }
 
     /// The restored slots whose record was brought to this version's form, once.
@@ -268,9 +275,7 @@ impl ClusterState {
 
     #[inline]
     fn mark(&mut self, slot: &LogicalNodeId) {
-        if self.dirty.last() != Some(slot) {
-            self.dirty.push(slot.clone());
-        }
+        self.dirty.mark(&slot.group, slot.index);
     }
 
     /// Changes a record in place; `change` says whether it did, and may add to what is told.
@@ -313,9 +318,10 @@ impl ClusterState {
 
     /// Marks every slot of a group for decision, as when its hold or its shape changed.
     pub fn mark_group(&mut self, group: &GroupId, count: u32) {
-        let known = self.groups.get(group).map(|g| g.records().map(|r| r.slot.clone()));
-        self.dirty.extend(known.into_iter().flatten());
-        self.dirty.extend((0..count).map(|index| LogicalNodeId::new(group.clone(), index)));
+        let beyond = self.groups.get(group).into_iter().flat_map(|g| g.records_from(count));
+        for index in (0..count).chain(beyond.map(|record| record.slot.index)) {
+            self.dirty.mark(group, index);
+        }
     }
 
     /// Brings the due index up to date with a record that it has at `old`.

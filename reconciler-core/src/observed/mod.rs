@@ -22,6 +22,7 @@ mod record;
 mod rollout;
 mod rollouts;
 mod shared;
+mod slots;
 mod stage;
 mod tally;
 mod unvouched;
@@ -40,6 +41,7 @@ pub use note::{About, Note, NoteKind, Settlement, StepEnd};
 pub use record::{Ambiguity, Backoff, NodeRecord, Pending, Retry, Second, Side};
 pub use rollout::{Failing, Freeze, Hooked, NoWayBack, Prior, Respite, Rollout};
 pub use shared::Shared;
+pub use slots::Slots;
 pub use stage::{FailureFacts, NodeStage, Remains, StageName};
 
 pub use crate::lease::{Endpoint, Handle, LeaseFacts, LeaseId};

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     desired::ClusterShape,
-    id::{GroupId, LogicalNodeId, RevisionDigest},
+    id::{GroupId, RevisionDigest},
     time::{Millis, Timestamp},
 };
 
@@ -107,8 +107,7 @@ impl ClusterState {
             return;
         }
         let overdue = self.rollouts.iter().filter(|(_, r)| r.deadline.is_some_and(|at| at <= now));
-        let slots = overdue.map(|(name, _)| LogicalNodeId::new(name.clone(), 0));
-        self.dirty.extend(slots.collect::<alloc::vec::Vec<_>>());
+        overdue.for_each(|(name, _)| self.dirty.mark(name, 0));
     }
 
     /// No deadline lies further ahead than its whole patience (D12, C8).

@@ -10,7 +10,7 @@ use crate::{
     desired::{ClusterShape, Guardrail},
     hex::with_hex,
     id::{Fence, Generation, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName, Uuid},
-    observed::{ClusterState, GroupState, NodeRecord, Shared},
+    observed::{ClusterState, GroupState, NodeRecord, Shared, Slots},
 };
 
 /// The version of the plan's form; part of the hash.
@@ -55,13 +55,9 @@ pub(super) fn counts(input: &PlanInput<'_>) -> BTreeMap<GroupId, (u32, u32)> {
 }
 
 /// The slots of `scope`.
-pub(super) fn slots(
-    observed: &ClusterState,
-    input: &PlanInput<'_>,
-    scope: Scope<'_>,
-) -> BTreeSet<LogicalNodeId> {
+pub(super) fn slots(observed: &ClusterState, input: &PlanInput<'_>, scope: Scope<'_>) -> Slots {
     if let Scope::Slots(slots) = scope {
-        return slots.clone();
+        return slots.iter().cloned().collect();
     }
     let known = observed.groups().flat_map(|(_, group)| group.records().map(|r| r.slot.clone()));
     let wanted = input.target.groups().flat_map(|group| {

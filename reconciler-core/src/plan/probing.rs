@@ -1,44 +1,37 @@
 //! Probes and agents on a predicted state: whatever is asked passes and whoever is awaited joins, as everything else
 //! succeeds.
 
-use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
+use alloc::{sync::Arc, vec::Vec};
 
 use crate::{
     desired::{ClusterShape, JoinMode, Probe, ProbeKind, RunNodeGroupSpec},
     fold::Fact,
-    id::{AgentSeal, LogicalNodeId},
-    observed::{AgentNews, ClusterState, NodeRecord, ProbeAnswer, ProbeVerdict, SessionStage},
+    id::AgentSeal,
+    observed::{
+        AgentNews, ClusterState, NodeRecord, ProbeAnswer, ProbeVerdict, SessionStage, Slots,
+    },
 };
 
 /// True if any node of `slots`, as it is or as `target` wants it, may wait for a word of an agent or a probe.
-pub(super) fn any_awaits(
-    state: &ClusterState,
-    target: &ClusterShape,
-    slots: &BTreeSet<LogicalNodeId>,
-) -> bool {
+pub(super) fn any_awaits(state: &ClusterState, target: &ClusterShape, slots: &Slots) -> bool {
     let by_agent = |join: JoinMode| join == JoinMode::Agent;
     let wanted =
         |group: &RunNodeGroupSpec| by_agent(group.spec.join) || !group.policy.probes.is_empty();
     // A node of another revision keeps the probes that it has.
     let known = |one: &NodeRecord| by_agent(one.spec.join) || !one.policy.probes.is_empty();
     target.groups().any(|group| wanted(group))
-        || slots
-            .iter()
-            .filter_map(|slot| state.record(slot))
-            .any(|record| record.attempts().any(known))
+        || state.records_of(slots).any(|record| record.attempts().any(known))
 }
 
 /// True if an attempt of the slot waits for its agent, or has a probe that is asked and does not pass.
-pub(super) fn awaits_word(state: &ClusterState, slot: &LogicalNodeId) -> bool {
-    let attempts = state.record(slot).into_iter().flat_map(|record| record.attempts());
+pub(super) fn awaits_word(record: &NodeRecord) -> bool {
     let asked = |one: &NodeRecord| !one.policy.probes.is_empty() && awaited(one).next().is_some();
-    attempts.into_iter().any(|one| one.awaits_agent() || asked(one))
+    record.attempts().any(|one| one.awaits_agent() || asked(one))
 }
 
 /// What is heard of agents that are awaited, and the answers after which the probes that are asked now pass.
-pub(super) fn words(state: &ClusterState, slots: &BTreeSet<LogicalNodeId>) -> Vec<Fact> {
-    let records = slots.iter().filter_map(|slot| state.record(slot));
-    let attempts = records.flat_map(|record| record.attempts());
+pub(super) fn words(state: &ClusterState, slots: &Slots) -> Vec<Fact> {
+    let attempts = state.records_of(slots).flat_map(|record| record.attempts());
     attempts
         .flat_map(|one| {
             joins(one).into_iter().chain(awaited(one).flat_map(|probe| pass(one, probe)))

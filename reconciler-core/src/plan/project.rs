@@ -2,7 +2,7 @@
 //! due moment, until nothing is left to do.
 
 use alloc::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     format,
     string::{String, ToString},
     vec::Vec,
@@ -29,7 +29,7 @@ use crate::{
     fold::{Fact, Verdict},
     id::{GroupId, IdempotencyKey, LogicalNodeId, OperationId, StepId},
     limits,
-    observed::{ClusterState, Handle, NodeRecord, Pending, Side},
+    observed::{ClusterState, Handle, NodeRecord, Pending, Side, Slots},
     reconcile::{Parked, Reason, reconcile_some, standing},
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -78,7 +78,7 @@ pub fn project(
     now: Timestamp,
 ) -> Result<LifecyclePlan, ProjectError> {
     let slots = slots(observed, input, scope);
-    let meant = slots.iter().filter_map(|slot| change::of_slot(slot, observed, input.target));
+    let meant = slots.iter().filter_map(|slot| change::of_slot(&slot, observed, input.target));
     let mut changes: Vec<Change> = meant.collect();
     let mut projection = Projection::new(observed, input, slots);
     projection.run(now)?;
@@ -122,15 +122,15 @@ const STEPS_OF_A_LIFE: usize = 4;
 struct Projection<'a> {
     state: ClusterState,
     input: &'a PlanInput<'a>,
-    work: BTreeSet<LogicalNodeId>,
+    work: Slots,
     /// True if any node here is of a job; without one, none needs to be looked for.
     has_jobs: bool,
     /// Slots whose job may end well.
-    jobs: BTreeSet<LogicalNodeId>,
+    jobs: Slots,
     /// True if a word of an agent or a probe may be awaited; without any, none is looked for.
     has_probes: bool,
     /// Slots with a probe that is to pass.
-    probed: BTreeSet<LogicalNodeId>,
+    probed: Slots,
     parked: Parked,
     steps: Vec<PlanStep>,
     specs: Specs,
@@ -141,21 +141,14 @@ struct Projection<'a> {
 }
 
 impl<'a> Projection<'a> {
-    fn new(
-        observed: &ClusterState,
-        input: &'a PlanInput<'a>,
-        work: BTreeSet<LogicalNodeId>,
-    ) -> Self {
+    fn new(observed: &ClusterState, input: &'a PlanInput<'a>, work: Slots) -> Self {
         let job = |policy: &Policy| policy.kind == GroupKind::Job;
-        let of_job = |slot| observed.record(slot).is_some_and(|record| job(&record.policy));
-        let has_jobs =
-            input.target.groups().any(|group| job(&group.policy)) || work.iter().any(of_job);
-        let ends = |slot: &&LogicalNodeId| observed.record(slot).is_some_and(|r| ends_well(r));
         Self {
-            has_jobs,
-            jobs: work.iter().filter(|_| has_jobs).filter(ends).cloned().collect(),
+            has_jobs: input.target.groups().any(|group| job(&group.policy))
+                || observed.records_of(&work).any(|record| job(&record.policy)),
+            jobs: those(observed, &work, ends_well),
             has_probes: any_awaits(observed, input.target, &work),
-            probed: work.iter().filter(|slot| awaits_word(observed, slot)).cloned().collect(),
+            probed: those(observed, &work, awaits_word),
             state: observed.predicted(&work),
             steps: Vec::with_capacity(work.len().saturating_mul(STEPS_OF_A_LIFE)),
             work,
@@ -188,7 +181,7 @@ impl<'a> Projection<'a> {
             self.state.mark_due(now);
             self.go_on();
         }
-        let slot = self.work.first().map(ToString::to_string).unwrap_or_default();
+        let slot = self.work.iter().next().map(|slot| slot.to_string()).unwrap_or_default();
         Err(ProjectError::NeverSettles { rounds, slot })
     }
 
@@ -213,9 +206,7 @@ impl<'a> Projection<'a> {
 
     /// What changed is decided next, and what waits for something outside its own record.
     fn go_on(&mut self) {
-        let mut changed = self.state.take_dirty();
-        changed.append(&mut self.work);
-        self.work = changed;
+        self.work.merge(self.state.take_dirty());
     }
 
     /// One pass on the predicted state; true if anything moved.
@@ -246,20 +237,16 @@ impl<'a> Projection<'a> {
         let looked = !plan.second_looks.is_empty();
         plan.second_looks.iter().for_each(|slot| self.sees(slot, now));
         self.state.forget_deadlines();
-        let mut changed = self.state.take_dirty();
+        let changed = self.state.take_dirty();
         // Also where no slot decided anything: an update that begins or ends may have lifted a hold.
         let moved = !changed.is_empty();
         if self.has_probes {
-            let awaits = changed.iter().filter(|slot| awaits_word(&self.state, slot));
-            self.probed.extend(awaits.cloned());
+            self.probed.merge(those(&self.state, &changed, awaits_word));
         }
         if self.has_jobs {
-            let ends =
-                |slot: &&LogicalNodeId| self.state.record(slot).is_some_and(|r| ends_well(r));
-            self.jobs.extend(changed.iter().filter(ends).cloned());
+            self.jobs.merge(those(&self.state, &changed, ends_well));
         }
-        changed.append(&mut self.work);
-        self.work = changed;
+        self.work.merge(changed);
         moved || looked
     }
 
@@ -286,14 +273,14 @@ impl<'a> Projection<'a> {
         for fact in &passed {
             self.fold(fact.clone(), now);
         }
-        self.work.extend(self.state.take_dirty());
+        self.go_on();
         !passed.is_empty()
     }
 
     /// Jobs whose node serves end well, once nothing else is left to do; true if there were any.
     fn finish_jobs(&mut self, now: Timestamp) -> bool {
         let jobs = core::mem::take(&mut self.jobs);
-        let records = jobs.iter().filter_map(|slot| self.state.record(slot).cloned());
+        let records = self.state.records_of(&jobs).cloned();
         let done: Vec<_> = records.filter(|record| ends_well(record)).collect();
         for record in &done {
             let Some(workload) = record.stage.workload().cloned() else { continue };
@@ -301,7 +288,7 @@ impl<'a> Projection<'a> {
             let (status, tail) = (ExitStatus::Code(0), Redacted::default());
             self.fold(Fact::Exited { slot, attempt, workload, status, tail }, now);
         }
-        self.work.extend(self.state.take_dirty());
+        self.go_on();
         !done.is_empty()
     }
 
@@ -354,8 +341,7 @@ impl<'a> Projection<'a> {
 
     /// Effects that are on their way already succeed as well; they are no steps of this plan.
     fn finish_pending(&mut self, now: Timestamp) {
-        let records = self.work.iter().filter_map(|slot| self.state.record(slot));
-        let attempts = records.flat_map(|record| record.attempts());
+        let attempts = self.state.records_of(&self.work).flat_map(|record| record.attempts());
         let on_the_way: Vec<_> = attempts.filter(|one| one.pending.is_some()).cloned().collect();
         for record in on_the_way {
             if let Some(pending) = &record.pending {
@@ -367,6 +353,11 @@ impl<'a> Projection<'a> {
             }
         }
     }
+}
+
+/// Those of `slots` whose record `is` so.
+fn those(state: &ClusterState, slots: &Slots, is: fn(&NodeRecord) -> bool) -> Slots {
+    state.records_of(slots).filter(|record| is(record)).map(|record| record.slot.clone()).collect()
 }
 
 /// True for the node of a job that serves: a fault-free future ends it well.

@@ -6,7 +6,6 @@ use alloc::{
     sync::Arc,
     vec::Vec,
 };
-use core::ops::Bound;
 
 use super::{
     gates::{self, Lack, Passage},
@@ -17,7 +16,7 @@ use super::{
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId},
-    observed::{ClusterState, GroupState},
+    observed::{ClusterState, GroupState, Slots},
 };
 
 /// What a slot is parked for.
@@ -68,21 +67,14 @@ impl Parked {
 
     /// Adds to `slots` whoever waits no longer: what these are to do is decided in the pass at hand. Whoever is in
     /// `slots` already is decided there and waits here no more.
-    pub fn release(
-        &mut self,
-        observed: &ClusterState,
-        desired: &ClusterShape,
-        slots: &mut BTreeSet<LogicalNodeId>,
-    ) {
+    pub fn release(&mut self, observed: &ClusterState, desired: &ClusterShape, slots: &mut Slots) {
         self.follow_updates(observed, desired, slots);
         if self.groups.is_empty() {
             return;
         }
         for ((group, parking), parked) in &mut self.groups {
-            let all =
-                LogicalNodeId::new(group.clone(), 0)..=LogicalNodeId::new(group.clone(), u32::MAX);
-            for slot in slots.range(all) {
-                parked.remove(&slot.index);
+            for index in slots.of(group) {
+                parked.remove(&index);
             }
             let slot = |index| LogicalNodeId::new(group.clone(), index);
             let spec = desired.group(group);
@@ -119,7 +111,7 @@ impl Parked {
         &mut self,
         observed: &ClusterState,
         desired: &ClusterShape,
-        slots: &mut BTreeSet<LogicalNodeId>,
+        slots: &mut Slots,
     ) {
         let passage = |group: &GroupId| {
             let spec = desired.group(group).filter(|spec| !spec.policy.after.is_empty())?;
@@ -134,12 +126,8 @@ impl Parked {
             }
             same
         });
-        let mut next = slots.first();
-        while let Some(LogicalNodeId { group, .. }) = next {
-            self.updates.extend(passage(group).map(|passage| (group.clone(), passage)));
-            let last = LogicalNodeId::new(group.clone(), u32::MAX);
-            next = slots.range((Bound::Excluded(last), Bound::Unbounded)).next();
-        }
+        self.updates
+            .extend(slots.groups().filter_map(|group| Some((group.clone(), passage(group)?))));
     }
 }
 

@@ -1,6 +1,6 @@
 //! One pass over the slots: topology diff, ladder, and the plan that comes of it.
 
-use alloc::{boxed::Box, collections::BTreeSet, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::cmp::Ordering;
 
 use super::{
@@ -19,7 +19,7 @@ use crate::{
     fold::Transition,
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
     observed::{
-        ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Side, StageName,
+        ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Side, Slots, StageName,
     },
     time::Timestamp,
 };
@@ -318,13 +318,12 @@ pub fn reconcile_some(
     observed: &ClusterState,
     desired: &ClusterShape,
     now: Timestamp,
-    slots: &BTreeSet<LogicalNodeId>,
+    slots: &Slots,
 ) -> ReconcilePlan {
     let mut plan = ReconcilePlan::default();
     plan.reasons.reserve(slots.len());
-    let mut slots = slots.iter().peekable();
-    while let Some(first) = slots.peek() {
-        let name = &first.group;
+    let mut rows = slots.rows().peekable();
+    while let Some(&(name, _)) = rows.peek() {
         let mut group = GroupContext::of(observed, desired, name, now);
         plan.add_rollout(&group, now);
         let mut turns = called(&group).into_iter().peekable();
@@ -334,12 +333,15 @@ pub fn reconcile_some(
             plan.decide(name, index, record, &mut group, now);
         };
         // Who is called for is asked as well: it waits for others, not for itself.
-        while let Some(slot) = slots.next_if(|slot| slot.group == *name) {
-            while let Some(index) = turns.next_if(|index| *index < slot.index) {
+        while let Some((_, row)) = rows.next_if(|(group, _)| *group == name) {
+            for index in row {
+                while let Some(called) = turns.next_if(|called| *called <= index) {
+                    if called != index {
+                        decide(called);
+                    }
+                }
                 decide(index);
             }
-            turns.next_if_eq(&slot.index);
-            decide(slot.index);
         }
         turns.for_each(decide);
     }

@@ -1,14 +1,12 @@
 //! Fleets of more than one block: records are kept by 64 to a block and 64 blocks to a branch, and a pass reads blocks
 //! where it can; none of that decides a slot otherwise (R13).
 
-use std::collections::BTreeSet;
-
 use reconciler_core::{
     desired::{ClusterShape, Policy},
     effect::ExitStatus,
     fold::{Fact, Transition, Verdict},
     id::{AttemptOrdinal, LogicalNodeId},
-    observed::{ClusterState, DeleteReason, GroupState, Handle, NodeRecord, StageName},
+    observed::{ClusterState, DeleteReason, GroupState, Handle, NodeRecord, Slots, StageName},
     reconcile::{ReconcilePlan, reconcile, reconcile_some},
     redact::Redacted,
     time::Millis,
@@ -50,7 +48,7 @@ fn decided(state: &mut ClusterState, index: u32, transition: Transition) {
 /// The plan for a fleet, which is that for its slots one by one.
 fn planned(state: &ClusterState, shape: &ClusterShape) -> ReconcilePlan {
     let group = shape.groups().next().expect("a group");
-    let mut all: BTreeSet<LogicalNodeId> =
+    let mut all: Slots =
         (0..group.count).map(|index| LogicalNodeId::new(group.group.clone(), index)).collect();
     all.extend(seen(state).records().map(|record| record.slot.clone()));
     let whole = reconcile(state, shape, T0);

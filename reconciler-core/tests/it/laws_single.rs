@@ -8,7 +8,7 @@ use reconciler_core::{
     fold::Transition,
     hold::Hold,
     id::{GroupId, LogicalNodeId, Uuid},
-    observed::{ClusterState, GroupState, NodeRecord, Shared, Side, StageName, next_due},
+    observed::{ClusterState, GroupState, NodeRecord, Shared, Side, Slots, StageName, next_due},
     reconcile::{ReconcilePlan, outlook, reconcile, reconcile_some, standing},
     time::Timestamp,
 };
@@ -25,18 +25,18 @@ pub(crate) fn decide(
     state: &ClusterState,
     shape: &ClusterShape,
     now: Timestamp,
-    slots: &BTreeSet<LogicalNodeId>,
+    slots: &Slots,
 ) -> ReconcilePlan {
     let before = records(state);
     let full = reconcile(state, shape, now);
     assert_eq!(reconcile(state, shape, now), full, "the same question has the same answer (R2)");
     agrees(state, shape, now, &full);
-    let mut all: BTreeSet<LogicalNodeId> = before.iter().map(|r| r.slot.clone()).collect();
+    let mut all: Slots = before.iter().map(|r| r.slot.clone()).collect();
     all.extend(shape.expand().into_iter().map(|spec| spec.slot));
     assert_eq!(reconcile_some(state, shape, now, &all), full, "all of some is everything");
-    let mut by_group: BTreeMap<&GroupId, BTreeSet<LogicalNodeId>> = BTreeMap::new();
-    for slot in &all {
-        by_group.entry(&slot.group).or_default().insert(slot.clone());
+    let mut by_group: BTreeMap<GroupId, Slots> = BTreeMap::new();
+    for slot in all.iter() {
+        by_group.entry(slot.group.clone()).or_default().extend([slot]);
     }
     let alone = by_group.values().map(|slots| reconcile_some(state, shape, now, slots));
     assert_eq!(merged(alone), full, "each group by itself is decided the same (R13)");

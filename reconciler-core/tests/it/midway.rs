@@ -2,14 +2,12 @@
 //!
 //! What a plan and an outlook say of such states stands in `midway_told`.
 
-use std::collections::BTreeSet;
-
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, Policy, ProbeKind, RunNodeGroupSpec},
     effect::{CommandKind, Listing},
     fold::{Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
-    observed::{ClusterState, NodeRecord, StageName},
+    observed::{ClusterState, NodeRecord, Slots, StageName},
     reconcile::{Parked, RolloutChange, Rung, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -199,8 +197,8 @@ fn a_gate_that_opens_calls_every_slot_of_an_update() {
             ];
             if noted { updating(records, &new) } else { state(records) }
         });
-        let (mut parked, mut slots) = (Parked::default(), BTreeSet::new());
-        parked.release(&shut, &new, &mut BTreeSet::from([slot("web-0")]));
+        let (mut parked, mut slots) = (Parked::default(), Slots::default());
+        parked.release(&shut, &new, &mut Slots::from([slot("web-0")]));
         parked.release(&open, &new, &mut slots);
         assert_eq!(slots.len(), called, "{noted}");
     }

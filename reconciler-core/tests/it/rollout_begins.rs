@@ -6,7 +6,7 @@ use reconciler_core::{
     effect::CommandKind,
     fold::{Fact, Transition, Verdict},
     hold::HoldCode,
-    observed::{ClusterState, NodeRecord, Prior, ProbeAnswer, Respite, Rollout, StageName},
+    observed::{ClusterState, NodeRecord, Prior, ProbeAnswer, Respite, Rollout, Slots, StageName},
     reconcile::{Parked, Parking, RolloutChange, Rung, reconcile},
     redact::Redacted,
     time::Millis,
@@ -122,7 +122,7 @@ fn nobody_is_taken_out_of_turn() {
         let state = state([first(busy), node(&shape, 1, StageName::Dormant)]);
         let mut parked = Parked::default();
         parked.park(&mut vec![(slot("web-1"), Parking::Turn)]);
-        let mut slots = std::collections::BTreeSet::new();
+        let mut slots = Slots::default();
         parked.release(&state, &anew, &mut slots);
         assert_eq!(slots.contains(&slot("web-1")), !busy);
     }

@@ -1,7 +1,5 @@
 //! Whose turn it is in an update: nobody else is asked for it (R170, D10, SC3).
 
-use std::collections::BTreeSet;
-
 use reconciler_core::{
     desired::{ClusterShape, Policy, UpdateMode},
     hold::{Hold, HoldCode},
@@ -43,7 +41,7 @@ fn paused(state: ClusterState, shape: &ClusterShape) -> ClusterState {
 
 /// Who is told of, where `web-2` alone is asked.
 fn told(state: &ClusterState, shape: &ClusterShape) -> Vec<String> {
-    let plan = reconcile_some(state, shape, T0, &BTreeSet::from([slot("web-2")]));
+    let plan = reconcile_some(state, shape, T0, &[slot("web-2")].into());
     plan.reasons.iter().map(|(slot, _)| slot.to_string()).collect()
 }
 

@@ -13,7 +13,7 @@ use reconciler_core::{
     },
     fold::{Fact, Verdict},
     id::{AttemptId, AttemptOrdinal, LogicalNodeId, StepId, Uuid},
-    observed::{ClusterState, Endpoint, Handle, Side},
+    observed::{ClusterState, Endpoint, Handle, Side, Slots},
     reconcile::{Parked, ReconcilePlan},
     time::{Millis, Timestamp},
 };
@@ -71,7 +71,7 @@ pub(crate) struct World {
     pub(crate) reverts: u32,
     /// The identity of every attempt that there was.
     used: BTreeSet<Uuid>,
-    waiting: BTreeSet<LogicalNodeId>,
+    waiting: Slots,
     parked: Parked,
     next_step: u64,
 }
@@ -92,7 +92,7 @@ impl World {
             surges: false,
             reverts: 0,
             used: BTreeSet::new(),
-            waiting: BTreeSet::new(),
+            waiting: Slots::default(),
             parked: Parked::default(),
             next_step: 0,
         };
@@ -119,7 +119,7 @@ impl World {
         self.give_up_expired();
         self.state.mark_due(self.now);
         let mut slots = self.state.take_dirty();
-        slots.append(&mut self.waiting);
+        slots.merge(std::mem::take(&mut self.waiting));
         self.parked.release(&self.state, &self.shape, &mut slots);
         let mut plan = laws_single::decide(&self.state, &self.shape, self.now, &slots);
         plan.admit(free);
