@@ -31,15 +31,21 @@ impl StepKey {
     }
 
     pub(super) fn push(&self, out: &mut String) {
-        push_key(out, self.parts());
+        push_stem(out, &self.slot, self.ordinal);
+        push_ending(out, self.action, self.repeat);
     }
 }
 
-pub(super) fn push_key(out: &mut String, (slot, ordinal, action, repeat): KeyRef<'_>) {
+/// Appends what the names of the steps of one attempt begin with.
+pub(super) fn push_stem(out: &mut String, slot: &LogicalNodeId, ordinal: AttemptOrdinal) {
     slot.push(out);
     out.push('.');
     push_num(out, ordinal.get());
     out.push('.');
+}
+
+/// Appends what tells them apart.
+pub(super) fn push_ending(out: &mut String, action: ActionKind, repeat: u8) {
     out.push_str(action.as_str());
     if repeat > 0 {
         out.push('+');

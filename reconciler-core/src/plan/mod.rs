@@ -17,6 +17,7 @@ mod probing;
 mod project;
 mod step;
 mod stored;
+mod text;
 
 pub use after::After;
 pub use change::{Change, ChangeKind};

@@ -14,7 +14,8 @@ use super::{
     header::{PLAN_SCHEMA, PlanHeader},
     impact::Impact,
     key::StepKey,
-    step::{Frames, PlanStep},
+    step::PlanStep,
+    text::write_steps,
 };
 use crate::{
     canonical::{Canon, ReadError, read, write_object},
@@ -67,9 +68,6 @@ pub enum StoredPlanError {
     Order,
 }
 
-/// Steps that are written at once: a digest is quickest over many blocks in a row.
-const STEPS_OF_A_PIECE: usize = 32;
-
 /// Writes the text of a plan in pieces, so that hashing it needs no copy of the whole.
 pub(super) fn write_plan(
     header: &PlanHeader,
@@ -94,19 +92,7 @@ pub(super) fn write_plan(
         write(&part);
     }
     write("],\"steps\":[");
-    let places: BTreeMap<_, usize> = specs.keys().zip(0..).collect();
-    let mut frames = Frames::default();
-    part.clear();
-    for (n, step) in steps.iter().enumerate() {
-        if n.is_multiple_of(STEPS_OF_A_PIECE) {
-            write(&part);
-            part.clear();
-        }
-        part.push_str(if n > 0 { "," } else { "" });
-        let spec = places.get(&step.revision).copied().unwrap_or(usize::MAX);
-        step.write(&mut part, spec, &mut frames);
-    }
-    write(&part);
+    write_steps(steps, &specs.keys().copied().zip(0..).collect(), &mut write);
     write("]}");
 }
 
