@@ -7,36 +7,50 @@ use crate::time::{Millis, Timestamp};
 ///
 /// Every time that a decision compares with stands here; one too many only costs a look.
 pub fn next_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
-    let own = own_due(record, now);
-    let Some(second) = &record.second else { return own };
-    earliest([own, own_due(&second.record, now), second.look_at], now)
+    let mut due = Earliest { now, first: None };
+    own_times(record, &mut due);
+    if let Some(second) = &record.second {
+        own_times(&second.record, &mut due);
+        due.or(second.look_at);
+    }
+    due.first
 }
 
-fn earliest<const N: usize>(times: [Option<Timestamp>; N], now: Timestamp) -> Option<Timestamp> {
-    let mut first = None;
-    for at in times {
-        if let Some(at) = at.filter(|at| *at > now && first.is_none_or(|first| *at < first)) {
-            first = Some(at);
+/// The first of some times that lies ahead.
+struct Earliest {
+    now: Timestamp,
+    first: Option<Timestamp>,
+}
+
+impl Earliest {
+    fn or(&mut self, at: impl Into<Option<Timestamp>>) {
+        if let Some(at) = at.into()
+            && at > self.now
+        {
+            self.first = Some(self.first.map_or(at, |first| first.min(at)));
         }
     }
-    first
 }
 
-fn own_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
+fn own_times(record: &NodeRecord, due: &mut Earliest) {
     let observation = record.policy.update.observation;
     // What does not serve proves nothing by waiting: an answer of its probe is what changes that.
     let serves = || !record.is_unready();
-    let observed = if observation > Millis::ZERO && serves() { record.ready_since() } else { None };
-    let [next, timeout] = match &record.stage {
+    if observation > Millis::ZERO && serves() {
+        due.or(record.ready_since().map(|since| since.after(observation)));
+    }
+    match &record.stage {
         // A cleanup compares with none of its stage's times.
-        _ if record.deletion.is_some() => [None, None],
+        _ if record.deletion.is_some() => {}
         NodeStage::LeaseCreated { probe_at, endpoint: None, .. } => {
-            [*probe_at, Some(record.since.after(record.policy.timeouts.endpoint))]
+            due.or(*probe_at);
+            due.or(record.since.after(record.policy.timeouts.endpoint));
         }
         NodeStage::BootstrapRunning { settle_at, .. } => {
-            [Some(*settle_at), Some(record.since.after(record.policy.timeouts.bootstrap))]
+            due.or(*settle_at);
+            due.or(record.since.after(record.policy.timeouts.bootstrap));
         }
-        NodeStage::HandedOff { stable_at, .. } if serves() => [Some(*stable_at), None],
+        NodeStage::HandedOff { stable_at, .. } if serves() => due.or(*stable_at),
         NodeStage::New
         | NodeStage::LeaseRequested
         | NodeStage::LeaseCreated { endpoint: Some(_), .. }
@@ -45,18 +59,12 @@ fn own_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
         | NodeStage::HandedOff { .. }
         | NodeStage::Dormant { .. }
         | NodeStage::Failed { .. }
-        | NodeStage::Destroyed { .. } => [None, None],
-    };
-    let times = [
-        next,
-        timeout,
-        record.pending.as_ref().map(|p| p.deadline),
-        record.ambiguity.as_ref().map(|a| a.look_at),
-        record.retry.as_ref().map(|r| r.at),
-        record.backoff.not_before,
-        observed.map(|since| since.after(observation)),
-    ];
-    earliest(times, now)
+        | NodeStage::Destroyed { .. } => {}
+    }
+    due.or(record.pending.as_ref().map(|pending| pending.deadline));
+    due.or(record.ambiguity.as_ref().map(|open| open.look_at));
+    due.or(record.retry.as_ref().map(|retry| retry.at));
+    due.or(record.backoff.not_before);
 }
 
 impl NodeRecord {

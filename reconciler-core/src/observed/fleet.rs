@@ -86,8 +86,10 @@ impl Fleet {
 
     /// In brief what all of its records are, if they are the first ones and all settled just the same.
     pub(super) fn brief(&self) -> Option<Brief> {
-        let whole = self.len == self.end && self.settled == self.len;
-        self.kind.as_ref().filter(|_| whole).map(|kind| kind.brief(self.len))
+        if self.settled != self.len || self.len != self.end {
+            return None;
+        }
+        Some(self.kind.as_ref()?.brief(self.len))
     }
 
     fn find_end(&self) -> usize {
@@ -144,12 +146,13 @@ impl Fleet {
         change: impl FnOnce(&mut NodeRecord) -> T,
     ) -> Option<T> {
         let p = place(index);
-        // Checked first, so that a miss copies nothing.
-        self.get(index)?;
         let branch = own(self.branches.get_mut(p.branch)?)?;
         let leaf = own(branch.get_mut(p.leaf)?.as_mut()?)?;
         let before = settled_of(leaf, self.kind.as_ref());
         let changed = leaf.change(p.at, change);
+        if before == 0 && leaf.kind().is_none() {
+            return changed;
+        }
         let after = settled_of(leaf, self.kind.as_ref());
         let kind = new_kind(leaf, self.settled.saturating_sub(before).saturating_add(after));
         self.count(before, after, kind);

@@ -157,10 +157,14 @@ impl Leaf {
     }
 
     /// Brings what is known of a place up to date.
+    #[inline]
     fn note(&mut self, at: usize) {
         let bit = u32::try_from(at).ok().and_then(|at| 1_u64.checked_shl(at)).unwrap_or(0);
         self.settled &= !bit;
         let Some(record) = self.cells.get(at).and_then(Option::as_ref) else { return };
+        if !record.stage.is_ready() {
+            return;
+        }
         self.last_ready = self.last_ready.max(record.ready_since());
         if !record.settled {
             return;

@@ -68,11 +68,11 @@ pub(super) fn decide(
         return Decision::Steady;
     }
     let wanted = wanted.map(Arc::as_ref);
-    let mut decision = first_that_fits(record, wanted, group, now);
-    if let Some(awaited) = turn::awaited(&decision, record, wanted, group) {
-        decision = awaited;
+    if group.budget.is_none() {
+        return first_that_fits(record, wanted, group, now);
     }
-    decision
+    let decision = first_that_fits(record, wanted, group, now);
+    turn::awaited(&decision, record, wanted, group).unwrap_or(decision)
 }
 
 /// Tries each rung, and leaves the function with the first that decides. A chain of `or_else` would copy a whole

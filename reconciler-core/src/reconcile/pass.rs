@@ -135,20 +135,19 @@ impl ReconcilePlan {
     ) {
         let shape = group.shape;
         let slot = || LogicalNodeId::new(name.clone(), index);
-        let beside = record.and_then(|record| {
-            let second = record.second.as_deref()?;
-            Some(second::decide(record, second, group, now))
-        });
-        if let Some(promotion @ Decision::Move(Transition::Promote)) = beside {
-            return self.add(slot(), promotion, shape, now);
-        }
-        if let Some(returned) = group.returned.remove(&index) {
-            return self.add(slot(), Decision::Move(Transition::ComeBack(returned)), shape, now);
-        }
-        let decision = ladder::decide(index, record, group, now);
-        if let Some(beside) = beside {
+        if let Some(record) = record
+            && let Some(second) = &record.second
+        {
+            let beside = second::decide(record, second, group, now);
+            if matches!(beside, Decision::Move(Transition::Promote)) {
+                return self.add(slot(), beside, shape, now);
+            }
             self.add_second(&slot(), beside, now);
         }
+        let decision = match group.returned.remove(&index) {
+            Some(returned) => Decision::Move(Transition::ComeBack(returned)),
+            None => ladder::decide(index, record, group, now),
+        };
         if !matches!(decision, Decision::Steady) {
             self.add(slot(), decision, shape, now);
         }
