@@ -49,9 +49,10 @@ impl ClusterState {
         if state.hold.is_some() {
             return false;
         }
+        // The text is journaled once and outlasts its numbers, so it says of when they are.
         let text = format!(
-            "{who} gives signs that {} of {} nodes are broken, after {recent} within the last {} minutes; at \
-             most {} are believed without proof; nothing is created or destroyed, each is looked at by its id",
+            "when the hold began, {who} gave signs that {} of {} nodes were broken, after {recent} in the {} minutes \
+             before; at most {} were believed without proof; nothing is created or destroyed, each is looked at by its id",
             signs.count,
             signs.known,
             limits::MASS_WINDOW.get() / 60_000,

@@ -341,3 +341,14 @@ fn a_brake_ends_once_the_signs_before_it_are_past() {
         assert_eq!(hold(&state).is_some(), braked, "{later} ms later");
     }
 }
+
+/// C9, P7: what the brake says stays true while its signs are cleared.
+#[test]
+fn the_brake_tells_its_numbers_as_of_its_beginning() {
+    let (shape, mut state) = fleet(10);
+    list(&mut state, &[0, 1, 2, 3, 4, 5], &[], at(LATER));
+    let _seen = looked(&mut state, "web-0", present("l-0", running()), at(LATER + STEP));
+    let drifts = reconciler_core::drift::classify(&state, &shape, None);
+    let then = "when the hold began, fake gave signs that 6 of 10 nodes were broken";
+    assert!(drifts.iter().any(|drift| drift.found.as_str().starts_with(then)), "{drifts:?}");
+}
