@@ -125,9 +125,12 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
         // Of a slot that rests, or is about to, there is nothing else to say.
         return;
     }
-    // What does not run, or is on its way out, owes no answer.
-    if record.stage.session().is_some() && record.deletion.is_none() {
-        out.extend(record.policy.probes.declared().filter_map(|(kind, _)| of_probe(record, kind)));
+    for (one, whose) in record.attempts().zip(["", " of its candidate"]) {
+        // What does not run, or is on its way out, owes no answer.
+        if one.stage.session().is_some() && one.deletion.is_none() {
+            let probes = one.policy.probes.declared();
+            out.extend(probes.filter_map(|(kind, _)| of_probe(one, kind, whose)));
+        }
     }
     match &record.stage {
         NodeStage::New | NodeStage::LeaseRequested => {
@@ -157,7 +160,7 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
 }
 
 /// A declared probe that is not known to pass (R159).
-fn of_probe(record: &NodeRecord, probe: ProbeKind) -> Option<Drift> {
+fn of_probe(record: &NodeRecord, probe: ProbeKind, whose: &str) -> Option<Drift> {
     let trial = record.trial(probe);
     let unknown = |found| (DriftKind::HealthUnknown, found, "its health is not known");
     let (kind, found, reason) =
@@ -169,7 +172,7 @@ fn of_probe(record: &NodeRecord, probe: ProbeKind) -> Option<Drift> {
             (ProbeVerdict::Unproven, None) => unknown("too few answers".to_string()),
             (ProbeVerdict::Passing, None) => return None,
         };
-    let both = (format!("a passing {} probe", probe.as_str()), found);
+    let both = (format!("a passing {} probe{whose}", probe.as_str()), found);
     Some(Drift::new(DriftSubject::Slot(record.slot.clone()), kind, both, reason))
 }
 

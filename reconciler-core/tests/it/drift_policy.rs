@@ -3,7 +3,7 @@
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, Hook, Policy, ProbeKind},
     drift::classify,
-    observed::{DeleteReason, Deletion, NodeRecord, StageName},
+    observed::{DeleteReason, Deletion, NodeRecord, Second, StageName},
     time::Millis,
 };
 
@@ -61,6 +61,28 @@ fn only_what_runs_and_stays_has_a_health() {
         assert_eq!(probes(record.clone()), if running.contains(&name) { 3 } else { 0 }, "{name:?}");
         record.deletion = Some(Deletion { reason: DeleteReason::Replaced, since: T0 });
         assert_eq!(probes(record), 0, "{name:?}");
+    }
+}
+
+/// R159: a candidate's probes are told as its own, and those of who gave way are not.
+#[test]
+fn a_candidate_has_a_health_of_its_own() {
+    let (shape, plain) = (web(1, &probed(&[ProbeKind::Liveness])), web(1, &Policy::default()));
+    let line =
+        |kind, found| vec![format!("{kind}: a passing liveness probe of its candidate / {found}")];
+    let going = Some(Deletion { reason: DeleteReason::Replaced, since: T0 });
+    let rows = [
+        ("", None, line("info health-unknown", "too few answers")),
+        ("fff", None, line("warning unhealthy", "failing: connection refused")),
+        ("pp", None, vec![]),
+        ("fff", going, vec![]),
+    ];
+    for (answers, deletion, expected) in rows {
+        let mut beside = NodeRecord::clone(&of(&answered(&shape, answers), "web-0"));
+        beside.deletion = deletion;
+        let mut record = ready(&plain, "web-0");
+        record.second = Some(Box::new(Second::new(beside)));
+        assert_eq!(told(record, &plain), expected, "{answers}");
     }
 }
 
