@@ -359,3 +359,14 @@ fn kinds_differ_by_policy_as_well() {
     let read = there_and_back(&state(records));
     assert_eq!(read.len(), 2);
 }
+
+/// R158: a lease keeps its mounts a line each, and its slot stands on one line all the same.
+#[test]
+fn a_handle_of_several_lines_reads_back_from_one() {
+    let facts = r#"lease.facts={"mounts":"a:/my data\nb:/x=\"y\"\r\n"}"#;
+    let read = there_and_back(&fleet(&format!("web-0 #1 v1 dormant lease=c {facts}")));
+    let lease = read.record(&slot("web-0")).and_then(|one| one.stage.lease()).expect("a lease");
+    assert_eq!(lease.handle.get("mounts"), Some("a:/my data\nb:/x=\"y\"\r\n"));
+    let text = print(&read, &catalogue(), RUN);
+    assert!(text.lines().any(|line| line.starts_with("web-0") && line.contains(facts)), "{text}");
+}
