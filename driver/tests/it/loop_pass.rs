@@ -9,6 +9,7 @@ use reconciler_core::{
 };
 
 use crate::{
+    slow::Valve,
     stand::{Stand, counts, eventually},
     world::Act,
 };
@@ -123,6 +124,28 @@ fn effects_under_way_are_bounded_by_the_parallelism() {
     stand.world.heal();
     run.converged();
     assert_eq!(stand.world.with(|land| land.busiest), 3);
+    run.stop();
+    stand.world.lawful();
+}
+
+/// R10: a pass lasts until its intents are on disk; what happens meanwhile begins no other, and is not lost.
+#[test]
+fn no_pass_begins_while_one_waits_for_the_journal() {
+    let (stand, valve) = (Stand::new(2), Valve::default());
+    let run = stand.drive_made(|options| valve.driver(options));
+    run.edit(&stand.declare(&[("web", 2)]));
+    run.converged();
+    valve.close();
+    stand.world.exit("web-0", 1);
+    eventually("a pass waits for the journal", || valve.waves() > 0);
+    stand.world.exit("web-1", 1);
+    let listings = stand.world.with(|land| land.listings);
+    stand.world.until("the loop has turned", |land| land.listings >= listings + 3);
+    let waves = valve.waves();
+    valve.open();
+    assert_eq!(waves, 1);
+    stand.world.until("both run again", |land| land.running().len() == 2);
+    run.converged();
     run.stop();
     stand.world.lawful();
 }

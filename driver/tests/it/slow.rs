@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
 };
 
@@ -25,6 +25,7 @@ pub(crate) struct Valve(Arc<Held>);
 #[derive(Default)]
 struct Held {
     closed: AtomicBool,
+    waves: AtomicUsize,
     wake: Mutex<Option<Wake>>,
 }
 
@@ -40,6 +41,11 @@ impl Valve {
         if let Some(wake) = &*self.0.wake.lock().unwrap() {
             wake.lock().unwrap()();
         }
+    }
+
+    /// How many commits with intents are held back.
+    pub(crate) fn waves(&self) -> usize {
+        self.0.waves.load(Ordering::SeqCst)
     }
 
     /// The driver of `stand` whose journal stands behind this valve.
@@ -102,6 +108,8 @@ impl Slow {
                 self.journal.submit(commit);
             }
         }
+        let waves = self.held.iter().filter(|commit| !commit.intents.is_empty()).count();
+        self.valve.0.waves.store(waves, Ordering::SeqCst);
     }
 }
 
