@@ -8,7 +8,7 @@ def create():  # a repeat finds what the first one made
     if node.mkdir(parents=True, exist_ok=True) or not facts.exists():
         free = [(name, socket.create_server(("127.0.0.1", 0))) for name in ask["spec"]["boot"]["ports"]]
         where = {"host": "127.0.0.1", "ports": {name: server.getsockname()[1] for name, server in free}}
-        mine = {key: ask[key] for key in ("slot", "attempt", "fence")} | {"lease": {"id": ask["attempt"]}}
+        mine = {key: ask[key] for key in ("slot", "attempt", "fence", "revision")} | {"lease": {"id": ask["attempt"]}}
         new.write_text(json.dumps(mine | {"endpoint": where})) and new.rename(facts)
     return json.loads(facts.read_text())
 def runs():  # each process of the workload holds the lock, whatever becomes of its number

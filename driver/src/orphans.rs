@@ -102,6 +102,7 @@ pub(crate) fn as_listed(orphan: &OrphanView) -> (ProviderName, OwnedLease) {
         slot: orphan.slot.clone(),
         attempt: Uuid::from_bytes([0; 16]),
         fence,
+        revision: None,
         lease: LeaseFacts { id, fence, handle: Handle::default() },
         endpoint: None,
         workload: WorkloadState::Unknown,

@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     desired::HookPoint,
     id::{
-        AttemptId, Fence, IdempotencyKey, LogicalNodeId, OperationId, ProviderName, StepId, Uuid,
+        AttemptId, Fence, IdempotencyKey, LogicalNodeId, OperationId, ProviderName, RevisionDigest,
+        StepId, Uuid,
     },
     lease::{Endpoint, Handle, LeaseFacts},
     ownership::Admission,
@@ -28,6 +29,7 @@ pub use crate::{
     key::idempotency_key,
     kind::ActionKind,
     lease::HandleFacts,
+    made_of::{MadeOf, NoRevision},
     request::{NodeManagerCommand, NodeRequest},
     workload::{ExitStatus, WorkloadState},
 };
@@ -290,6 +292,9 @@ pub struct OwnedLease {
     pub attempt: Uuid,
     /// The fence of its creation.
     pub fence: Fence,
+    /// The revision that it was made of, if its provider says so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<MadeOf>,
     /// The lease.
     pub lease: LeaseFacts,
     /// Where it is reached, if the listing says so.
@@ -302,6 +307,11 @@ pub struct OwnedLease {
 }
 
 impl OwnedLease {
+    /// True if it is proven to be made of another revision than `wanted`.
+    pub fn is_other_than(&self, wanted: RevisionDigest) -> bool {
+        self.revision.is_some_and(|made_of| made_of.is_other_than(wanted))
+    }
+
     /// The name of the lease with where it is, in one line.
     pub fn told(&self) -> String {
         match self.site.place.as_str() {

@@ -21,7 +21,7 @@ use driver::{
 };
 use executor::{dispatch::FenceReader, seam::Provider, secret::Secrets};
 use reconciler_core::{
-    effect::{OwnedLease, Site, WorkloadState},
+    effect::{MadeOf, OwnedLease, Site, WorkloadState},
     id::{LogicalNodeId, ProviderName},
     observed::{NodeRecord, NodeStage, Shared},
     time::{Millis, Timestamp},
@@ -245,6 +245,7 @@ fn owned(records: &[Shared<NodeRecord>]) -> Vec<OwnedLease> {
             slot: record.slot.clone(),
             attempt: record.attempt.uuid,
             fence: lease.fence,
+            revision: Some(MadeOf::new(record.revision)),
             lease: lease.clone(),
             endpoint: Some(endpoint.clone()),
             workload: WorkloadState::Running { workload: member.workload.clone() },

@@ -10,7 +10,7 @@ use executor::seam::{
 };
 use reconciler_core::{
     effect::{
-        CommandKind, EffectFailure, ExitStatus, FailureClass, HookSight, Listing, Look,
+        CommandKind, EffectFailure, ExitStatus, FailureClass, HookSight, Listing, Look, MadeOf,
         NodeRequest, OwnedLease, WorkloadState,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
@@ -119,7 +119,7 @@ fn fenced(land: &mut Land, doing: &Doing<'_>) -> Result<(), EffectFailure> {
     Ok(())
 }
 
-fn create(land: &mut Land, doing: &Doing<'_>) -> Leased {
+fn create(land: &mut Land, doing: &Doing<'_>, made_of: MadeOf) -> Leased {
     let call = doing.call;
     let id = lease_id(call.attempt.uuid);
     // A key that was used before adopts what it made (D7).
@@ -128,6 +128,7 @@ fn create(land: &mut Land, doing: &Doing<'_>) -> Leased {
         slot: call.slot.clone(),
         attempt: call.attempt.uuid,
         fence: call.fence,
+        revision: Some(made_of),
         session: None,
         exit: None,
         visible_at: doing.now + doing.hidden_ms,
@@ -144,13 +145,15 @@ impl Provider for Ground {
     fn create_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,
-        _request: &'a NodeRequest,
+        request: &'a NodeRequest,
     ) -> Work<'a, Result<Leased, EffectFailure>> {
         let id = LeaseId::new(&lease_id(ctx.attempt.uuid));
         let lease = LeaseFacts { id, fence: ctx.fence, handle: Handle::default() };
         let claim = move || Leased { lease, endpoint: None };
-        let kind = CommandKind::CreateLease;
-        Box::pin(self.effect(ctx, (kind, None), claim, |land, doing| Ok(create(land, doing))))
+        let (kind, of) = (CommandKind::CreateLease, MadeOf::new(request.revision));
+        Box::pin(
+            self.effect(ctx, (kind, None), claim, move |land, doing| Ok(create(land, doing, of))),
+        )
     }
 
     fn lookup_endpoint<'a>(

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use reconciler_core::{
     effect::{
-        Certainty, CommandKind, EffectFailure, ExitStatus, FailureClass, OwnedLease, Site,
+        Certainty, CommandKind, EffectFailure, ExitStatus, FailureClass, MadeOf, OwnedLease, Site,
         WorkloadState,
     },
     id::{Fence, LogicalNodeId, Uuid},
@@ -42,6 +42,7 @@ pub(crate) struct Thing {
     pub(crate) slot: LogicalNodeId,
     pub(crate) attempt: Uuid,
     pub(crate) fence: Fence,
+    pub(crate) revision: Option<MadeOf>,
     pub(crate) session: Option<u64>,
     pub(crate) exit: Option<ExitStatus>,
     /// From when on listings and looks show it, in milliseconds of the story.
@@ -77,6 +78,7 @@ impl Thing {
             slot: self.slot.clone(),
             attempt: self.attempt,
             fence: self.fence,
+            revision: self.revision,
             lease: self.facts(id),
             endpoint: None,
             workload: self.workload(),

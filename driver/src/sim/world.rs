@@ -71,6 +71,7 @@ fn foreign(scene: &mut Scene, group: &str, index: u32) {
         slot,
         attempt: Uuid::from_bytes(bytes),
         fence: Fence::new(0),
+        revision: None,
         session: None,
         exit: None,
         visible_at: 0,

@@ -8,7 +8,7 @@ use executor::seam::{
 };
 use reconciler_core::{
     effect::{
-        Certainty, CommandKind, EffectFailure, FailureClass, Listing, Look, NodeRequest,
+        Certainty, CommandKind, EffectFailure, FailureClass, Listing, Look, MadeOf, NodeRequest,
         OwnedLease, Site, WorkloadState,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
@@ -153,12 +153,13 @@ impl Provider for Ground {
     fn create_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,
-        _request: &'a NodeRequest,
+        request: &'a NodeRequest,
     ) -> Work<'a, Result<Leased, EffectFailure>> {
         let (ground, slot, attempt, fence) =
             (self.name.clone(), ctx.slot.clone(), ctx.attempt, ctx.fence);
+        let revision = MadeOf::new(request.revision);
         Box::pin(self.effect(ctx, CommandKind::CreateLease, move |land| {
-            let lease = Lease { ground, slot, attempt, fence, session: None, exit: None };
+            let lease = Lease { ground, slot, attempt, fence, revision, session: None, exit: None };
             // A key that was used before adopts what it made (D7).
             if !land.leases.contains_key(&id(attempt)) {
                 World::made(land, id(attempt), lease.clone());
@@ -190,6 +191,7 @@ impl Provider for Ground {
                     slot: lease.slot.clone(),
                     attempt: lease.attempt.uuid,
                     fence: lease.fence,
+                    revision: Some(lease.revision),
                     lease: LeaseFacts { id: LeaseId::new(id), ..facts(lease) },
                     site: Site::default(),
                     endpoint: None,

@@ -11,7 +11,7 @@ use std::{
 use checkpoint::reader::Reader;
 use executor::seam::EffectContext;
 use reconciler_core::{
-    effect::{CommandKind, EffectFailure, ExitStatus, FailureClass},
+    effect::{CommandKind, EffectFailure, ExitStatus, FailureClass, MadeOf},
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId},
 };
 use tokio::sync::watch;
@@ -26,6 +26,7 @@ pub(crate) struct Lease {
     pub(crate) slot: LogicalNodeId,
     pub(crate) attempt: AttemptId,
     pub(crate) fence: Fence,
+    pub(crate) revision: MadeOf,
     /// The session whose workload was started.
     pub(crate) session: Option<u64>,
     pub(crate) exit: Option<ExitStatus>,

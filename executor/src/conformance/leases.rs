@@ -1,7 +1,7 @@
 //! The checks of the lease side: made once, found by id and in the listing, given back for good.
 
 use reconciler_core::{
-    effect::{Certainty, CommandKind, EffectFailure, FailureClass, Look},
+    effect::{Certainty, CommandKind, EffectFailure, FailureClass, Look, MadeOf},
     id::Fence,
 };
 
@@ -38,7 +38,7 @@ impl Bench {
         Ok(())
     }
 
-    /// The listing vouches for itself and names slot, attempt and fence.
+    /// The listing vouches for itself and names slot, attempt and fence, and no other revision.
     pub(super) async fn listing_is_complete(&self, node: &Node, seen: &Seen) -> Verdict {
         let lease = seen.lease()?;
         let uuid = node.attempt.uuid;
@@ -52,6 +52,10 @@ impl Bench {
         if found.fence != self.options.fence {
             let (is, want) = (found.fence, self.options.fence);
             return failed(format!("the listing says fence {is}; it was created under {want}"));
+        }
+        let want = MadeOf::new(node.request.revision);
+        if let Some(is) = found.revision.filter(|is| *is != want) {
+            return failed(format!("the listing says revision {is}; it was made of {want}"));
         }
         if found.lease.id != lease.id {
             let (is, want) = (&found.lease.id, &lease.id);

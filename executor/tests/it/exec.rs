@@ -161,3 +161,21 @@ async fn only_listed_variables_pass_and_no_message_repeats_them() {
     assert!(seen.contains("CARGO_MANIFEST_DIR="));
     assert!(!seen.contains("CARGO_PKG_NAME="), "{seen}");
 }
+
+/// R163, C13: a listing may say which revision a lease was made of; one that is garbled is not guessed at.
+#[tokio::test]
+async fn a_listing_may_name_the_revision() {
+    let listed = |revision: Value| async move {
+        let uuid = attempt(&slot(0)).uuid;
+        let mut entry = json!({"slot": "web-0", "attempt": uuid, "fence": 2, "lease": {"id": "a"}});
+        entry["revision"] = revision;
+        let answer = json!({"ok": {"complete": true, "owned": [entry]}}).to_string();
+        let listing = Rig::script(&saying(&answer)).provider.list_owned(RUN).await;
+        let Listing::Complete(owned) = listing else { return None };
+        Some(json!(owned[0].revision))
+    };
+    for said in [Value::Null, json!("ab".repeat(32))] {
+        assert_eq!(listed(said.clone()).await, Some(said));
+    }
+    assert_eq!(listed(json!("ab")).await, None);
+}

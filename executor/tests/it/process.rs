@@ -8,7 +8,7 @@ use executor::{
     seam::{Provider, ProviderFactory},
 };
 use reconciler_core::{
-    effect::{Certainty, ExitStatus, FailureClass, Listing, Look, WorkloadState},
+    effect::{Certainty, ExitStatus, FailureClass, Listing, Look, MadeOf, WorkloadState},
     id::Fence,
     observed::Handle,
 };
@@ -329,4 +329,18 @@ fn options_are_checked_all_at_once() {
     let problems = ProcessFactory.validate(&options);
     let keys: Vec<_> = problems.iter().map(|problem| problem.key.as_str()).collect();
     assert_eq!(keys, ["colour", "log_max_bytes"]);
+}
+
+/// R150, R163: a lease says which revision it was made of, and who asks for another one does not get it.
+#[tokio::test]
+async fn a_lease_is_of_the_revision_that_it_was_made_of() {
+    let mut ward = Ward::new();
+    let (node, other) = (ward.node(0, stays()), ward.node(0, script("exit 7")));
+    let leased = ward.create(&node).await.unwrap();
+    ward.restart();
+    let failure = ward.create(&other).await.unwrap_err();
+    assert_eq!((failure.certainty, failure.class), (Certainty::Definite, FailureClass::Invalid));
+    let Listing::Complete(owned) = ward.provider.list_owned(ward.run).await else { panic!() };
+    assert_eq!(owned[0].revision, Some(MadeOf::new(node.request.revision)));
+    ward.destroy(&node, &leased).await.unwrap();
 }

@@ -208,10 +208,14 @@ fn unaccounted(
             out.push(Drift::new(subject, DriftKind::DuplicateIdentity, (expected, found), reason));
         } else {
             let both = ("only what a record accounts for", found);
-            let reason = if desired.is_some_and(|desired| is_awaited(state, desired, owned)) {
+            let wanted = desired.and_then(|desired| desired.wanted(&owned.slot));
+            let other = wanted.is_some_and(|wanted| owned.is_other_than(wanted.revision));
+            let reason = if !other && desired.is_some_and(|it| is_awaited(state, it, owned)) {
                 "no record accounts for it yet; it has the identity that its slot gets, and is adopted"
             } else if owned.site.spent {
                 "no record accounts for it; it has ended, and its name is taken until it is removed"
+            } else if other {
+                "no record accounts for it; it was made of another revision, so it is counted and left alone"
             } else {
                 "no record accounts for it; it is counted and left alone"
             };
@@ -220,7 +224,7 @@ fn unaccounted(
     }
 }
 
-/// True if the record that `desired` gives its slot takes `owned` over.
+/// True if the record that `desired` gives its slot has the identity of `owned`.
 fn is_awaited(state: &GroupState, desired: &ClusterShape, owned: &OwnedLease) -> bool {
     let wanted = desired.wanted(&owned.slot).filter(|_| state.record(owned.slot.index).is_none());
     wanted.is_some_and(|wanted| {

@@ -55,6 +55,7 @@ impl ClusterState {
                 verdict
             }
             Fact::Looked { slot, attempt, look, visibility } => {
+                let look = self.own_look(&slot, attempt, look);
                 let (runs, gone) = (shows_running(&look), matches!(look, Look::Absent));
                 let answers = self.answers_again(&slot, attempt, &look);
                 let verdict = self.with(&slot, attempt, now, |f| fold_look(f, look, visibility));

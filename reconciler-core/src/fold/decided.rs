@@ -137,6 +137,7 @@ impl ClusterState {
         let slot = spec.slot.clone();
         let provider = &spec.spec.provider;
         let own = self.group(&slot.group).and_then(|g| g.made_before(provider, spec.attempt.uuid));
+        let own = own.filter(|own| !own.is_other_than(spec.revision));
         let own = own.map(|own| (provider.clone(), own.clone()));
         self.put(NodeRecord::fresh(spec, backoff, now), now);
         self.tell(&slot, NoteKind::Stage { from: None, to: StageName::New });

@@ -65,6 +65,22 @@ impl ClusterState {
         !lease.site.unproven || self.record(&lease.slot).is_some_and(|record| knows(record))
     }
 
+    /// What `look` says of the attempt itself. A look goes by identity alone, so it may show an orphan of another
+    /// revision, which the attempt did not make (R150).
+    pub(super) fn own_look(&self, slot: &LogicalNodeId, attempt: AttemptId, look: Look) -> Look {
+        let Look::Present { lease, .. } = &look else { return look };
+        let mut orphans = self.group(&slot.group).into_iter().flat_map(|group| group.orphans());
+        let shown =
+            orphans.find(|(_, one)| one.attempt == attempt.uuid && one.lease.id == lease.id);
+        let other = shown.is_some_and(|(_, orphan)| {
+            let record = self.record(slot).and_then(|record| record.of_attempt(attempt));
+            record.is_some_and(|one| {
+                one.stage.lease().is_none() && orphan.is_other_than(one.revision)
+            })
+        });
+        if other { Look::Absent } else { look }
+    }
+
     /// True if `lease` was seen at `provider` before, and no record accounted for it.
     fn is_stray(&self, provider: &ProviderName, lease: &OwnedLease) -> bool {
         let known = self.group(&lease.slot.group).and_then(|group| group.orphans.get(provider));
@@ -267,7 +283,7 @@ fn is_same(one: &OwnedLease, other: &OwnedLease) -> bool {
 /// the attempt is left.
 fn accounts_for(record: &NodeRecord, lease: &OwnedLease) -> bool {
     let over = matches!(record.stage, NodeStage::Destroyed { .. });
-    let other =
-        record.stage.lease().map_or(lease.site.unproven, |known| known.id != lease.lease.id);
+    let unfit = || lease.site.unproven || lease.is_other_than(record.revision);
+    let other = record.stage.lease().map_or_else(unfit, |known| known.id != lease.lease.id);
     record.attempt.uuid == lease.attempt && !over && !other
 }

@@ -132,10 +132,11 @@ impl GroupState {
     }
 
     /// What no record accounts for and stands under the name of the record's slot where that gets its leases. What is
-    /// the record's own attempt is none: who asks for that gets it.
+    /// the record's own attempt and revision is none: who asks for that gets it.
     pub fn squatter(&self, record: &NodeRecord) -> Option<&OwnedLease> {
         let squats = |owned: &&OwnedLease| {
-            owned.slot.index == record.slot.index && owned.attempt != record.attempt.uuid
+            owned.slot.index == record.slot.index
+                && (owned.attempt != record.attempt.uuid || owned.is_other_than(record.revision))
         };
         self.orphans.get(&record.spec.provider)?.iter().find(squats)
     }

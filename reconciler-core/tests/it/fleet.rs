@@ -327,6 +327,7 @@ pub(crate) fn owned(text: &str, attempt: AttemptId, id: &str) -> OwnedLease {
         slot: slot(text),
         attempt: attempt.uuid,
         fence: FENCE,
+        revision: None,
         lease: lease(id),
         endpoint: None,
         workload: WorkloadState::Unknown,

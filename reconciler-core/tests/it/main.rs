@@ -50,6 +50,7 @@ mod model;
 mod moments;
 mod operator;
 mod orphans;
+mod orphans_revision;
 mod outlook;
 mod ownership;
 mod ownership_handoff;

@@ -288,6 +288,7 @@ impl World {
             slot: thing.slot.clone(),
             attempt: *attempt,
             fence: FENCE,
+            revision: None,
             lease: thing.lease.clone(),
             endpoint: None,
             workload: thing.workload.clone(),

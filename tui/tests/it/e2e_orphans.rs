@@ -152,3 +152,26 @@ fn an_orphan_that_is_the_attempt_of_a_new_slot_is_adopted_as_planned() {
         assert_eq!((world.pids(), orphan(&world)), (pids, Value::Null));
     }
 }
+
+/// R150, R163, P3: what was made of another revision runs on as an orphan, and its slot gets a node once it is gone.
+#[test]
+fn an_orphan_of_another_revision_is_not_taken_for_the_wanted_one() {
+    let world = World::new(&group("web", 1, r#"["sleep", "86391"]"#));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    let pids = world.pids();
+    let shown = world.json(&["journal", "quarantine"]);
+    world.expect(0, &["journal", "quarantine", "--confirm", shown["hash"].as_str().unwrap()]);
+    world.write(&group("web", 1, r#"["sleep", "86392"]"#));
+    let plan = world.expect(0, &["plan", "FILE"]).out;
+    assert!(plan.contains("another revision") && !plan.contains("is adopted"), "{plan}");
+    world.expect(72, &["up", "--yes", "FILE"]);
+    assert_eq!(orphan(&world)["slot"], "web-0");
+    world.expect(72, &["up", "--yes", "FILE"]);
+    assert_eq!(world.pids(), pids);
+    kill(pids["web-0"]);
+    until_true("it has ended", || world.alive().is_empty());
+    std::fs::remove_dir_all(world.state().join("providers/process/web-0.1")).unwrap();
+    world.expect(0, &["up", "--yes", "FILE"]);
+    let command = std::fs::read_to_string(format!("/proc/{}/cmdline", world.pids()["web-0"]));
+    assert!(command.unwrap().contains("86392"));
+}

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use reconciler_core::{
-    effect::NodeRequest,
+    effect::{MadeOf, NodeRequest},
     id::{AttemptId, AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},
 };
 
@@ -67,6 +67,7 @@ pub(super) struct Mark {
     pub(super) fence: Fence,
     pub(super) role: Role,
     pub(super) key: Option<IdempotencyKey>,
+    pub(super) revision: Option<MadeOf>,
     pub(super) ports: BTreeMap<String, PortPair>,
     pub(super) mounts: Option<String>,
 }
@@ -84,6 +85,7 @@ impl Mark {
             serde_json::from_str(text).map_err(|_odd| odd(PORTS))
         })?;
         let key = labels.get(KEY).map(|text| text.parse().map_err(|_odd| odd(KEY)));
+        let revision = labels.get(REVISION).map(|text| text.parse().map_err(|_odd| odd(REVISION)));
         Ok(Self {
             run: text(RUN)?.parse().map_err(|_odd| odd(RUN))?,
             provider: text(PROVIDER)?.clone(),
@@ -98,6 +100,7 @@ impl Mark {
                 .find(|known| known.as_str() == role)
                 .ok_or_else(|| odd(ROLE))?,
             key: key.transpose()?,
+            revision: revision.transpose()?,
             ports,
             mounts: labels.get(MOUNTS).cloned(),
         })
@@ -128,7 +131,7 @@ pub(super) fn of_attempt(request: &NodeRequest, provider: &str, fence: Fence) ->
         (ATTEMPT, request.attempt.uuid.to_string()),
         (ORDINAL, request.attempt.ordinal.to_string()),
         (FENCE, fence.to_string()),
-        (REVISION, request.revision.to_string()),
+        (REVISION, MadeOf::new(request.revision).to_string()),
     ];
     pairs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
@@ -185,7 +188,7 @@ mod tests {
             lacking.remove(name);
             assert!(Mark::read(&lacking).unwrap_err().contains(name), "{name}");
         }
-        for name in [RUN, SLOT, ATTEMPT, ORDINAL, FENCE, ROLE, PORTS, KEY] {
+        for name in [RUN, SLOT, ATTEMPT, ORDINAL, FENCE, ROLE, PORTS, KEY, REVISION] {
             let mut odd = labels();
             odd.insert(name.to_owned(), "?!".to_owned());
             assert!(Mark::read(&odd).unwrap_err().contains(name), "{name}");

@@ -140,6 +140,9 @@ async fn adopt(
         let why = "another request made it".to_owned();
         return Err(Problem::Foreign { name: container.name, why });
     }
+    if mark.revision.is_some_and(|it| it.is_other_than(blueprint.request.revision)) {
+        return Err(Problem::Invalid(format!("container {name} was made of another revision")));
+    }
     join(ground, ctx, blueprint, &container.id, &container.networks).await?;
     ground.ports.note(mark.ports.values().map(|pair| pair.outside));
     let endpoint = Some(ground.endpoint(&mark.ports));

@@ -124,6 +124,7 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
                 slot: mark.slot,
                 attempt: mark.attempt.uuid,
                 fence: mark.fence,
+                revision: mark.revision,
             }),
             Err(why) => bad.push(format!("container {}: {why}", one.name)),
         }

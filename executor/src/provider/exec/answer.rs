@@ -177,6 +177,7 @@ fn owned_lease(entry: &Value, path: &str, program: &Program) -> Result<OwnedLeas
         slot: slot.parse().map_err(|_bad| entry.wrong("slot", "a slot such as web-0"))?,
         attempt: attempt.parse().map_err(|_bad| entry.wrong("attempt", "a UUID"))?,
         fence: Fence::new(fence),
+        revision: entry.read("revision", "that of create-lease", |it| it.as_str()?.parse().ok())?,
         lease: lease(&entry, Fence::new(fence))?,
         endpoint: endpoint(&entry)?,
         workload: workload(&entry, program)?,

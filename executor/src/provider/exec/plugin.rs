@@ -11,7 +11,8 @@ use std::{
 use reconciler_core::{
     desired::{BootSpec, JoinMode},
     effect::{
-        Certainty, EffectFailure, FailureClass, HookRun, Listing, Look, NodeRequest, WorkloadState,
+        Certainty, EffectFailure, FailureClass, HookRun, Listing, Look, MadeOf, NodeRequest,
+        WorkloadState,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
     observed::{Endpoint, Handle, LeaseFacts, SessionStage},
@@ -169,6 +170,7 @@ impl Provider for ExecProvider {
         Box::pin(async move {
             let call = Request {
                 spec: Some(spec_value(&request.spec)),
+                revision: Some(MadeOf::new(request.revision)),
                 ..Request::effect(Call::CreateLease, ctx)
             };
             let known = self.young.holds(ctx.attempt.uuid);

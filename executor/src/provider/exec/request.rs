@@ -2,6 +2,7 @@
 
 use reconciler_core::{
     desired::NodeSpec,
+    effect::MadeOf,
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId, SessionId, Uuid},
     observed::{Endpoint, Handle, LeaseFacts},
 };
@@ -51,6 +52,8 @@ pub(super) struct Request<'a> {
     pub(super) key: Option<IdempotencyKey>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) spec: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) revision: Option<MadeOf>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) lease: Option<&'a LeaseFacts>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -131,6 +134,7 @@ impl<'a> Request<'a> {
             fence: None,
             key: None,
             spec: None,
+            revision: None,
             lease: None,
             endpoint: None,
             session: None,

@@ -31,7 +31,7 @@ use std::{
 
 use reconciler_core::{
     desired::HookPoint,
-    effect::{ExitStatus, HandleFacts},
+    effect::{ExitStatus, HandleFacts, MadeOf},
     id::{AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, SessionId, Uuid},
     observed::{Endpoint, Handle, LeaseFacts, LeaseId},
     time::Timestamp,
@@ -63,6 +63,7 @@ pub(super) struct Owner {
     pub(super) ordinal: AttemptOrdinal,
     pub(super) fence: Fence,
     pub(super) request: IdempotencyKey,
+    pub(super) revision: Option<MadeOf>,
     pub(super) ports: BTreeMap<String, u16>,
 }
 

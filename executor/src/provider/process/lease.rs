@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::effect::{EffectFailure, NodeRequest};
+use reconciler_core::effect::{EffectFailure, MadeOf, NodeRequest};
 
 use super::{
     files::{LeaseDir, Owner, lease_name},
@@ -49,6 +49,10 @@ fn create_or_adopt(
     let _busy = lane.enter();
     let (dir, found) = ground.owned(ctx)?;
     let owner = match found {
+        Some(owner) if owner.revision.is_some_and(|it| it.is_other_than(request.revision)) => {
+            let text = format!("the lease {} was made of another revision", dir.path().display());
+            return Err(Problem::Invalid(text));
+        }
         Some(owner) if owner.request == ctx.key => owner,
         Some(_) => {
             let text = format!("the lease {} was made by another request", dir.path().display());
@@ -85,6 +89,7 @@ fn make(
         ordinal: ctx.attempt.ordinal,
         fence: ctx.fence,
         request: ctx.key,
+        revision: Some(MadeOf::new(request.revision)),
         ports,
     };
     place(ground, dir, &owner).inspect_err(|_| ground.ports.free(&owner.ports))?;

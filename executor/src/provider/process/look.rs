@@ -150,6 +150,7 @@ pub(super) fn list(ground: &Ground, run: Uuid) -> Listing {
             slot: owner.slot,
             attempt: owner.attempt,
             fence: owner.fence,
+            revision: owner.revision,
         });
     }
     listed.sort_unstable_by(|a, b| a.slot.cmp(&b.slot).then(a.attempt.cmp(&b.attempt)));

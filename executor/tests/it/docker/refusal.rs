@@ -7,8 +7,10 @@ use bollard::{
     query_parameters::{CreateContainerOptions, TagImageOptions},
 };
 use reconciler_core::{
-    effect::{Certainty, CommandKind, EffectFailure, FailureClass, Listing, Look, WorkloadState},
-    id::{AttemptId, AttemptOrdinal, Fence, Generation},
+    effect::{
+        Certainty, CommandKind, EffectFailure, FailureClass, Listing, Look, MadeOf, WorkloadState,
+    },
+    id::{AttemptId, AttemptOrdinal, Fence, Generation, RevisionDigest},
 };
 use serde_json::json;
 
@@ -57,6 +59,20 @@ async fn another_request_does_not_adopt() {
     let ctx = rig.context(CommandKind::CreateLease, "another");
     let failure = rig.provider.create_lease(&ctx, &rig.request()).await.unwrap_err();
     refused(&failure, FailureClass::Invalid, "another request made it");
+    rig.clean().await;
+}
+
+/// R150, R163: a container says which revision it was made of, and who asks for another one does not get it.
+#[tokio::test]
+async fn another_revision_does_not_adopt() {
+    let Some(rig) = Rig::new("another_revision_does_not_adopt", &[]).await else { return };
+    rig.create().await.unwrap();
+    let (ctx, mut other) = (rig.context(CommandKind::CreateLease, ""), rig.request());
+    other.revision = RevisionDigest::of(b"another");
+    let failure = rig.provider.create_lease(&ctx, &other).await.unwrap_err();
+    refused(&failure, FailureClass::Invalid, "made of another revision");
+    let Listing::Complete(owned) = rig.provider.list_owned(rig.run).await else { panic!() };
+    assert_eq!(owned[0].revision, Some(MadeOf::new(rig.request().revision)));
     rig.clean().await;
 }
 

@@ -350,6 +350,7 @@ impl Dice {
                 .unwrap_or(Uuid::from_bytes([n + 100; 16])),
             slot,
             fence: FENCE,
+            revision: None,
             lease: lease(&format!("stray-{n}")),
             endpoint: None,
             workload: WorkloadState::Unknown,

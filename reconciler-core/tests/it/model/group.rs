@@ -117,7 +117,7 @@ impl<'a> Sight<'a> {
     /// Why nothing may be made under the name of a record.
     pub(super) fn occupied(&self, record: &NodeRecord) -> Option<Rung> {
         let here = |(name, owned): &(&ProviderName, &OwnedLease)| {
-            let own = owned.attempt == record.attempt.uuid;
+            let own = owned.attempt == record.attempt.uuid && !owned.is_other_than(record.revision);
             **name == record.spec.provider && owned.slot == record.slot && !own
         };
         let (name, owned) = self.squatters().find(here)?;
