@@ -11,5 +11,4 @@ mod value;
 
 pub use read::{ReadError, read};
 pub use stream::{Members, push_list, push_num, write_object};
-pub(crate) use value::push_escaped;
 pub use value::{Canon, Key};

@@ -148,7 +148,7 @@ pub(super) fn push_text(out: &mut String, text: &str) {
 }
 
 /// Writes the inside of a text.
-pub(crate) fn push_escaped(out: &mut String, text: &str) {
+fn push_escaped(out: &mut String, text: &str) {
     // A sum has no early end, so the compiler looks at many bytes at once.
     let special = |b: u8| u32::from(b < 0x20) | u32::from(b == b'"') | u32::from(b == b'\\');
     if text.bytes().fold(0, |found, b| found | special(b)) == 0 {
