@@ -47,6 +47,7 @@ mod key;
 mod kind;
 mod lease;
 pub mod limits;
+mod list;
 mod made_of;
 pub mod observed;
 pub mod ownership;

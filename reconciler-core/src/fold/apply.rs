@@ -28,7 +28,7 @@ impl ClusterState {
         self.latest = self.latest.max(now);
         match fact {
             Fact::Decided { slot, transition } => self.fold_decided(&slot, transition, now),
-            Fact::Dispatched { slot, attempt, pending } => {
+            Fact::Dispatched { slot, attempt, ref pending } => {
                 self.with(&slot, attempt, now, |f| fold_dispatched(f, pending))
             }
             Fact::Reported(report) => self.fold_report(report, now),
@@ -66,7 +66,8 @@ impl ClusterState {
                 if gone && verdict == Verdict::Applied {
                     self.heal_implausible(&slot.group);
                 }
-                if self.note_sight(&slot, attempt, runs, now) { Verdict::Applied } else { verdict }
+                let sight = self.note_sight(&slot, attempt, runs, now);
+                if sight == Verdict::Applied { sight } else { verdict }
             }
             Fact::Listed { provider, listing, asked_at, grace, fence } => {
                 let round = Round { provider, asked_at, grace, fence };
@@ -116,25 +117,25 @@ impl ClusterState {
         attempt: AttemptId,
         runs: bool,
         now: Timestamp,
-    ) -> bool {
-        self.change(slot, now, |record, _| {
-            let second = record.second.as_deref_mut();
+    ) -> Verdict {
+        self.with_any(slot, now, |f| {
+            let second = f.record.second.as_deref_mut();
             let Some(second) = second.filter(|second| second.record.attempt == attempt) else {
-                return false;
+                return Verdict::Unchanged;
             };
             if !second.record.is_ready() {
-                return false;
+                return Verdict::Unchanged;
             }
             let again = now.after(limits::ENDPOINT_PROBE);
             (second.seen, second.look_at) =
                 if runs { (Some(now), None) } else { (second.seen, Some(again)) };
-            true
+            Verdict::Applied
         })
     }
 }
 
 /// A step's intent is on its way to disk: from now on its outcome is waited for.
-pub(super) fn fold_dispatched(f: &mut Folding<'_>, pending: Pending) -> Verdict {
+pub(super) fn fold_dispatched(f: &mut Folding<'_>, pending: &Pending) -> Verdict {
     if f.record.pending.is_some() || f.record.ambiguity.is_some() {
         return Verdict::Illegal;
     }
@@ -142,7 +143,7 @@ pub(super) fn fold_dispatched(f: &mut Folding<'_>, pending: Pending) -> Verdict 
         f.record.begun = f.record.begun.or(Some(pending.fence));
         f.enter(NodeStage::LeaseRequested);
     }
-    f.record.pending = Some(pending);
+    f.record.pending = Some(pending.clone());
     Verdict::Applied
 }
 

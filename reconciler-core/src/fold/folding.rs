@@ -9,6 +9,7 @@ use crate::{
     desired::HookPoint,
     effect::{ActionKind, Certainty, FailureClass, FailureKind},
     id::{AttemptId, AttemptOrdinal, LogicalNodeId},
+    list::emplace,
     observed::{Ambiguity, ClusterState, Hooked, NodeRecord, NodeStage, Pending, Side, StageName},
     redact::Redacted,
     time::Timestamp,
@@ -45,7 +46,9 @@ impl Folding<'_> {
         let present = core::mem::replace(&mut self.record.stage, NodeStage::New);
         let next = next(present, self.record);
         let moved = next.is_ok();
-        self.record.stage = next.unwrap_or_else(|present| present);
+        let (Ok(stage) | Err(stage)) = next;
+        // What stood in for the stage owns nothing, and dropping it would keep the next one waiting on the stack.
+        core::mem::forget(core::mem::replace(&mut self.record.stage, stage));
         if moved {
             self.entered(from, leased);
         }
@@ -65,7 +68,7 @@ impl Folding<'_> {
         }
         if from != to {
             self.record.said = None;
-            self.tell(NoteKind::Stage { from: Some(from), to });
+            self.tell_with(|| NoteKind::Stage { from: Some(from), to });
         }
     }
 
@@ -107,7 +110,7 @@ impl Folding<'_> {
         if self.quiet {
             return;
         }
-        self.settled.push(Settlement {
+        emplace(self.settled, || Settlement {
             operation: step.0,
             step: step.1,
             slot: self.record.slot.clone(),
@@ -118,16 +121,21 @@ impl Folding<'_> {
     }
 
     /// Notes what is worth telling.
-    #[inline]
     pub(super) fn tell(&mut self, note: NoteKind) {
+        self.tell_with(|| note);
+    }
+
+    fn tell_with(&mut self, note: impl FnOnce() -> NoteKind) {
         if self.quiet {
             return;
         }
-        let what = match self.beside {
-            Some(ordinal) => NoteKind::Beside(ordinal, Box::new(note)),
-            None => note,
-        };
-        self.notes.push(Note { about: (&self.record.slot).into(), what });
+        let about = || (&self.record.slot).into();
+        match self.beside {
+            Some(ordinal) => self
+                .notes
+                .push(Note { about: about(), what: NoteKind::Beside(ordinal, Box::new(note())) }),
+            None => emplace(self.notes, || Note { about: about(), what: note() }),
+        }
     }
 }
 
@@ -192,6 +200,18 @@ impl ClusterState {
         meant: Meant,
         now: Timestamp,
         fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
+    ) -> Verdict {
+        let mut fold = Some(fold);
+        self.reach(slot, meant, now, &mut |f| fold.take().map_or(Verdict::Stale, |fold| fold(f)))
+    }
+
+    /// The one way down to a record. The fold stays behind a reference: its fact would be copied at every level.
+    fn reach(
+        &mut self,
+        slot: &LogicalNodeId,
+        meant: Meant,
+        now: Timestamp,
+        fold: &mut dyn FnMut(&mut Folding<'_>) -> Verdict,
     ) -> Verdict {
         let mut verdict = Verdict::Stale;
         let quiet = self.quiet;

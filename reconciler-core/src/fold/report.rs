@@ -22,8 +22,8 @@ use crate::{
 };
 
 impl ClusterState {
-    pub(super) fn fold_report(&mut self, report: EffectReport, now: Timestamp) -> Verdict {
-        let EffectReport { step, slot, attempt, command, result, look } = report;
+    pub(super) fn fold_report(&mut self, mut report: EffectReport, now: Timestamp) -> Verdict {
+        let EffectReport { step, ref slot, attempt, command, result, ref mut look } = report;
         let pause = match &result {
             Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) => {
                 Some(*retry_after)
@@ -31,9 +31,9 @@ impl ClusterState {
             Ok(_) | Err(_) => None,
         };
         let verdict =
-            self.with(&slot, attempt, now, |f| fold_outcome(f, (step, command), result, look));
+            self.with(slot, attempt, now, |f| fold_outcome(f, (step, command), result, look));
         if let (Verdict::Applied, Some(length)) = (verdict, pause) {
-            self.pause_provider(&slot, attempt, now.after(length.min(limits::PAUSE_MAX)));
+            self.pause_provider(slot, attempt, now.after(length.min(limits::PAUSE_MAX)));
         }
         self.heal_mass(&slot.group, now);
         verdict
@@ -45,13 +45,13 @@ impl ClusterState {
         &mut self,
         slot: &LogicalNodeId,
         attempt: AttemptId,
-        pending: Pending,
+        pending: &Pending,
         outcome: EffectOutcome,
         now: Timestamp,
     ) -> Verdict {
         self.with(slot, attempt, now, |f| match fold_dispatched(f, pending) {
             Verdict::Applied => {
-                fold_success(f, outcome, Some(Look::Absent));
+                fold_success(f, outcome, &mut Some(Look::Absent));
                 Verdict::Applied
             }
             refused @ (Verdict::Unchanged | Verdict::Stale | Verdict::Illegal) => refused,
@@ -71,7 +71,7 @@ fn fold_outcome(
     f: &mut Folding<'_>,
     (step, command): (StepId, ActionKind),
     result: Result<EffectOutcome, EffectFailure>,
-    look: Option<Look>,
+    look: &mut Option<Look>,
 ) -> Verdict {
     if f.record.pending.as_ref().is_none_or(|pending| pending.step != step) {
         return Verdict::Stale;
@@ -82,16 +82,16 @@ fn fold_outcome(
         Ok(outcome) if asked == Some(outcome.answers()) => fold_success(f, outcome, look),
         Ok(_) => {
             let message = Redacted::new("the provider answered another question");
-            fold_ambiguous(f, FailureClass::Crashed, message, look);
+            fold_ambiguous(f, FailureClass::Crashed, message, look.take());
         }
         // After a crash that nobody could look behind, it may have happened.
         Err(error)
             if error.certainty == Certainty::Ambiguous
                 || (unseen && error.class == FailureClass::Crashed) =>
         {
-            fold_ambiguous(f, error.class, error.message, look);
+            fold_ambiguous(f, error.class, error.message, look.take());
         }
-        Err(error) => fold_definite(f, command, &error, look),
+        Err(error) => fold_definite(f, command, &error, look.take()),
     }
     Verdict::Applied
 }
@@ -109,7 +109,7 @@ fn fold_ambiguous(f: &mut Folding<'_>, class: FailureClass, message: Redacted, s
     }
 }
 
-fn fold_success(f: &mut Folding<'_>, outcome: EffectOutcome, seen: Option<Look>) {
+fn fold_success(f: &mut Folding<'_>, outcome: EffectOutcome, seen: &mut Option<Look>) {
     if matches!(outcome, EffectOutcome::Released) {
         return look::fold_released(f, seen.as_ref());
     }
@@ -120,7 +120,7 @@ fn fold_success(f: &mut Folding<'_>, outcome: EffectOutcome, seen: Option<Look>)
         EffectOutcome::Started { workload } => {
             stages::started(f, workload);
             // A workload may end before its start is reported: the look right after it tells.
-            if let Some(Look::Present { lease, endpoint, workload, hook: _ }) = seen {
+            if let Some(Look::Present { lease, endpoint, workload, hook: _ }) = seen.take() {
                 let _verdict = seen::present(f, lease, endpoint, workload);
             }
         }

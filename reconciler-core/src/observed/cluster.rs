@@ -10,6 +10,8 @@ use alloc::{
     vec::Vec,
 };
 
+use triomphe::UniqueArc;
+
 use super::{
     calendar::Calendar,
     due::next_due,
@@ -115,6 +117,11 @@ impl ClusterState {
     /// What is known of the providers.
     pub const fn providers(&self) -> &BTreeMap<ProviderName, ProviderState> {
         &self.providers
+    }
+
+    /// Until when nothing is asked of `provider`, if that lies ahead.
+    pub(crate) fn pause_of(&self, provider: &ProviderName, now: Timestamp) -> Option<Timestamp> {
+        self.providers.get(provider)?.paused_until.filter(|until| *until > now)
     }
 
     /// Takes note of what each provider mounts into a node that is made now; it bears on drift alone.
@@ -250,13 +257,15 @@ impl ClusterState {
     }
 
     /// Puts a new record in place and marks it.
-    pub(crate) fn put(&mut self, mut record: NodeRecord, now: Timestamp) {
+    #[inline]
+    pub(crate) fn put(&mut self, record: NodeRecord, now: Timestamp) {
+        let mut record = UniqueArc::new(record);
         record.derive(now);
         self.place(record);
     }
 
     /// Puts a record in place whose derived parts are as they are to be.
-    pub(crate) fn place(&mut self, mut record: NodeRecord) {
+    pub(crate) fn place(&mut self, mut record: UniqueArc<NodeRecord>) {
         let (slot, due) = (record.slot.clone(), record.due);
         self.groups.know(&slot.group);
         let old = self.groups.change(&slot.group, |group| {
@@ -266,7 +275,7 @@ impl ClusterState {
                 group.tally.take(old);
             }
             group.tally.add(&mut record);
-            group.fleet.put(slot.index, Shared::new(record));
+            group.fleet.put(slot.index, record.shareable());
             old_due
         });
         self.move_due(&slot, old.flatten(), due);

@@ -32,6 +32,7 @@ impl Earliest {
     }
 }
 
+#[inline]
 fn own_times(record: &NodeRecord, due: &mut Earliest) {
     let observation = record.policy.update.observation;
     // What does not serve proves nothing by waiting: an answer of its probe is what changes that.

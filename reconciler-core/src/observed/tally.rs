@@ -64,19 +64,24 @@ const fn bit(count: Count, if_so: bool) -> u16 {
 }
 
 /// What an attempt by itself counts as.
+#[inline]
 fn own_bits(record: &NodeRecord) -> u16 {
-    bit(Count::Ready, record.is_ready())
-        | bit(Count::Held, record.hold.is_some())
-        | bit(Count::Deleting, record.deletion.is_some())
+    let mut bits = bit(Count::Deleting, record.deletion.is_some())
         | bit(Count::Busy, record.is_open())
         | bit(Count::Failing, is_failing(record))
         | bit(Count::Owning, record.may_own())
         | bit(Count::Doubted, is_doubted(record))
         | bit(Count::Started, record.is_started())
-        | bit(Count::Completed, record.is_completed())
-        | bit(Count::OnTrial, record.is_on_trial())
-        | bit(Count::Gone, record.is_destroyed())
-        | bit(Count::Stuck, record.is_stuck())
+        | bit(Count::Gone, record.is_destroyed());
+    if record.is_ready() {
+        bits |= bit(Count::Ready, true)
+            | bit(Count::Completed, record.is_completed())
+            | bit(Count::OnTrial, record.is_on_trial());
+    }
+    if record.hold.is_some() {
+        bits |= bit(Count::Held, true) | bit(Count::Stuck, record.is_stuck());
+    }
+    bits
 }
 
 /// What serves again, or did what it was for, fails no more; its failures are forgotten only once it is stable.
@@ -170,8 +175,10 @@ impl Tally {
         record.counted = bits(record);
         share.step(before.bits & !record.counted, u32::saturating_sub);
         share.step(record.counted & !before.bits, u32::saturating_add);
-        self.step_stage(before.stage, u32::saturating_sub);
-        self.step_stage(record.stage.name(), u32::saturating_add);
+        if before.stage != record.stage.name() {
+            self.step_stage(before.stage, u32::saturating_sub);
+            self.step_stage(record.stage.name(), u32::saturating_add);
+        }
     }
 
     fn step(&mut self, Counted { stage, round, bits, share: place }: Counted, step: Step) {

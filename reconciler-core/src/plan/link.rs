@@ -62,7 +62,10 @@ fn rearrange(steps: &mut [PlanStep], mut sources: Vec<usize>) {
             if source == first {
                 break;
             }
-            steps.swap(place, source);
+            // `swap` of a slice allows for one place twice, and copies three times for that.
+            if let Ok([here, there]) = steps.get_disjoint_mut([place, source]) {
+                core::mem::swap(here, there);
+            }
             place = source;
         }
     }

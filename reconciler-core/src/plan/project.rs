@@ -305,7 +305,9 @@ impl<'a> Projection<'a> {
         };
         let (attempt, revision) = (record.attempt, record.revision);
         let (requires, timeout) = (Condition::of(record), command.timeout(&record.policy));
-        self.specs.entry(revision).or_insert_with(|| record.spec.canon().redacted());
+        if self.steps.last().is_none_or(|last| last.revision != revision) {
+            self.specs.entry(revision).or_insert_with(|| record.spec.canon().redacted());
+        }
         let action = command.kind();
         let step = StepId::new(u64::try_from(self.steps.len()).unwrap_or(u64::MAX));
         let pending = Pending {
@@ -317,7 +319,7 @@ impl<'a> Projection<'a> {
             deadline: Timestamp::MAX,
         };
         let outcome = self.predicted.outcome(action);
-        let verdict = self.state.fold_predicted(slot, attempt, pending, outcome, now);
+        let verdict = self.state.fold_predicted(slot, attempt, &pending, outcome, now);
         debug_assert_eq!(verdict, Verdict::Applied);
         let Some(record) = self.state.record(slot).and_then(|record| record.side(side)) else {
             return;

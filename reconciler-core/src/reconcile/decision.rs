@@ -45,6 +45,8 @@ pub(super) struct GroupContext<'a> {
     pub(super) hold: Option<&'a Hold>,
     /// Why nothing moves to the revision of its update.
     pub(super) freeze: Option<Freeze>,
+    /// True if no hold, no pause of a provider and no word of power bears on any of its slots.
+    pub(super) calm: bool,
     pub(super) owning: u32,
     pub(super) orphans: u32,
     /// True if something without a record has the place of who would follow.
@@ -92,6 +94,7 @@ impl<'a> GroupContext<'a> {
             desired: spec,
             hold: state.and_then(|g| g.hold()).filter(|_| !freeze.is_some_and(Freeze::is_stalled)),
             freeze,
+            calm: spec.is_some_and(|spec| is_calm(observed, spec, now)),
             owning,
             orphans,
             crowded: state.zip(spec).is_some_and(|(state, spec)| state.crowded(spec.count) > 0),
@@ -171,6 +174,11 @@ impl<'a> GroupContext<'a> {
         let (observed, shape, name) = (self.observed, self.shape, &self.name);
         self.dependents.get_or_insert_with(|| gates::dependents(observed, shape, name))
     }
+}
+
+fn is_calm(observed: &ClusterState, spec: &RunNodeGroupSpec, now: Timestamp) -> bool {
+    let held = observed.group(&spec.group).is_some_and(|state| state.hold().is_some());
+    !held && spec.power.is_plain() && observed.pause_of(&spec.spec.provider, now).is_none()
 }
 
 pub(super) fn wait(rung: Rung, until: Option<Timestamp>) -> Decision {

@@ -8,7 +8,7 @@ use alloc::boxed::Box;
 
 use super::decision::Decision;
 use crate::{
-    desired::HookPoint,
+    desired::{Hook, HookPoint},
     effect::HookRun,
     hold::{Hold, HoldCode},
     id::Uuid,
@@ -17,7 +17,11 @@ use crate::{
 
 /// The hook of `point`, if it is declared and still to run in the present stage.
 pub(super) fn due(record: &NodeRecord, point: HookPoint, run: Uuid) -> Option<Decision> {
-    let hook = record.policy.hooks.at(point)?;
+    declared(record, record.policy.hooks.at(point)?, point, run)
+}
+
+#[cold]
+fn declared(record: &NodeRecord, hook: &Hook, point: HookPoint, run: Uuid) -> Option<Decision> {
     let mark = record.hook_mark(point).filter(|mark| record.hooks.awaits(*mark))?;
     let lease = record.stage.lease()?;
     Some(Decision::Hook(Box::new(HookRun {

@@ -8,19 +8,20 @@ use alloc::{boxed::Box, format, sync::Arc};
 use super::{
     decision::{Decision, GroupContext, wait},
     hooks,
-    power::{is_behind, powered, runs_again, stop},
+    power::{is_behind, powered, runs_again},
     probes,
     reason::Rung,
     room::obstacle,
+    step::by_stage,
     turn,
 };
 use crate::{
-    desired::{HookPoint, JoinMode, LogicalNodeSpec, ProbeKind, RunNodeGroupSpec},
-    effect::{Action, NodeManagerCommand},
+    desired::{LogicalNodeSpec, RunNodeGroupSpec},
+    effect::Action,
     fold::{Transition, forbids_everything},
     hold::{Hold, HoldCode},
     id::Uuid,
-    observed::{DeleteReason, Endpoint, LeaseFacts, NodeRecord, NodeStage, Side},
+    observed::{DeleteReason, NodeRecord, NodeStage, Side},
     redact::Redacted,
     time::Timestamp,
 };
@@ -57,22 +58,44 @@ pub(super) fn decide(
     let Some(record) = record else {
         return wanted.map_or(Decision::Steady, |wanted| Decision::Start(Arc::clone(wanted)));
     };
-    // The common case first: a settled node of the wanted revision costs three comparisons.
-    debug_assert_eq!(record.settled, record.is_settled());
-    if let Some(wanted) = wanted.filter(|_| record.settled)
-        && record.revision == wanted.revision
-        && is_treated_as(record, wanted)
-        && !wanted.power.is_off(index)
-        && !is_behind(record, wanted)
-    {
-        return Decision::Steady;
-    }
     let wanted = wanted.map(Arc::as_ref);
-    if group.budget.is_none() {
-        return first_that_fits(record, wanted, group, now);
+    debug_assert_eq!(record.settled, record.is_settled());
+    // The two common cases first: a node that is as wanted rests, or is on its way up.
+    if let Some(spec) = wanted
+        && record.revision == spec.revision
+        && is_treated_as(record, spec)
+    {
+        if record.settled && !spec.power.is_off(index) && !is_behind(record, spec) {
+            return Decision::Steady;
+        }
+        if group.calm && is_rising(record) {
+            debug_assert_eq!(first_that_fits(record, wanted, group, now), None);
+            return next_step((record, Side::Present), group, now);
+        }
     }
-    let decision = first_that_fits(record, wanted, group, now);
+    let decision = first_that_fits(record, wanted, group, now)
+        .unwrap_or_else(|| next_step((record, Side::Present), group, now));
     turn::awaited(&decision, record, wanted, group).unwrap_or(decision)
+}
+
+/// True for an attempt on its way up that has nothing but its stage: in a calm group no rung fits it.
+fn is_rising(record: &NodeRecord) -> bool {
+    let free = record.hold.is_none() && record.deletion.is_none() && !record.is_open();
+    let unhurt = || {
+        record.retry.is_none() && record.backoff.not_before.is_none() && record.gives_up().is_none()
+    };
+    match record.stage {
+        NodeStage::New
+        | NodeStage::LeaseCreated { .. }
+        | NodeStage::EndpointKnown { .. }
+        | NodeStage::BootstrapRunning { .. }
+        | NodeStage::SwactorJoined { .. }
+        | NodeStage::HandedOff { .. } => free && unhurt(),
+        NodeStage::LeaseRequested
+        | NodeStage::Dormant { .. }
+        | NodeStage::Failed { .. }
+        | NodeStage::Destroyed { .. } => false,
+    }
 }
 
 /// Tries each rung, and leaves the function with the first that decides. A chain of `or_else` would copy a whole
@@ -80,7 +103,7 @@ pub(super) fn decide(
 macro_rules! climb {
     ($($rung:expr,)+) => {
         $(if let Some(decision) = $rung {
-            return decision;
+            return Some(decision);
         })+
     };
 }
@@ -90,7 +113,7 @@ fn first_that_fits(
     wanted: Option<&RunNodeGroupSpec>,
     group: &mut GroupContext<'_>,
     now: Timestamp,
-) -> Decision {
+) -> Option<Decision> {
     climb![
         forbidden(record),
         destroyed(record, wanted, group, now),
@@ -101,10 +124,11 @@ fn first_that_fits(
         powered(record, wanted, group),
         probes::gives_up(record, group, now),
     ];
-    next_step((record, Side::Present), group, now)
+    None
 }
 
 /// The step that the stage of an attempt asks for, or what stands in its way.
+#[inline]
 pub(super) fn next_step(
     attempt: (&NodeRecord, Side),
     group: &mut GroupContext<'_>,
@@ -268,8 +292,7 @@ pub(super) fn held_back(
         let rung = Rung::Retry { tries: retry.tries, message: retry.message.clone() };
         return Some(wait(rung, Some(retry.at)));
     }
-    let paused = group.observed.providers().get(&record.spec.provider).and_then(|p| p.paused_until);
-    if let Some(until) = paused.filter(|until| *until > now) {
+    if let Some(until) = group.observed.pause_of(&record.spec.provider, now) {
         return Some(wait(Rung::ProviderPaused, Some(until)));
     }
     if record.deletion.is_some() {
@@ -284,103 +307,4 @@ pub(super) fn held_back(
     let new = matches!(record.stage, NodeStage::New);
     let until = record.backoff.not_before.filter(|at| new && *at > now)?;
     Some(backing_off(record, until))
-}
-
-/// The step that the stage asks for.
-fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decision {
-    if record.deletion.is_some() {
-        return cleanup(record, run);
-    }
-    let timeouts = &record.policy.timeouts;
-    match &record.stage {
-        NodeStage::New => Decision::Command(NodeManagerCommand::CreateLease(record.request(run))),
-        NodeStage::LeaseCreated { lease, endpoint: Some(endpoint), .. }
-        | NodeStage::EndpointKnown { lease, endpoint } => hooks::before_start(record, run)
-            .unwrap_or_else(|| Decision::Command(start(record, run, lease, endpoint))),
-        NodeStage::LeaseCreated { lease, endpoint: None, probe_at } => {
-            let deadline = record.since.after(timeouts.endpoint);
-            // After a sleep the deadline may lie far back: one look at the present comes first (D12, C8).
-            let looked = record.retry.is_some() || probe_at.is_some_and(|at| at >= deadline);
-            if now >= deadline && looked {
-                return Decision::Move(Transition::TimeOut);
-            }
-            match probe_at.filter(|at| *at > now) {
-                Some(at) => wait(Rung::AwaitEndpoint, Some(at.min(deadline))),
-                None => Decision::Command(NodeManagerCommand::LookupEndpoint(lease.clone())),
-            }
-        }
-        NodeStage::BootstrapRunning { settle_at, .. } => joins(record, *settle_at, run, now),
-        NodeStage::SwactorJoined { lease, session, .. } => {
-            Decision::Command(NodeManagerCommand::BootstrapConvergenceObserved {
-                lease: lease.clone(),
-                session: session.id,
-                workload: session.workload.clone(),
-            })
-        }
-        NodeStage::HandedOff { .. } | NodeStage::Dormant { .. } if record.is_unready() => {
-            wait(probes::awaited(record, ProbeKind::Readiness), None)
-        }
-        NodeStage::HandedOff { stable_at, .. } if now >= *stable_at => {
-            Decision::Move(Transition::Rest)
-        }
-        NodeStage::HandedOff { stable_at, .. } => {
-            let rung = if record.is_working() { Rung::Working } else { Rung::Stabilising };
-            wait(rung, Some(*stable_at))
-        }
-        NodeStage::Dormant { .. }
-        | NodeStage::LeaseRequested
-        | NodeStage::Failed { .. }
-        | NodeStage::Destroyed { .. } => Decision::Steady,
-    }
-}
-
-/// What a workload that was started still lacks before it counts as joined.
-fn joins(record: &NodeRecord, settle_at: Timestamp, run: Uuid, now: Timestamp) -> Decision {
-    if let Some(hook) = hooks::due(record, HookPoint::PostStart, run) {
-        return hook;
-    }
-    let settled = match record.spec.join {
-        JoinMode::None | JoinMode::Agent => now >= settle_at,
-        JoinMode::Probe => true,
-    };
-    let (told, up) = (!record.awaits_agent(), record.passes(ProbeKind::Startup));
-    if settled && told && up {
-        return Decision::Move(Transition::Settle);
-    }
-    let deadline = record.since.after(record.policy.timeouts.bootstrap);
-    if now >= deadline {
-        return Decision::Move(Transition::TimeOut);
-    }
-    if !told {
-        return wait(Rung::AwaitAgent, Some(deadline));
-    }
-    if up {
-        return wait(Rung::Settling, Some(settle_at));
-    }
-    wait(probes::awaited(record, ProbeKind::Startup), Some(deadline))
-}
-
-fn start(
-    record: &NodeRecord,
-    run: Uuid,
-    lease: &LeaseFacts,
-    endpoint: &Endpoint,
-) -> NodeManagerCommand {
-    NodeManagerCommand::StartBootstrap {
-        request: Box::new(record.request(run)),
-        lease: lease.clone(),
-        endpoint: endpoint.clone(),
-        session: record.next_session,
-        timeout: record.policy.timeouts.bootstrap,
-    }
-}
-
-/// One step of a deletion: the workload, then the lease, then the mark (R44).
-fn cleanup(record: &NodeRecord, run: Uuid) -> Decision {
-    let ends = stop(record, run).or_else(|| hooks::due(record, HookPoint::PostStop, run));
-    ends.unwrap_or_else(|| {
-        record.stage.lease().map_or(Decision::Move(Transition::MarkDestroyed), |lease| {
-            Decision::Command(NodeManagerCommand::DestroyLease(lease.clone()))
-        })
-    })
 }

@@ -26,6 +26,7 @@ mod room;
 mod second;
 mod serving;
 mod sight;
+mod step;
 mod trials;
 mod turn;
 

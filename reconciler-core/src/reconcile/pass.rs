@@ -15,9 +15,10 @@ use super::{
 };
 use crate::{
     desired::{ClusterShape, LogicalNodeSpec, RunNodeGroupSpec},
-    effect::Action,
+    effect::{Action, ActionKind},
     fold::Transition,
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
+    list::emplace,
     observed::{
         ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Side, Slots, StageName,
     },
@@ -208,6 +209,7 @@ impl ReconcilePlan {
         self.second_reasons.push((slot.clone(), reason));
     }
 
+    #[inline]
     fn add(
         &mut self,
         slot: LogicalNodeId,
@@ -215,38 +217,35 @@ impl ReconcilePlan {
         shape: &ClusterShape,
         now: Timestamp,
     ) {
-        let rung = match decision {
-            Decision::Steady => return,
-            Decision::Wait(reason) => return self.add_wait(slot, reason, now),
+        match decision {
+            Decision::Steady => {}
+            Decision::Wait(reason) => self.add_wait(slot, reason, now),
             Decision::Start(group) => {
                 let (run, born) = (shape.uuid, shape.generation);
-                with_room(&mut self.to_start, &self.reasons).push(Start {
-                    slot: slot.clone(),
-                    group,
-                    run,
-                    born,
-                });
-                Rung::Insert
+                self.add_reason(&slot, || Rung::Insert);
+                append(&mut self.to_start, &self.reasons, || Start { slot, group, run, born });
             }
-            Decision::Command(command) => self.add_step(&slot, command.into()),
-            Decision::Hook(hook) => self.add_step(&slot, Action::Hook(hook)),
+            Decision::Command(command) => {
+                self.add_reason(&slot, || Rung::Step(command.kind().into()));
+                append(&mut self.per_node, &self.reasons, || (slot, command.into()));
+            }
+            Decision::Hook(hook) => {
+                self.add_reason(&slot, || Rung::Step(ActionKind::Hook(hook.point)));
+                append(&mut self.per_node, &self.reasons, || (slot, Action::Hook(hook)));
+            }
             Decision::Move(Transition::BeginDelete(DeleteReason::Undesired)) => {
-                self.to_destroy.push(slot.clone());
-                Rung::BeginDelete(DeleteReason::Undesired)
+                self.add_reason(&slot, || Rung::BeginDelete(DeleteReason::Undesired));
+                self.to_destroy.push(slot);
             }
             Decision::Move(transition) => {
-                let rung = reason::rung_of(&transition);
-                with_room(&mut self.transitions, &self.reasons).push((slot.clone(), transition));
-                rung
+                self.add_reason(&slot, || reason::rung_of(&transition));
+                append(&mut self.transitions, &self.reasons, || (slot, transition));
             }
-        };
-        self.reasons.push((slot, Reason { rung, until: None }));
+        }
     }
 
-    fn add_step(&mut self, slot: &LogicalNodeId, action: Action) -> Rung {
-        let kind = action.kind();
-        with_room(&mut self.per_node, &self.reasons).push((slot.clone(), action));
-        Rung::Step(kind)
+    fn add_reason(&mut self, slot: &LogicalNodeId, rung: impl FnOnce() -> Rung) {
+        emplace(&mut self.reasons, || (slot.clone(), Reason { rung: rung(), until: None }));
     }
 
     fn add_wait(&mut self, slot: LogicalNodeId, reason: Reason, now: Timestamp) {
@@ -265,12 +264,12 @@ impl ReconcilePlan {
     }
 }
 
-/// `list`, which grows at once by as many as are yet to get their reason.
-fn with_room<'a, T, R>(list: &'a mut Vec<T>, reasons: &Vec<R>) -> &'a mut Vec<T> {
+/// Appends to `list`, which grows at once by as many as are yet to get their reason.
+fn append<T, R>(list: &mut Vec<T>, reasons: &Vec<R>, make: impl FnOnce() -> T) {
     if list.len() == list.capacity() {
-        list.reserve(reasons.capacity().saturating_sub(reasons.len()));
+        list.reserve(reasons.capacity().saturating_sub(reasons.len()).saturating_add(1));
     }
-    list
+    emplace(list, make);
 }
 
 /// Decides every slot that is wanted or known.
