@@ -141,7 +141,7 @@ impl Untold {
 }
 
 fn step_write(settlement: Settlement, now: Timestamp) -> StepWrite {
-    let Settlement { step, end, failure, message: result, .. } = settlement;
+    let Settlement { step, end, failure, message: result } = settlement;
     let finished_at = (!end.is_open()).then_some(now);
     StepWrite { step, mark: end.mark(), failure, result, finished_at }
 }

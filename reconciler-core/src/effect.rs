@@ -79,6 +79,8 @@ pub struct EffectReport {
 
 /// What a successful effect brought.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// A tag of a whole word: behind a byte, what follows is copied from odd addresses.
+#[repr(u64)]
 pub enum EffectOutcome {
     /// `CreateLease`: the lease, and the endpoint where it is known at once.
     Leased {

@@ -42,9 +42,9 @@ const SECRET_ENDS: [&str; 14] = [
 ];
 
 /// Free text that may be stored and shown. Cloning shares it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(transparent)]
-pub struct Redacted(Arc<str>);
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+// The empty text, which every step that succeeds has, is none: it takes no count of references.
+pub struct Redacted(Option<Arc<str>>);
 
 /// What the words to come are.
 #[derive(Clone, Copy)]
@@ -69,7 +69,7 @@ impl Redacted {
             Cow::Owned(text.chars().filter_map(plain).collect())
         };
         if !plain.split_ascii_whitespace().any(may_announce) {
-            return Self(bounded(plain));
+            return Self::of_clean(plain);
         }
         let mut out = String::with_capacity(plain.len().min(limits::TEXT_LEN_MAX));
         let mut next = Next::Free;
@@ -79,12 +79,16 @@ impl Redacted {
             }
             next = push_word(&mut out, word, next);
         }
-        Self(bounded(out.into()))
+        Self::of_clean(out.into())
+    }
+
+    fn of_clean(text: Cow<'_, str>) -> Self {
+        Self(Some(bounded(text)).filter(|text| !text.is_empty()))
     }
 
     /// The text.
     pub fn as_str(&self) -> &str {
-        &self.0
+        self.0.as_deref().unwrap_or_default()
     }
 }
 
@@ -297,9 +301,15 @@ impl<'de> Deserialize<'de> for Redacted {
     }
 }
 
+impl Serialize for Redacted {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
+
 impl fmt::Display for Redacted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
+        f.pad(self.as_str())
     }
 }
 

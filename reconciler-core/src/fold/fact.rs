@@ -16,6 +16,8 @@ use crate::{
 
 /// A change of the record that a pass decided; no provider is involved.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// A tag of a whole word: behind a byte, what follows is copied from odd addresses.
+#[repr(u64)]
 pub enum Transition {
     /// A wanted slot without a record gets one.
     Insert(Box<LogicalNodeSpec>),

@@ -103,21 +103,14 @@ impl Folding<'_> {
     #[inline]
     fn settle_as(&mut self, end: StepEnd, failure: Option<FailureKind>, message: Redacted) {
         let step = match (&self.record.pending, &self.record.ambiguity) {
-            (Some(p), _) => (p.operation, p.step),
-            (None, Some(a)) => (a.operation, a.step),
+            (Some(p), _) => p.step,
+            (None, Some(a)) => a.step,
             (None, None) => return,
         };
         if self.quiet {
             return;
         }
-        emplace(self.settled, || Settlement {
-            operation: step.0,
-            step: step.1,
-            slot: self.record.slot.clone(),
-            end,
-            failure,
-            message,
-        });
+        emplace(self.settled, || Settlement { step, end, failure, message });
     }
 
     /// Notes what is worth telling.

@@ -28,6 +28,7 @@ use crate::{
     desired::{Brief, revision::Redigest},
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
+    list::emplace,
     redact::Redacted,
     time::Timestamp,
 };
@@ -154,7 +155,7 @@ impl ClusterState {
     /// Keeps what is worth telling of a fold.
     pub(crate) fn tell(&mut self, about: impl Into<About>, what: NoteKind) {
         if !self.quiet {
-            self.notes.push(Note { about: about.into(), what });
+            emplace(&mut self.notes, || Note { about: about.into(), what });
         }
     }
 

@@ -9,7 +9,7 @@ use crate::{
     desired::{HookPoint, ProbeKind},
     effect::{ActionKind, FailureKind},
     hold::HoldCode,
-    id::{AttemptOrdinal, GroupId, LogicalNodeId, OperationId, ProviderName, StepId},
+    id::{AttemptOrdinal, GroupId, LogicalNodeId, ProviderName, StepId},
     redact::Redacted,
 };
 
@@ -73,12 +73,8 @@ impl StepEnd {
 /// One step's end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settlement {
-    /// The operation.
-    pub operation: OperationId,
     /// The step.
     pub step: StepId,
-    /// The slot.
-    pub slot: LogicalNodeId,
     /// How it ended.
     pub end: StepEnd,
     /// What its failure was; nothing where no call of it failed.

@@ -14,8 +14,8 @@ use crate::{
 /// Where an attempt is in its life.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "name", rename_all = "kebab-case")]
-// A tag of its own and fields in their order: the stage is one byte to read, and a lease stays where it is.
-#[repr(u8)]
+// A tag of its own and fields in their order: the stage is one word to read, and a lease stays where it is.
+#[repr(u64)]
 pub enum NodeStage {
     /// Entered when the attempt is made, and when its lease is gone during deletion. Leaves by `CreateLease`.
     New,

@@ -260,7 +260,7 @@ impl ReconcilePlan {
         if let Some(parking) = Parking::of(rung) {
             self.parked.push((slot.clone(), parking));
         }
-        self.reasons.push((slot, reason));
+        emplace(&mut self.reasons, || (slot, reason));
     }
 }
 
