@@ -37,8 +37,26 @@ impl Calendar {
         self.write(at, slot, |bits, bit| bits | bit);
     }
 
-    /// Takes a slot out again.
-    pub(super) fn remove(&mut self, at: Timestamp, slot: &LogicalNodeId) {
+    /// Notes that a slot falls due at `next` and no longer at `old`.
+    #[inline]
+    pub(super) fn shift(
+        &mut self,
+        slot: &LogicalNodeId,
+        old: Option<Timestamp>,
+        next: Option<Timestamp>,
+    ) {
+        if old == next {
+            return;
+        }
+        if let Some(at) = old {
+            self.remove(at, slot);
+        }
+        if let Some(at) = next {
+            self.insert(at, slot);
+        }
+    }
+
+    fn remove(&mut self, at: Timestamp, slot: &LogicalNodeId) {
         self.write(at, slot, |bits, bit| bits & !bit);
     }
 
@@ -69,11 +87,11 @@ impl Calendar {
     pub(super) fn pop_due(
         &mut self,
         now: Timestamp,
-    ) -> Option<impl Iterator<Item = LogicalNodeId> + use<>> {
+    ) -> Option<(GroupId, impl Iterator<Item = u32> + use<>)> {
         self.close();
         let row = self.rows.first_entry().filter(|row| row.key().0 <= now)?;
         let ((_, group, first), bits) = row.remove_entry();
-        Some(indices(first, bits).map(move |index| LogicalNodeId::new(group.clone(), index)))
+        Some((group, indices(first, bits)))
     }
 }
 
@@ -100,7 +118,9 @@ mod tests {
             assert_eq!(calendar.first(), plain.first().map(|(at, _)| *at));
             assert!(calendar.open.len() <= OPEN_MAX);
         }
-        let due = core::iter::from_fn(|| calendar.pop_due(Timestamp::MAX)).flatten();
+        let due = core::iter::from_fn(|| calendar.pop_due(Timestamp::MAX));
+        let due =
+            due.flat_map(|(group, row)| row.map(move |at| LogicalNodeId::new(group.clone(), at)));
         assert!(due.eq(plain.into_iter().map(|(_, slot)| slot)));
     }
 }

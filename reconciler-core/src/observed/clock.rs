@@ -4,17 +4,21 @@
 
 use alloc::vec::Vec;
 
-use super::{cluster::ClusterState, due::next_due, pull::pull_in, record::NodeRecord};
+use super::{
+    calendar::Calendar, cluster::ClusterState, due::next_due, pull::pull_in, record::NodeRecord,
+};
 use crate::time::Timestamp;
 
 impl ClusterState {
     /// The slots that are due, taken off the index and marked as changed so that the next pass decides them.
     pub fn mark_due(&mut self, now: Timestamp) {
-        while let Some(slots) = self.due.pop_due(now) {
-            for slot in slots {
-                self.reindex(&slot, now, None);
-                self.dirty.mark(&slot.group, slot.index);
-            }
+        while let Some((group, row)) = self.due.pop_due(now) {
+            self.groups.change(&group, |state| {
+                for index in row {
+                    state.fleet.change(index, |record| reindex(&mut self.due, record, None, now));
+                    self.dirty.mark(&group, index);
+                }
+            });
         }
         self.mark_overdue(now);
         self.notice_time(now);
@@ -41,7 +45,11 @@ impl ClusterState {
                 self.put(pulled, now);
             } else if next_due(&record, now) != record.due {
                 // What fell due by the old clock lies ahead again.
-                self.reindex(&record.slot, now, record.due);
+                self.groups.change(&record.slot.group, |state| {
+                    state
+                        .fleet
+                        .change(record.slot.index, |it| reindex(&mut self.due, it, it.due, now))
+                });
             }
         }
         let later = |(at, _): &(Timestamp, u32)| *at > now;
@@ -59,4 +67,15 @@ impl ClusterState {
             }
         }
     }
+}
+
+/// Brings `calendar` up to date with a record that it has at `old`.
+fn reindex(
+    calendar: &mut Calendar,
+    record: &mut NodeRecord,
+    old: Option<Timestamp>,
+    now: Timestamp,
+) {
+    record.due = next_due(record, now);
+    calendar.shift(&record.slot, old, record.due);
 }

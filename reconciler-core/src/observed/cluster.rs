@@ -56,7 +56,7 @@ impl ProviderState {
 /// The observed state of a run. Cloning shares the records.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterState {
-    groups: Groups,
+    pub(super) groups: Groups,
     pub(crate) providers: BTreeMap<ProviderName, ProviderState>,
     /// What each provider says that it mounts into a node that is made now.
     pub(crate) mounts: Arc<BTreeMap<ProviderName, Vec<String>>>,
@@ -279,7 +279,7 @@ impl ClusterState {
             group.fleet.put(slot.index, record.shareable());
             old_due
         });
-        self.move_due(&slot, old.flatten(), due);
+        self.due.shift(&slot, old.flatten(), due);
         self.mark(&slot);
     }
 
@@ -308,7 +308,7 @@ impl ClusterState {
             })
         });
         let Some((true, due, next)) = done.flatten() else { return false };
-        self.move_due(slot, due, next);
+        self.due.shift(slot, due, next);
         self.mark(slot);
         true
     }
@@ -321,7 +321,7 @@ impl ClusterState {
             Some(record)
         });
         let Some(record) = taken.flatten() else { return false };
-        self.move_due(slot, record.due, None);
+        self.due.shift(slot, record.due, None);
         self.mark(slot);
         true
     }
@@ -331,32 +331,6 @@ impl ClusterState {
         let beyond = self.groups.get(group).into_iter().flat_map(|g| g.records_from(count));
         for index in (0..count).chain(beyond.map(|record| record.slot.index)) {
             self.dirty.mark(group, index);
-        }
-    }
-
-    /// Brings the due index up to date with a record that it has at `old`.
-    pub(super) fn reindex(&mut self, slot: &LogicalNodeId, now: Timestamp, old: Option<Timestamp>) {
-        let next = self.groups.change(&slot.group, |group| {
-            group.fleet.change(slot.index, |record| {
-                record.due = next_due(record, now);
-                record.due
-            })
-        });
-        if let Some(next) = next.flatten() {
-            self.move_due(slot, old, next);
-        }
-    }
-
-    #[inline]
-    fn move_due(&mut self, slot: &LogicalNodeId, old: Option<Timestamp>, next: Option<Timestamp>) {
-        if old == next {
-            return;
-        }
-        if let Some(at) = old {
-            self.due.remove(at, slot);
-        }
-        if let Some(at) = next {
-            self.due.insert(at, slot);
         }
     }
 }

@@ -161,10 +161,14 @@ impl Leaf {
     fn note(&mut self, at: usize) {
         let bit = u32::try_from(at).ok().and_then(|at| 1_u64.checked_shl(at)).unwrap_or(0);
         self.settled &= !bit;
-        let Some(record) = self.cells.get(at).and_then(Option::as_ref) else { return };
-        if !record.stage.is_ready() {
-            return;
+        if self.get(at).is_some_and(|record| record.stage.is_ready()) {
+            self.note_ready(at, bit);
         }
+    }
+
+    #[inline(never)]
+    fn note_ready(&mut self, at: usize, bit: u64) {
+        let Some(record) = self.cells.get(at).and_then(Option::as_ref) else { return };
         self.last_ready = self.last_ready.max(record.ready_since());
         if !record.settled {
             return;
