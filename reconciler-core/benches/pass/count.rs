@@ -97,8 +97,8 @@ fn change(n: u32) {
 
 /// SR4: all passes from nothing to a stable fleet.
 fn whole_life(n: u32) {
-    let shape = fleet::shape(n, 1_000);
-    counted(|| life::run(&shape));
+    let (shape, world) = (fleet::shape(n, 1_000), life::World::new(n));
+    counted(|| life::run(&shape, world));
 }
 
 /// The plan of new nodes.
