@@ -65,7 +65,7 @@ pub(super) fn powered(
         }
         return resting(record, group.shape.uuid);
     }
-    if !behind {
+    if !behind || is_to_be_replaced(record, wanted, group) {
         return None;
     }
     if let Some(closed) = group.closed_to(record) {
@@ -81,6 +81,17 @@ pub(super) fn powered(
         group.turns = left;
     }
     stop(record, group.shape.uuid)
+}
+
+/// True if an update that moves is to replace the node: its successor is its new beginning (R169).
+fn is_to_be_replaced(
+    record: &NodeRecord,
+    wanted: &RunNodeGroupSpec,
+    group: &mut GroupContext<'_>,
+) -> bool {
+    record.revision != wanted.revision
+        && group.freeze.is_none()
+        && occupied(record, group).or_else(|| group.unfollowed()).is_none()
 }
 
 /// One step towards rest.

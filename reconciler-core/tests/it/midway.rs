@@ -55,7 +55,9 @@ pub(crate) fn updating(
     records: impl IntoIterator<Item = NodeRecord>,
     to: &ClusterShape,
 ) -> ClusterState {
-    changed(state(records), begin(to, false))
+    let (state, target) = (state(records), to.group(&group("web")).expect("a group").revision);
+    let prior = state.group(&group("web")).and_then(|it| it.serving_beside(target)).map(Box::new);
+    changed(state, RolloutChange::Begin { target, prior, reverts: false, patience: PATIENCE })
 }
 
 pub(crate) fn paused(mut state: ClusterState) -> ClusterState {
@@ -235,4 +237,24 @@ fn a_withdrawn_probe_is_all_that_an_old_node_changes() {
         ClusterState::restore([failing], [(group("web"), hold(HoldCode::MassUnhealthy))], T0);
     let new = web(2, 1, "v2", &probed(&[ProbeKind::Readiness]));
     assert_eq!(treatment(&state, &new), probed(&[]));
+}
+
+/// R167, R169: an old node begins anew where a gate or what has its name keeps its update from replacing it.
+#[test]
+fn what_an_update_cannot_replace_begins_anew() {
+    let [old, new] = ["v1", "v2"].map(|image| behind(1, image, &policy(1, 0)));
+    for (db, occupied) in [(&old, false), (&new, true)] {
+        let mut state = updating([node(db, "db-0", Dormant), node(&old, "web-0", Dormant)], &new);
+        let mut stray = owned("web-0", record(&old, "web-9").attempt, "l-9");
+        stray.site.spent = true;
+        let known = ["db-0", "web-0"].map(|name| owned(name, of(&state, name).attempt, "l-1"));
+        let listing =
+            Listing::Complete(known.into_iter().chain(occupied.then_some(stray)).collect());
+        let (provider, asked_at) = (provider(), at(1));
+        let fact = Fact::Listed { provider, listing, asked_at, grace: GRACE, fence: FENCE };
+        let _verdict = state.fold(fact, at(1));
+        let anew = powered(&new, "web", |power| power.anew_slot(0));
+        let stops = Rung::Step(CommandKind::CancelBootstrap.into());
+        assert_eq!(rung(&reconcile(&state, &anew, at(1)), "web-0"), stops, "{occupied}");
+    }
 }

@@ -3,6 +3,7 @@
 use reconciler_core::{
     desired::{Policy, Power},
     effect::CommandKind,
+    fold::{Fact, Verdict},
     observed::NodeRecord,
     plan::{Scope, StoredPlan},
     reconcile::{Rung, Why, outlook, reconcile, standing},
@@ -33,6 +34,10 @@ fn updating(surge: u32, seconds: usize) -> World {
 
 fn ask(world: &mut World, power: fn(&Power) -> Power) {
     world.reshape(powered(&world.shape, "web", power));
+}
+
+fn pause(world: &mut World) {
+    assert_eq!(world.state.fold(Fact::Paused(group("web"), true), world.now), Verdict::Applied);
 }
 
 /// Whether all is as wanted, and whether an update is open.
@@ -81,6 +86,7 @@ fn an_update_lasts_until_its_last_node_was_observed() {
 #[test]
 fn a_step_that_comes_again_has_a_name_of_its_own() {
     let mut world = updating(1, 12);
+    pause(&mut world);
     ask(&mut world, Power::anew);
     let plan = plan_of(&world.state, &world.shape, Scope::All, world.now);
     let keys = plan.steps.iter().map(|step| step.key().to_string());
@@ -100,6 +106,26 @@ fn an_update_and_a_restart_share_the_node_that_may_be_missing() {
         assert!(standing(&world.state, &world.shape).ready >= 2);
     }
     assert_eq!(stands(&world), (true, false));
+}
+
+/// R169: an old node serves until its candidate takes over, and begins anew only once its update stands.
+#[test]
+fn what_an_update_replaces_does_not_begin_anew() {
+    for paused in [false, true] {
+        let mut world = World::new(web(1, 3, "v1", &policy(1, 0)), T0);
+        live(&mut world, 20);
+        world.reshape(powered(&web(2, 3, "v2", &policy(1, 0)), "web", Power::anew));
+        for _ in 0..if paused { 5 } else { 60 } {
+            live(&mut world, 1);
+            assert_eq!(standing(&world.state, &world.shape).ready, 3);
+        }
+        if paused {
+            pause(&mut world);
+            live(&mut world, 60);
+        }
+        assert!(records(&world.state).iter().all(|it| it.is_ready() && it.round == 1));
+        assert_eq!(stands(&world), (!paused, paused));
+    }
 }
 
 /// R172: what is gone back to has served before, and is not waited for once it is ready.

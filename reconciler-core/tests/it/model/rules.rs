@@ -170,7 +170,8 @@ impl Sight<'_> {
             let rests = if has_ended_well(record) { Rung::Steady } else { Rung::Off };
             return Some(ends.filter(|_| rests == Rung::Off).unwrap_or_else(|| wait(rests, None)));
         }
-        if !behind {
+        let kept = self.frozen().or_else(|| self.occupied(record)).or_else(|| self.unfollowed());
+        if !behind || (record.revision != spec.revision && kept.is_none()) {
             return None;
         }
         if let Some(closed) = self.closed_to(record) {
