@@ -111,7 +111,7 @@ pub struct GroupView {
 pub struct UpdateView {
     /// The first digits of the revision that it leads to.
     pub target: String,
-    /// Those of the revision that served when it began, if one did: the way back.
+    /// Those of the revision that served before it, if one did: the way back.
     pub prior: Option<String>,
     /// True if it goes back after an update that failed.
     pub reverts: bool,

@@ -179,6 +179,7 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     backoff.not_before = None;
     let mut next = NodeRecord::fresh(spec, backoff, now);
     (next.second, next.spent, next.begun) = (record.second.clone(), record.spent, record.begun);
+    next.served = record.served && record.revision == next.revision;
     if same {
         next.revived.clone_from(&record.revived);
     }

@@ -4,7 +4,7 @@ use alloc::{boxed::Box, format, string::String};
 
 use super::{NoteKind, folding::Folding};
 use crate::{
-    desired::RestartPolicy,
+    desired::{GroupKind, RestartPolicy},
     effect::{ExitStatus, FailureClass},
     hold::{Hold, HoldCode},
     id::AttemptId,
@@ -18,6 +18,9 @@ use crate::{
 pub(super) fn fail(f: &mut Folding<'_>, failure: FailureFacts, remains: Remains) {
     f.tell(NoteKind::Failure { command: None, message: failure.message.clone() });
     let was_dormant = matches!(f.record.stage, NodeStage::Dormant { .. });
+    let verified = was_dormant || (f.record.is_ready() && !f.record.never_lived());
+    // A job that fails has not done its work, however long it ran.
+    f.record.served |= verified && f.record.policy.kind == GroupKind::Service;
     f.record.retry = None;
     f.record.missing_since = None;
     f.record.suspect_since = None;

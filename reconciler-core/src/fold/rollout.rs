@@ -5,12 +5,12 @@ use alloc::{format, string::String};
 use super::{NoteKind, Verdict};
 use crate::{
     hold::{Hold, HoldCode},
-    id::GroupId,
+    id::{GroupId, RevisionDigest},
     limits,
-    observed::{ClusterState, Respite, Rollout},
+    observed::{ClusterState, Prior, Respite, Rollout},
     reconcile::RolloutChange,
     redact::Redacted,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 impl ClusterState {
@@ -22,26 +22,19 @@ impl ClusterState {
     ) -> Verdict {
         match change {
             RolloutChange::Begin { target, prior, reverts, patience } => {
-                let done = self.group(group).map_or(0, |state| state.proven_at(target));
-                let prior = prior.map(|prior| *prior);
-                let mut rollout = Rollout {
-                    target,
-                    prior,
+                self.begin_rollout(
+                    group,
+                    (target, prior.map(|prior| *prior)),
                     reverts,
-                    since: now,
-                    done,
                     patience,
-                    deadline: None,
-                    respite: Respite::default(),
-                    paused: false,
-                    // What was done under an update that this one follows half way is not undone by it either.
-                    hooked: self.rollouts.get(group).and_then(|known| known.hooked.clone()),
-                    failing: None,
-                };
-                rollout.begin_patience(now);
-                self.tell_update(group, begins(&rollout));
-                self.rollouts.insert(group.clone(), rollout);
-                self.end_stall(group);
+                    now,
+                );
+            }
+            RolloutChange::Served(prior) => {
+                let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
+                rollout.prior = Some(*prior);
+                // A pass makes one change to an update, and another may be due.
+                self.mark_group(group, 0);
             }
             RolloutChange::Progress { done, patience } => {
                 let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
@@ -73,6 +66,35 @@ impl ClusterState {
         }
         self.dirty_rollouts.insert(group.clone());
         Verdict::Applied
+    }
+
+    fn begin_rollout(
+        &mut self,
+        group: &GroupId,
+        (target, prior): (RevisionDigest, Option<Prior>),
+        reverts: bool,
+        patience: Millis,
+        now: Timestamp,
+    ) {
+        let done = self.group(group).map_or(0, |state| state.proven_at(target));
+        let mut rollout = Rollout {
+            target,
+            prior,
+            reverts,
+            since: now,
+            done,
+            patience,
+            deadline: None,
+            respite: Respite::default(),
+            paused: false,
+            // What was done under an update that this one follows half way is not undone by it either.
+            hooked: self.rollouts.get(group).and_then(|known| known.hooked.clone()),
+            failing: None,
+        };
+        rollout.begin_patience(now);
+        self.tell_update(group, begins(&rollout));
+        self.rollouts.insert(group.clone(), rollout);
+        self.end_stall(group);
     }
 
     /// Another driver has the run; true if that changed an update.

@@ -122,7 +122,7 @@ pub struct NodeRecord {
     /// True if the record itself asks for nothing; derived, so not stored.
     #[serde(skip)]
     pub(crate) settled: bool,
-    /// True if a workload of this attempt served until it was stopped: its revision is one to go back to.
+    /// True if its revision served in this slot until it was stopped or lost: it is one to go back to.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub served: bool,
     /// What its group counts it as, a bit each; derived, so not stored.

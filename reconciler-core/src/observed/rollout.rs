@@ -68,7 +68,7 @@ impl Respite {
 pub struct Rollout {
     /// The revision that it leads to.
     pub target: RevisionDigest,
-    /// The revision that served when it began, if one did.
+    /// The revision that served before it, if one did.
     pub prior: Option<Prior>,
     /// True if it goes back to what served before an update that failed; it is never reverted itself.
     pub reverts: bool,
@@ -115,7 +115,7 @@ pub enum NoWayBack {
     /// It goes back already, and a way back is never reverted.
     #[error("it goes back already to what served before")]
     GoesBack,
-    /// Nothing served when it began.
+    /// No other revision has served.
     #[error("nothing served before it")]
     NothingServed,
 }

@@ -122,14 +122,21 @@ impl ClusterState {
 
 impl GroupState {
     /// The revision that serves beside `target`: that of the first ready node of another one, or else of the first
-    /// that served until it was stopped, or was stable before its readiness failed.
+    /// that served until it was stopped or lost, or was stable before its readiness failed.
     pub fn serving_beside(&self, target: RevisionDigest) -> Option<Prior> {
         let others = || self.others(target);
         let served = |record: &&Shared<NodeRecord>| {
-            record.is_live() && (record.served || matches!(record.stage, NodeStage::Dormant { .. }))
+            record.served || (record.is_live() && matches!(record.stage, NodeStage::Dormant { .. }))
         };
         let record = others().find(|record| record.is_ready()).or_else(|| others().find(served))?;
+        Some(Prior::of(record))
+    }
+}
+
+impl Prior {
+    /// The revision of `record`.
+    pub(crate) fn of(record: &NodeRecord) -> Self {
         let (probes, hooks) = (record.policy.probes.clone(), record.policy.hooks.clone());
-        Some(Prior { revision: record.revision, spec: Arc::clone(&record.spec), probes, hooks })
+        Self { revision: record.revision, spec: Arc::clone(&record.spec), probes, hooks }
     }
 }

@@ -18,7 +18,9 @@ pub(super) fn decide(
 ) -> Option<RolloutChange> {
     let known = group.observed.rollout(&group.name);
     let (runs, stands) = match change {
-        None => (known?.deadline.is_some(), known?.respite.left.is_some()),
+        None | Some(RolloutChange::Served(_)) => {
+            (known?.deadline.is_some(), known?.respite.left.is_some())
+        }
         Some(RolloutChange::Begin { .. }) => (true, false),
         Some(RolloutChange::Progress { .. }) => (!known?.paused, false),
         Some(

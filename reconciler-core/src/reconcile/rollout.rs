@@ -27,6 +27,8 @@ pub enum RolloutChange {
         /// How long it may go without progress.
         patience: Millis,
     },
+    /// It had no way back, and a node of another revision has come to serve.
+    Served(Box<Prior>),
     /// More nodes of the new revision are ready than ever before.
     Progress {
         /// How many.
@@ -82,13 +84,16 @@ pub(super) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
         if outdated == 0 && (known.is_none() || state.seconds() == 0) {
             return over;
         }
-        let before = known.map(|known| known.prior.clone());
+        let before = known.map(|known| served_before(known, state));
         let reverts = before.iter().flatten().any(|prior| prior.revision == target);
         // What a newer shape finds half done never served: the prior revision stays what it was.
         let prior = before.unwrap_or_else(|| state.serving_beside(target));
         let prior = prior.filter(|prior| prior.revision != target).map(Box::new);
         return Some(RolloutChange::Begin { target, prior, reverts, patience });
     };
+    if let Some(prior) = came_to_serve(known, state) {
+        return Some(RolloutChange::Served(Box::new(prior)));
+    }
     let ready = state.proven_at(target);
     // A slot whose name is taken waits for a person, and not for the update.
     let reached = ready.saturating_add(state.occupied());
@@ -101,6 +106,23 @@ pub(super) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
         return Some(RolloutChange::Progress { done: ready, patience });
     }
     failed(known, state, wanted, now)
+}
+
+/// What served before `known`; for a way back, that is where it leads.
+fn served_before(known: &Rollout, state: &GroupState) -> Option<Prior> {
+    if !known.reverts {
+        return known.prior.clone();
+    }
+    state.records().find(|record| record.revision == known.target).map(|record| Prior::of(record))
+}
+
+/// What serves beside an update that has no way back. The counts spare each pass a walk over the slots.
+fn came_to_serve(known: &Rollout, state: &GroupState) -> Option<Prior> {
+    let lacks = known.way_back(known.target) == Err(NoWayBack::NothingServed);
+    if !lacks || state.ready() == state.ready_at(known.target) {
+        return None;
+    }
+    state.serving_beside(known.target)
 }
 
 /// True if the way back may be forgotten: the last nodes were observed like all others, and in a group that is off

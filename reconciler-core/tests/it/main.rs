@@ -81,6 +81,7 @@ mod rollout_frozen;
 mod rollout_liveness;
 mod rollout_observed;
 mod rollout_power;
+mod rollout_prior;
 mod saga;
 mod shapes;
 mod strangers;
