@@ -166,7 +166,7 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         rest: Powering,
     },
-    /// Let workloads begin anew on their leases, one of each group at a time.
+    /// Let workloads begin anew on their leases, one of each service at a time; a job runs anew as by `run`.
     Restart {
         /// Groups such as `web`, or slots such as `web-0`.
         #[arg(value_name = "GROUP|SLOT", required = true)]
