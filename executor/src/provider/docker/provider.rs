@@ -172,7 +172,7 @@ impl Provider for DockerProvider {
     }
 
     fn watch(&self, lease: &LeaseFacts, workload: &Handle) -> Option<Work<'static, Exit>> {
-        let started = started_of(workload)?.to_owned();
+        let started = started_of(workload).map(str::to_owned);
         let id = lease.id.as_str().to_owned();
         Some(Box::pin(wake::watch(&self.ground, id, started)))
     }

@@ -34,11 +34,12 @@ impl Drop for Waiting {
     }
 }
 
-/// Waits for the end of what was started in container `id` at `started`.
+/// Waits for the end of what was started in container `id` at `started`. A workload that was adopted from a listing
+/// has no such time: it is the one that the first look shows.
 pub(super) fn watch(
     ground: &Arc<Ground>,
     id: String,
-    started: String,
+    mut started: Option<String>,
 ) -> impl Future<Output = Exit> + Send + 'static {
     listen(ground);
     let waiter = ground.wakes.enter(&id);
@@ -54,7 +55,7 @@ pub(super) fn watch(
             if waiter.is_gone() {
                 return unseen("its container was removed");
             }
-            if looks && let Some(exit) = ended(ground, id, &started).await {
+            if looks && let Some(exit) = ended(ground, id, &mut started).await {
                 return exit;
             }
             looks = true;
@@ -69,12 +70,16 @@ fn unseen(why: &str) -> Exit {
 }
 
 /// How it ended, if it did; an engine that cannot be asked says nothing.
-async fn ended(ground: &Ground, id: &str, started: &str) -> Option<Exit> {
+async fn ended(ground: &Ground, id: &str, started: &mut Option<String>) -> Option<Exit> {
     let looked = {
         // Never closed; and without a turn it is looked at all the same.
         let _turn = ground.wakes.looks.acquire().await;
         ground.inspect(id, Ground::soon()).await
     };
+    if let (None, Ok(Some(container))) = (&started, &looked) {
+        *started = container.run.started().map(str::to_owned);
+    }
+    let started = started.as_deref().unwrap_or_default();
     match looked {
         Err(error) => {
             tracing::debug!(%error, container = id, "cannot look whether a node still runs");

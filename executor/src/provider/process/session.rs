@@ -170,7 +170,10 @@ impl Session<'_> {
         let Some(started) = self.dir.started()? else { return Ok(None) };
         let runs = matches!(standing(&started.process, self.owner.attempt)?, Standing::Running(_));
         // A repeat of the request whose workload ended already gets that end, never a second workload.
-        Ok((runs || started.key == self.ctx.key).then_some(started))
+        // A newer driver looks before it repeats, so from it the key of a later session is one that a lost journal
+        // had used as well.
+        let reused = started.fence != self.ctx.fence && self.start.session.get() > 1;
+        Ok((runs || (started.key == self.ctx.key && !reused)).then_some(started))
     }
 
     fn adopt_from_gap(&self) -> Result<Option<Started>, Problem> {

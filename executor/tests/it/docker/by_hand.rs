@@ -146,3 +146,16 @@ async fn another_driver_adopts_what_its_predecessor_made() {
     assert_eq!(tail.as_str(), "once");
     rig.clean().await;
 }
+
+/// R196: a listing does not say since when a container runs, and what is adopted from it is watched all the same.
+#[tokio::test]
+async fn a_listed_workload_can_be_watched() {
+    let Some(rig) = Rig::new("a_listed_workload_can_be_watched", &[]).await else { return };
+    let ((leased, _), listed) = (up(&rig).await, Handle::default());
+    let options = KillContainerOptions { signal: "KILL".to_owned() };
+    let killing = rig.docker.kill_container(leased.lease.id.as_str(), Some(options));
+    let (exit, killed) = tokio::join!(end(&rig, &leased, &listed), killing);
+    killed.unwrap();
+    assert_eq!(exit.status, ExitStatus::Signal(9));
+    rig.clean().await;
+}
