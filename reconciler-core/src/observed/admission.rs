@@ -46,7 +46,8 @@ impl NodeRecord {
             (Some((_, used_by)), _) if used_by != seal => {
                 Admission::Refused("the token was used by another agent")
             }
-            (_, Some(before)) if before != session => {
+            // A higher number was given by a journal that is lost: the workload was adopted under this one.
+            (_, Some(before)) if before < session => {
                 Admission::Refused("the session that it joined is over")
             }
             (None, None) if self.deletion.is_some() => {

@@ -98,7 +98,11 @@ fn a_token_lets_one_agent_in() {
     }
     assert_eq!(hear(&mut state, AgentNews::Joined(OTHER)), Verdict::Illegal);
     let later = SessionId::new(session.get() + 1);
-    assert!(matches!(record(&state).admits(SEAL, Some(later), None), Admission::Refused(_)));
+    // R196: the agent of an adopted workload has its number from a journal that is lost.
+    assert_eq!(record(&state).admits(SEAL, Some(later), None), Admission::Welcome(session));
+    for (seal, resumed) in [(OTHER, later), (SEAL, SessionId::new(session.get() - 1))] {
+        assert!(matches!(record(&state).admits(seal, Some(resumed), None), Admission::Refused(_)));
+    }
 }
 
 /// Of two that show one token in the same moment one is let in, before anything of the other was folded.
