@@ -32,7 +32,7 @@ impl Loop {
             // A plan that was made without a driver has seen what the listings left open, and so must its hash (P3).
             Mode::Waiting => {
                 self.fold_waiting();
-                pending.waiting.extend(self.looking.iter().cloned());
+                pending.waiting.extend(self.looking.keys().cloned());
             }
             Mode::Driving if matches!(pending.ask, Ask::Plan(..)) => {
                 pending.listings = self.list_for_orphans();

@@ -1,12 +1,12 @@
 //! What the loop holds between two wakes. What it does with it stands elsewhere: `run` drives, `observing` looks,
 //! `answering` answers the faces, `following` reads the file.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use checkpoint::store::{Commit, Store, Ticket};
 use executor::dispatch::Dispatcher;
 use reconciler_core::{
-    id::{AttemptId, LogicalNodeId},
+    id::{AttemptId, LogicalNodeId, SessionId},
     time::Timestamp,
 };
 use tokio::{
@@ -66,7 +66,8 @@ pub(crate) struct Loop {
     /// When workloads that are to join are asked what they wrote.
     pub(crate) joining: Joining,
     /// Attempts that are being looked at.
-    pub(crate) looking: BTreeSet<(LogicalNodeId, AttemptId)>,
+    /// With each, the session that its record was idle before when it was asked for.
+    pub(crate) looking: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
     /// Asks that wait for the first observation.
     pub(crate) early: Vec<Ask>,
     /// Commits that were submitted and not answered.

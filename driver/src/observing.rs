@@ -1,10 +1,13 @@
 //! Observing: listings, looks by id and watches are asked for, and what comes back turns into facts.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeSet, btree_map::Entry},
+    time::Duration,
+};
 
 use executor::dispatch::Report;
 use reconciler_core::{
-    effect::{Listing, OwnedLease, WorkloadState},
+    effect::{Listing, OwnedLease},
     fold::Fact,
     id::{AttemptId, LogicalNodeId, ProviderName},
     limits,
@@ -77,7 +80,8 @@ impl Loop {
     pub(crate) fn look(&mut self, slot: &LogicalNodeId, attempt: AttemptId) {
         let record = self.state.cluster.record(slot).and_then(|record| record.of_attempt(attempt));
         let Some(record) = record else { return };
-        if self.looking.insert((slot.clone(), attempt)) {
+        if let Entry::Vacant(asked) = self.looking.entry((slot.clone(), attempt)) {
+            asked.insert(record.idle_before());
             let provider = record.spec.provider.clone();
             let lease = record.stage.lease().cloned();
             self.dispatcher.inspect(slot.clone(), attempt, &provider, lease);
@@ -133,13 +137,13 @@ impl Loop {
             }
             Report::Looked { provider: _, slot, attempt, look } => {
                 let looked = (slot, attempt);
-                self.looking.remove(&looked);
+                let idle = self.looking.remove(&looked).flatten();
                 self.listings.looked(attempt);
                 self.looked_for_release(&looked);
                 self.news.next_step |= self.state.operations.seen(&looked, &look);
                 let slot = looked.0;
                 let visibility = self.state.visibility(&slot, attempt);
-                ("look", Fact::Looked { slot, attempt, look, visibility })
+                ("look", Fact::Looked { slot, attempt, look, visibility, idle })
             }
             Report::Probed { slot, attempt, session, kind, probe, answer } => {
                 let asked = (session, kind, probe);
@@ -193,18 +197,16 @@ impl Loop {
     }
 }
 
-/// The attempts with a workload that `listing` shows without saying how it fares.
+/// The attempts with a workload that `listing` shows without saying how it fares, or of which their record may not know.
 pub(crate) fn unsaid(cluster: &ClusterState, listing: &Listing) -> Vec<(LogicalNodeId, AttemptId)> {
     let (Listing::Complete(owned) | Listing::Partial(owned, _)) = listing else {
         return Vec::new();
     };
-    let unsaid = owned.iter().filter(|lease| matches!(lease.workload, WorkloadState::Unknown));
     let attempt = |lease: &OwnedLease| {
         let attempts = cluster.record(&lease.slot)?.attempts();
-        let has_one = |one: &&NodeRecord| {
-            one.attempt.uuid == lease.attempt && one.stage.has_workload() && !one.is_open()
-        };
-        Some((lease.slot.clone(), attempts.into_iter().find(has_one)?.attempt))
+        let asks =
+            |one: &&NodeRecord| one.attempt.uuid == lease.attempt && one.asks_look(&lease.workload);
+        Some((lease.slot.clone(), attempts.into_iter().find(asks)?.attempt))
     };
-    unsaid.filter_map(attempt).collect()
+    owned.iter().filter_map(attempt).collect()
 }

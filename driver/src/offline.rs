@@ -364,7 +364,13 @@ async fn look_by_id(
     let look = tokio::time::timeout(LOOK_BOUND, seen).await.ok()?;
     let look = options.secrets.look(&slot.group, look);
     let visibility = state.visibility(slot, *attempt);
-    Some(Fact::Looked { slot: slot.clone(), attempt: *attempt, look, visibility })
+    Some(Fact::Looked {
+        slot: slot.clone(),
+        attempt: *attempt,
+        look,
+        visibility,
+        idle: record.idle_before(),
+    })
 }
 
 /// Events of a run from its journal, oldest first: those after `after`, or the newest. A run without a journal has none.

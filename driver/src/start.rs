@@ -260,7 +260,7 @@ pub fn start_on<E>(
         agents: Agents::new(options.agents, options.paths.agents()),
         prober: Prober::default(),
         joining: Joining::new(),
-        looking: std::collections::BTreeSet::new(),
+        looking: BTreeMap::new(),
         early: Vec::new(),
         open_commits: 0,
         barrier: None,

@@ -9,8 +9,7 @@ use super::{
     folding::{Folding, ambiguity},
     hooks,
     listing::Round,
-    look::fold_look,
-    probe,
+    probe, running,
 };
 use crate::{
     effect::{CommandKind, Look, WorkloadState},
@@ -54,11 +53,12 @@ impl ClusterState {
                 self.heal_mass(&slot.group, now);
                 verdict
             }
-            Fact::Looked { slot, attempt, look, visibility } => {
+            Fact::Looked { slot, attempt, look, visibility, idle } => {
                 let look = self.own_look(&slot, attempt, look);
                 let (runs, gone) = (shows_running(&look), matches!(look, Look::Absent));
                 let answers = self.answers_again(&slot, attempt, &look);
-                let verdict = self.with(&slot, attempt, now, |f| fold_look(f, look, visibility));
+                let verdict =
+                    self.with(&slot, attempt, now, |f| running::looked(f, look, visibility, idle));
                 if let Some(provider) = answers {
                     self.look_at_once(&provider, now);
                 }

@@ -127,7 +127,9 @@ impl ClusterState {
         now: Timestamp,
     ) -> Verdict {
         self.account_for(slot, provider, &own.lease.id);
-        self.with_side(slot, Side::Present, now, |f| seen::found(f, own.lease, own.endpoint))
+        self.with_side(slot, Side::Present, now, |f| {
+            seen::found(f, own.lease, own.endpoint, own.workload)
+        })
     }
 
     fn insert(&mut self, spec: LogicalNodeSpec, backoff: Backoff, now: Timestamp) -> Verdict {

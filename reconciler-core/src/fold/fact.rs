@@ -156,6 +156,8 @@ pub enum Fact {
         look: Look,
         /// How long a new thing may stay invisible at this provider.
         visibility: Millis,
+        /// What `NodeRecord::idle_before` said when the look was asked for.
+        idle: Option<SessionId>,
     },
     /// A provider was listed.
     Listed {

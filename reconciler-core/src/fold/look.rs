@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 use super::{
     NoteKind, StepEnd, Verdict, ending, failure,
     folding::{Folding, ambiguity},
-    hooks,
+    hooks, running,
     seen::{look_again, present},
     stages::{self, without_lease},
 };
@@ -105,8 +105,9 @@ fn resolve(f: &mut Folding<'_>, open: &Ambiguity, command: CommandKind, seen: Lo
         f.tell(NoteKind::Adopted(open.command));
     }
     match (command, workload) {
-        (CommandKind::CreateLease, _) => {
+        (CommandKind::CreateLease, workload) => {
             f.enter(NodeStage::LeaseCreated { lease, endpoint, probe_at: None });
+            running::came_with_lease(f, workload);
         }
         (CommandKind::StartBootstrap, WorkloadState::Running { workload }) => {
             stages::started(f, workload);

@@ -20,6 +20,7 @@ mod presence;
 mod probe;
 mod report;
 mod rollout;
+mod running;
 mod saga;
 mod seen;
 mod stages;

@@ -146,7 +146,7 @@ impl ClusterState {
                 failure::hold(f, HoldCode::NewerFence, &Redacted::new(&text));
                 return Verdict::Applied;
             }
-            let workload = if !doubted && (ended || cleared_by_run) {
+            let workload = if !doubted && (ended || cleared_by_run || adopts) {
                 lease.workload
             } else {
                 WorkloadState::Unknown

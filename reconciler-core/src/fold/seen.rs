@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use super::{NoteKind, Verdict, ending, failure, folding::Folding};
+use super::{NoteKind, Verdict, ending, failure, folding::Folding, running};
 use crate::{
     effect::{CommandKind, ExitStatus, WorkloadState},
     observed::{Ambiguity, Endpoint, LeaseFacts, NodeStage, Remains},
@@ -27,7 +27,7 @@ pub(super) fn present(
     workload: WorkloadState,
 ) -> Verdict {
     if f.record.stage.lease().is_none() {
-        return found(f, lease, endpoint);
+        return found(f, lease, endpoint, workload);
     }
     let mut was_doubted = f.record.missing_since.take().is_some();
     if !matches!(workload, WorkloadState::Unknown) {
@@ -60,7 +60,12 @@ pub(super) fn present(
 }
 
 /// A lease is there that was thought gone or never made: it is owned, so it is taken over (C2, C3).
-pub(super) fn found(f: &mut Folding<'_>, lease: LeaseFacts, endpoint: Option<Endpoint>) -> Verdict {
+pub(super) fn found(
+    f: &mut Folding<'_>,
+    lease: LeaseFacts,
+    endpoint: Option<Endpoint>,
+    workload: WorkloadState,
+) -> Verdict {
     let next = match f.record.stage.clone() {
         NodeStage::New => NodeStage::LeaseCreated { lease, endpoint, probe_at: None },
         NodeStage::Failed { failure, .. } => {
@@ -78,5 +83,6 @@ pub(super) fn found(f: &mut Folding<'_>, lease: LeaseFacts, endpoint: Option<End
     f.record.missing_since = None;
     f.tell(NoteKind::Adopted(CommandKind::CreateLease.into()));
     f.enter(next);
+    running::came_with_lease(f, workload);
     Verdict::Applied
 }

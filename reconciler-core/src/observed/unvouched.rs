@@ -2,14 +2,36 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use super::{cluster::ClusterState, record::NodeRecord};
+use super::{cluster::ClusterState, record::NodeRecord, stage::NodeStage};
 use crate::{
     effect::{Listing, WorkloadState},
-    id::{AttemptId, LogicalNodeId, ProviderName},
+    id::{AttemptId, LogicalNodeId, ProviderName, SessionId},
 };
 
+impl NodeRecord {
+    /// The session that comes next, if it has a lease on which it knows of no workload, and nothing else is the matter.
+    pub fn idle_before(&self) -> Option<SessionId> {
+        let bare =
+            matches!(self.stage, NodeStage::LeaseCreated { .. } | NodeStage::EndpointKnown { .. });
+        let free = !self.is_open() && self.deletion.is_none() && self.hold.is_none();
+        (bare && free).then_some(self.next_session)
+    }
+
+    /// True if a look by id is to follow any listing that says `listed` of its workload.
+    pub fn asks_look(&self, listed: &WorkloadState) -> bool {
+        match (listed, self.idle_before()) {
+            (WorkloadState::Running { .. }, idle) => idle.is_some(),
+            // Of a lease that was adopted and never started from here, nothing says what runs on it.
+            (WorkloadState::Unknown, Some(next)) => self.begun.is_none() && next.get() == 1,
+            (WorkloadState::Unknown, None) => self.stage.has_workload() && !self.is_open(),
+            (WorkloadState::Absent | WorkloadState::Exited { .. }, _) => false,
+        }
+    }
+}
+
 impl ClusterState {
-    /// The attempts at `provider` whose lease `listing` lacks, or whose workload it does not show running.
+    /// The attempts at `provider` whose lease `listing` lacks, whose workload it does not show running, or that are idle
+    /// where it does not rule a workload out.
     pub fn unvouched(
         &self,
         provider: &ProviderName,
@@ -24,7 +46,12 @@ impl ClusterState {
             let rests = !one.is_open() && one.deletion.is_none() && !one.is_completed();
             let Some(lease) = one.stage.lease().filter(|_| rests) else { return false };
             shown.get(&(one.attempt.uuid, lease.id.as_str())).is_none_or(|workload| {
-                one.stage.has_workload() && !matches!(workload, WorkloadState::Running { .. })
+                let (runs, idle) = (one.stage.has_workload(), one.idle_before().is_some());
+                match workload {
+                    WorkloadState::Running { .. } => idle,
+                    WorkloadState::Unknown => runs || idle,
+                    WorkloadState::Absent | WorkloadState::Exited { .. } => runs,
+                }
             })
         };
         let records = self.groups().flat_map(|(_, group)| group.records());

@@ -2,7 +2,8 @@
 
 use crate::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
-    id::LogicalNodeId,
+    effect::WorkloadState,
+    id::{AttemptOrdinal, LogicalNodeId},
     observed::{ClusterState, Freeze, NodeRecord, NodeStage, Side},
 };
 
@@ -58,7 +59,10 @@ pub(super) fn of_slot(
     let ready = record.is_some_and(NodeRecord::is_ready);
     let (kind, why) = match (record, target.wanted(slot)) {
         (None, None) => return None,
-        (None, Some(_)) => (ChangeKind::Create, "wanted, and not there"),
+        (None, Some(wanted)) => unrecorded(slot, wanted, observed, target),
+        (Some(record), None) if !record.attempts().any(NodeRecord::may_own) => {
+            (ChangeKind::Destroy, "it owns nothing: only its record goes")
+        }
         (Some(_), None) if target.group(&slot.group).is_none() => {
             (ChangeKind::Destroy, "its group is no longer declared")
         }
@@ -85,6 +89,28 @@ pub(super) fn of_slot(
         }
     };
     Some(Change { slot: slot.clone(), kind, ready, why })
+}
+
+/// A slot that gets a record. Where that ends a workload it is a stop, so that guardrails see it.
+fn unrecorded(
+    slot: &LogicalNodeId,
+    wanted: &RunNodeGroupSpec,
+    observed: &ClusterState,
+    target: &ClusterShape,
+) -> (ChangeKind, &'static str) {
+    // An identity costs a hash, which only a group with orphans pays.
+    let group = observed.group(&slot.group).filter(|group| group.orphans().next().is_some());
+    let own = group.and_then(|group| {
+        let first = target.stamp(wanted, slot.clone(), target.generation, AttemptOrdinal::new(1));
+        group.made_before(&first.spec.provider, first.attempt.uuid)
+    });
+    match own.filter(|own| !own.is_other_than(wanted.revision)).map(|own| &own.workload) {
+        None => (ChangeKind::Create, "wanted, and not there"),
+        Some(WorkloadState::Running { .. }) if wanted.power.is_off(slot.index) => {
+            (ChangeKind::Stop, "it is adopted, and switched off")
+        }
+        Some(_) => (ChangeKind::Create, "it is there already, and is adopted"),
+    }
 }
 
 /// A pause is of one update, and does not pass on to the next.

@@ -262,7 +262,7 @@ impl<'a> Projection<'a> {
         let hook = HookSight::Untold;
         let look = Look::Present { lease, endpoint: None, workload, hook };
         let (slot, visibility) = (slot.clone(), Millis::ZERO);
-        let fact = Fact::Looked { slot, attempt, look, visibility };
+        let fact = Fact::Looked { slot, attempt, look, visibility, idle: None };
         let _seen = self.state.fold(fact, now);
     }
 

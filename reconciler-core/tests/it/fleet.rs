@@ -315,7 +315,7 @@ pub(crate) fn ambiguous(class: FailureClass) -> EffectFailure {
 pub(crate) fn looked(state: &mut ClusterState, text: &str, look: Look, now: Timestamp) -> Verdict {
     let attempt = of(state, text).attempt;
     let visibility = Millis::from_secs(5);
-    state.fold(Fact::Looked { slot: slot(text), attempt, look, visibility }, now)
+    state.fold(Fact::Looked { slot: slot(text), attempt, look, visibility, idle: None }, now)
 }
 
 pub(crate) fn present(id: &str, workload: WorkloadState) -> Look {

@@ -51,6 +51,7 @@ mod moments;
 mod operator;
 mod orphans;
 mod orphans_revision;
+mod orphans_running;
 mod outlook;
 mod ownership;
 mod ownership_handoff;

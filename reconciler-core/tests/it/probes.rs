@@ -319,7 +319,7 @@ fn a_promotion_waits_for_every_probe() {
     let attempt = of(&state, "web-0").second.as_ref().expect("a candidate").record.attempt;
     let look = present("l-1", WorkloadState::Running { workload: Handle::default() });
     let visibility = Millis::ZERO;
-    let fact = Fact::Looked { slot: slot("web-0"), attempt, look, visibility };
+    let fact = Fact::Looked { slot: slot("web-0"), attempt, look, visibility, idle: None };
     assert_eq!(state.fold(fact, at(100)), Verdict::Applied);
     let plan = reconcile(&state, &two, at(100));
     assert_eq!(plan.transitions, [(slot("web-0"), Transition::Promote)]);

@@ -228,7 +228,8 @@ fn an_unclear_look_promotes_nobody() {
         let hook = reconciler_core::effect::HookSight::Untold;
         let look = Look::Present { lease: lease("l-1"), endpoint: None, workload, hook };
         let (slot, visibility) = (slot("web-0"), Millis::ZERO);
-        let _verdict = state.fold(Fact::Looked { slot, attempt, look, visibility }, at(10));
+        let _verdict =
+            state.fold(Fact::Looked { slot, attempt, look, visibility, idle: None }, at(10));
         let plan = reconcile(&state, &two, at(10));
         plan.transitions.iter().any(|(_, t)| matches!(t, Transition::Promote))
     };

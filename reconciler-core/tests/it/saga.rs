@@ -185,7 +185,7 @@ fn a_doubt_in_the_wave_is_looked_into_before_anything_is_taken_back() {
         let at = slot(&format!("web-{index}"));
         let attempt = of(&seen, &at.to_string()).side(Side::Second).expect("a candidate").attempt;
         let look = world.sight(attempt.uuid);
-        let fact = Fact::Looked { slot: at, attempt, look, visibility: Millis::ZERO };
+        let fact = Fact::Looked { slot: at, attempt, look, visibility: Millis::ZERO, idle: None };
         let _verdict = seen.fold(fact, world.now);
     }
     assert!(reverts(&seen, world.now), "the doubt is gone");

@@ -195,7 +195,13 @@ fn it_is_no_candidate() {
     assert_eq!(pass(&mut state, &new, 1), [(Side::Second, "DestroyLease".to_owned())]);
     let look = Look::Absent;
     let two = attempt(&record, 2);
-    let seen = Fact::Looked { slot: slot("web-0"), attempt: two, look, visibility: Millis::ZERO };
+    let seen = Fact::Looked {
+        slot: slot("web-0"),
+        attempt: two,
+        look,
+        visibility: Millis::ZERO,
+        idle: None,
+    };
     assert_ne!(state.fold(seen, at(2)), Verdict::Illegal);
 }
 

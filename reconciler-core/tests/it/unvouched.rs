@@ -30,7 +30,7 @@ fn a_lease_that_is_lacking_is_left_open_unless_it_moves_or_is_done() {
 fn a_workload_is_left_open_unless_it_is_shown_running() {
     assert!(!is_left_open("dormant", Some(WorkloadState::Running { workload: Handle::default() })));
     for shown in [WorkloadState::Unknown, WorkloadState::Absent] {
-        assert!(is_left_open("dormant", Some(shown.clone())));
-        assert!(!is_left_open("endpoint-known", Some(shown)), "none was started");
+        assert!(is_left_open("dormant", Some(shown)));
     }
+    assert!(!is_left_open("endpoint-known", Some(WorkloadState::Absent)), "none was started");
 }

@@ -278,7 +278,8 @@ impl World {
 
     fn look_at(&mut self, slot: &LogicalNodeId, attempt: AttemptId) {
         let look = self.sight(attempt.uuid);
-        let fact = Fact::Looked { slot: slot.clone(), attempt, look, visibility: VISIBILITY };
+        let fact =
+            Fact::Looked { slot: slot.clone(), attempt, look, visibility: VISIBILITY, idle: None };
         let _verdict = self.state.fold(fact, self.now);
     }
 

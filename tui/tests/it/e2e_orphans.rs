@@ -175,3 +175,23 @@ fn an_orphan_of_another_revision_is_not_taken_for_the_wanted_one() {
     let command = std::fs::read_to_string(format!("/proc/{}/cmdline", world.pids()["web-0"]));
     assert!(command.unwrap().contains("86392"));
 }
+
+/// R196: what was started after a backup is ended by `stop`, and starts again on its lease, although the lost journal
+/// had used the number of that session.
+#[test]
+fn a_workload_that_a_restored_journal_does_not_know_is_stopped() {
+    let world = World::new(&group("web", 1, r#"["sleep", "86391"]"#));
+    let verb = |verb| world.expect(0, &[verb, "web", "--yes", "--file", "FILE"]);
+    world.expect(0, &["up", "--yes", "FILE"]);
+    verb("stop");
+    world.expect(0, &["journal", "backup", "off.db"]);
+    verb("start");
+    verb("restart");
+    let shown = world.json(&["journal", "restore", "off.db"]);
+    world
+        .expect(0, &["journal", "restore", "off.db", "--confirm", shown["hash"].as_str().unwrap()]);
+    verb("stop");
+    assert!(world.alive().is_empty());
+    verb("start");
+    assert!(world.state().join("providers/process/web-0.1").exists());
+}
