@@ -9,7 +9,8 @@ use super::{
     folding::{Folding, ambiguity},
     hooks,
     listing::Round,
-    probe, running,
+    look::looked,
+    probe,
 };
 use crate::{
     effect::{CommandKind, Look, WorkloadState},
@@ -57,8 +58,7 @@ impl ClusterState {
                 let look = self.own_look(&slot, attempt, look);
                 let (runs, gone) = (shows_running(&look), matches!(look, Look::Absent));
                 let answers = self.answers_again(&slot, attempt, &look);
-                let verdict =
-                    self.with(&slot, attempt, now, |f| running::looked(f, look, visibility, idle));
+                let verdict = self.with(&slot, attempt, now, |f| looked(f, look, visibility, idle));
                 if let Some(provider) = answers {
                     self.look_at_once(&provider, now);
                 }

@@ -10,6 +10,7 @@ use super::{
     stages::{self, without_lease},
 };
 use crate::{
+    desired::HookPoint,
     effect::{ActionKind, CommandKind, ExitStatus, FailureClass, Look, WorkloadState},
     id::SessionId,
     limits,
@@ -17,6 +18,30 @@ use crate::{
     redact::Redacted,
     time::Millis,
 };
+
+/// Folds a look; `idle` is the session that the record was idle before when the look was asked for.
+pub(super) fn looked(
+    f: &mut Folding<'_>,
+    look: Look,
+    visibility: Millis,
+    idle: Option<SessionId>,
+) -> Verdict {
+    let (Some(_), Look::Present { lease, workload, .. }) = (idle, &look) else {
+        return fold_look(f, look, visibility);
+    };
+    if idle != f.record.idle_before() {
+        // That nothing ran before a start is not the end of what was started.
+        let why = Redacted::new("the node went on meanwhile");
+        return fold_look(f, Look::Unknown { why }, visibility);
+    }
+    let own = f.record.stage.lease().is_some_and(|known| known.id == lease.id);
+    let workload = workload.clone();
+    let verdict = fold_look(f, look, visibility);
+    let (true, WorkloadState::Running { workload }) = (own, workload) else { return verdict };
+    // It may be of a start of this journal that took effect late, and then the post-start hook is still owed.
+    running::adopt(f, workload, HookPoint::PreStart);
+    Verdict::Applied
+}
 
 /// Folds one look at the record's attempt.
 pub(super) fn fold_look(f: &mut Folding<'_>, look: Look, visibility: Millis) -> Verdict {
