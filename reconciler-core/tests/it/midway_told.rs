@@ -7,7 +7,7 @@ use reconciler_core::{
     effect::CommandKind,
     hold::HoldCode,
     observed::{ClusterState, DeleteReason, StageName},
-    plan::Scope,
+    plan::{Scope, StoredPlan},
     reconcile::{RolloutChange, Rung, WaitsFor, Why, outlook, reconcile},
     redact::Redacted,
 };
@@ -116,4 +116,24 @@ fn an_outlook_names_whose_liveness_is_awaited() {
     assert_eq!(awaited(&state), [(Some(slot("web-0")), 1, WaitsFor::Itself)]);
     let fails = RolloutChange::Fail { code: HoldCode::UpdateStalled, text: Redacted::default() };
     assert_eq!(awaited(&changed(state, fails)), [(Some(slot("web-0")), 1, WaitsFor::Person)]);
+}
+
+/// R80, R81: a plan has the spec of every revision that it touches, and reads back whatever its length and its kinds.
+#[test]
+fn a_plan_of_many_revisions_shows_each_and_reads_back() {
+    let plain = policy(0, 1);
+    let old = |n| node(&web(1, 40, &format!("old-{n}"), &plain), &format!("web-{n}"), Dormant);
+    let plan = plan_of(&state((0..40).map(old)), &web(2, 40, "v2", &plain), Scope::All, T0);
+    assert_eq!(plan.specs.len(), 41);
+    assert_eq!(StoredPlan::read(&plan.canonical(), plan.hash).map(|it| it.steps), Ok(plan.steps));
+}
+
+/// R81: also of one that a single step is about.
+#[test]
+fn a_plan_shows_the_revision_of_a_single_step() {
+    let old = nodes(&[StageName::EndpointKnown; 1], "v1", &policy(0, 1));
+    let other = node(&web(1, 2, "v2", &policy(0, 1)), "web-1", StageName::EndpointKnown);
+    let none = web(2, 0, "v2", &policy(0, 1));
+    let plan = plan_of(&state(old.into_iter().chain([other])), &none, Scope::All, T0);
+    assert_eq!((plan.steps.len(), plan.specs.len()), (2, 2));
 }

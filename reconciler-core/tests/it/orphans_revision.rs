@@ -32,8 +32,11 @@ fn record(stage: NodeStage) -> NodeRecord {
 }
 
 fn list(state: &mut ClusterState, like: &NodeRecord, revision: Option<MadeOf>) {
-    let listing =
-        Listing::Complete(vec![OwnedLease { revision, ..owned("web-0", like.attempt, "l-1") }]);
+    list_one(state, OwnedLease { revision, ..owned("web-0", like.attempt, "l-1") });
+}
+
+fn list_one(state: &mut ClusterState, lease: OwnedLease) {
+    let listing = Listing::Complete(vec![lease]);
     let (provider, grace, asked_at) = (provider(), Millis::from_secs(60), at(10));
     let _told =
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(10));
@@ -115,4 +118,18 @@ fn a_revision_reads_back_with_its_version() {
     let read = |text: String| text.parse::<MadeOf>().ok().map(String::from);
     assert_eq!(read(format!("1-{digest}")), Some(digest.to_string()));
     assert_eq!([format!("x-{digest}"), "1-x".to_owned()].map(read), [None, None]);
+}
+
+/// R150, C1: an orphan of another revision hides no other lease from a look, and makes no node with a lease absent.
+#[test]
+fn an_orphan_of_another_revision_takes_no_lease_away() {
+    let revision = Some(MadeOf::new(node_spec("v2").revision()));
+    for (name, shown) in [(StageName::New, "l-1"), (StageName::Dormant, "l-2")] {
+        let record = record(stage(name));
+        let orphan = OwnedLease { revision, ..owned("web-0", record.attempt, "l-2") };
+        let mut state = state([record]);
+        list_one(&mut state, orphan);
+        let _seen = looked(&mut state, "web-0", present(shown, WorkloadState::Unknown), at(20));
+        assert_eq!(of(&state, "web-0").stage.lease().map(|lease| lease.id.as_str()), Some("l-1"));
+    }
 }
