@@ -36,13 +36,13 @@ const fn case(workload: &'static str, sizes: (u32, u32), each: f64, growth: f64)
 /// counted as it is computed without the processor's help, which the tool does not know.
 const CASES: [Case; 8] = [
     case("steady", (10_000, 40_000), 0.3, 5.0),
-    case("burst", (2_000, 8_000), 285.0, 4.4),
-    case("mixed", (3_000, 12_000), 940.0, 4.4),
+    case("burst", (2_000, 8_000), 225.0, 4.4),
+    case("mixed", (3_000, 12_000), 770.0, 4.4),
     Case { of: Some(1), ..case("change", (1_000, 16_000), 15_500.0, 1.1) },
-    case("life", (1_000, 4_000), 74_000.0, 4.4),
-    case("plan", (1_000, 4_000), 111_000.0, 4.4),
-    case("update", (250, 1_000), 255_000.0, 4.4),
-    case("observed", (250, 1_000), 300_000.0, 4.4),
+    case("life", (1_000, 4_000), 62_000.0, 4.4),
+    case("plan", (1_000, 4_000), 98_500.0, 4.4),
+    case("update", (250, 1_000), 238_000.0, 4.4),
+    case("observed", (250, 1_000), 278_000.0, 4.4),
 ];
 
 /// The bench whose workloads are counted, as `bench.rs` calls it.

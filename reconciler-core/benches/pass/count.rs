@@ -9,7 +9,6 @@ use std::io;
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
-    id::LogicalNodeId,
     observed::ClusterState,
     reconcile::{reconcile, reconcile_some},
     time::Millis,
@@ -83,15 +82,17 @@ fn burst(n: u32) {
 fn change(n: u32) {
     let shape = fleet::shape(n, 1_000);
     let mut state = fleet::state(&shape, fleet::settled);
-    let published = state.snapshot();
-    let slot: LogicalNodeId = "group0000-17".parse().expect("a slot");
-    let fact = fleet::exited(&state, slot);
-    counted(|| {
+    let [first, second] = ["group0000-16", "group0000-17"]
+        .map(|slot| fleet::exited(&state, slot.parse().expect("a slot")));
+    let mut pass = |fact| {
         let verdict = state.fold(fact, NOW);
         state.mark_due(NOW);
         let dirty = state.take_dirty();
         (verdict, reconcile_some(&state, &shape, NOW, &dirty), state.snapshot())
-    });
+    };
+    // In the first pass the allocator sorts what was freed while the fleet was made, which grows with the fleet.
+    let published = pass(first);
+    counted(|| pass(second));
     drop(published);
 }
 
