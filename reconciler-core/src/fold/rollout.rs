@@ -92,6 +92,10 @@ impl ClusterState {
             failing: None,
         };
         rollout.begin_patience(now);
+        if rollout.prior.is_none() {
+            // The next pass may find it a way back, also where no slot moves.
+            self.mark_group(group, 0);
+        }
         self.tell_update(group, begins(&rollout));
         self.rollouts.insert(group.clone(), rollout);
         self.end_stall(group);

@@ -121,9 +121,9 @@ fn an_outlook_names_whose_liveness_is_awaited() {
 /// R80, R81: a plan has the spec of every revision that it touches, and reads back whatever its length and its kinds.
 #[test]
 fn a_plan_of_many_revisions_shows_each_and_reads_back() {
-    let plain = policy(0, 1);
-    let old = |n| node(&web(1, 40, &format!("old-{n}"), &plain), &format!("web-{n}"), Dormant);
-    let plan = plan_of(&state((0..40).map(old)), &web(2, 40, "v2", &plain), Scope::All, T0);
+    let rolling = policy(0, 1);
+    let old = |n| node(&web(1, 40, &format!("old-{n}"), &rolling), &format!("web-{n}"), Dormant);
+    let plan = plan_of(&state((0..40).map(old)), &web(2, 40, "v2", &rolling), Scope::All, T0);
     assert_eq!(plan.specs.len(), 41);
     assert_eq!(StoredPlan::read(&plan.canonical(), plan.hash).map(|it| it.steps), Ok(plan.steps));
 }
