@@ -266,6 +266,7 @@ impl NodeRecord {
             && self.hold.is_none()
             && self.second.is_none()
             && !self.is_unready()
+            && !self.is_told_to_stop()
             && self.gives_up().is_none()
     }
 
@@ -347,11 +348,14 @@ impl NodeRecord {
 
     /// True while its workload is being ended: what a pre-stop hook makes it do is no failure, nor is its end.
     pub fn is_stopping(&self) -> bool {
-        let told = HookPoint::PreStop;
-        let passed = self.hook_mark(told).is_some_and(|mark| self.hooks.passed == Some(mark));
-        passed
-            || self.is_under_way(ActionKind::Hook(told))
+        self.is_told_to_stop()
+            || self.is_under_way(ActionKind::Hook(HookPoint::PreStop))
             || self.is_under_way(CommandKind::CancelBootstrap)
+    }
+
+    /// True if the pre-stop hook of the workload that runs is done with.
+    pub(crate) fn is_told_to_stop(&self) -> bool {
+        self.hook_mark(HookPoint::PreStop).is_some_and(|mark| self.hooks.passed == Some(mark))
     }
 
     /// Which run of the hook of `point` is meant in the present stage, if one is possible.

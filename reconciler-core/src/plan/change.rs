@@ -167,6 +167,9 @@ fn of_its_revision(
     if behind && record.stage.has_workload() {
         return Some((ChangeKind::Restart, "it is to begin anew"));
     }
+    if record.is_stopping() {
+        return Some((ChangeKind::Start, "its stop has begun, and it starts again after that"));
+    }
     if record.is_working() {
         return Some((ChangeKind::Repair, "its job runs, and is not completed yet"));
     }

@@ -8,7 +8,7 @@ use alloc::{boxed::Box, format, sync::Arc};
 use super::{
     decision::{Decision, GroupContext, wait},
     hooks,
-    power::{is_behind, powered, runs_again},
+    power::{finishes_stop, is_behind, powered, runs_again},
     probes,
     reason::Rung,
     room::obstacle,
@@ -90,7 +90,7 @@ fn is_rising(record: &NodeRecord) -> bool {
         | NodeStage::EndpointKnown { .. }
         | NodeStage::BootstrapRunning { .. }
         | NodeStage::SwactorJoined { .. }
-        | NodeStage::HandedOff { .. } => free && unhurt(),
+        | NodeStage::HandedOff { .. } => free && unhurt() && !record.is_told_to_stop(),
         NodeStage::LeaseRequested
         | NodeStage::Dormant { .. }
         | NodeStage::Failed { .. }
@@ -122,6 +122,7 @@ fn first_that_fits(
         unresolved(record, now),
         held_back(record, group, now),
         powered(record, wanted, group),
+        finishes_stop(record),
         probes::gives_up(record, group, now),
     ];
     None

@@ -94,6 +94,11 @@ fn is_to_be_replaced(
         && occupied(record, group).or_else(|| group.unfollowed()).is_none()
 }
 
+/// A stop that is called off behind its hook goes on, and a start follows: nothing undoes what the hook did (R138).
+pub(super) fn finishes_stop(record: &NodeRecord) -> Option<Decision> {
+    if record.is_told_to_stop() { cancel(record) } else { None }
+}
+
 /// One step towards rest.
 fn resting(record: &NodeRecord, run: Uuid) -> Option<Decision> {
     match &record.stage {

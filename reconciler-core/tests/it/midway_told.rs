@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use reconciler_core::{
-    desired::{ProbeKind, UpdateMode},
+    desired::{HookPoint, ProbeKind, UpdateMode},
     effect::CommandKind,
     hold::HoldCode,
     observed::{ClusterState, DeleteReason, StageName},
-    plan::{Scope, StoredPlan},
+    plan::{ChangeKind, Scope, StoredPlan},
     reconcile::{RolloutChange, Rung, WaitsFor, Why, outlook, reconcile},
     redact::Redacted,
 };
@@ -136,4 +136,18 @@ fn a_plan_shows_the_revision_of_a_single_step() {
     let none = web(2, 0, "v2", &policy(0, 1));
     let plan = plan_of(&state(old.into_iter().chain([other])), &none, Scope::All, T0);
     assert_eq!((plan.steps.len(), plan.specs.len()), (2, 2));
+}
+
+/// R138: a node that is switched on again behind its pre-stop hook ends its stop and starts; drained, it would not serve.
+#[test]
+fn a_stop_that_is_called_off_behind_its_hook_is_finished() {
+    let shape = web(1, 1, "v1", &policy(0, 1));
+    for name in [BootstrapRunning, StageName::HandedOff, Dormant] {
+        let mut record = node(&shape, "web-0", name);
+        record.hooks.passed = record.hook_mark(HookPoint::PreStop);
+        let plan = plan_of(&state([record]), &shape, Scope::All, T0);
+        let steps: Vec<_> = plan.steps.iter().take(2).map(|it| command_of(it.action)).collect();
+        assert_eq!(steps, [CommandKind::CancelBootstrap, CommandKind::StartBootstrap]);
+        assert_eq!(plan.changes[0].kind, ChangeKind::Start);
+    }
 }

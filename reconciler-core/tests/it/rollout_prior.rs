@@ -16,6 +16,10 @@ use crate::{
     probes::probed,
     rollout::{policy, web},
     rollout_ends::{refuse, run},
+    trace::{
+        Input::{ListEnded, Shape, Tick},
+        apply, begin,
+    },
     world::{Fate, World},
 };
 
@@ -118,10 +122,6 @@ fn what_is_being_taken_back_is_no_way_back() {
 /// R5, R172: an update that begins without a way back gains one although nothing else of its group moves.
 #[test]
 fn a_way_back_is_found_in_a_group_that_stands_still() {
-    use crate::trace::{
-        Input::{ListEnded, Shape, Tick},
-        apply, begin,
-    };
     let mut world = begin();
     let inputs = [
         (1, Shape(2, 0, true, 4)),
@@ -132,9 +132,9 @@ fn a_way_back_is_found_in_a_group_that_stands_still() {
         (2, Tick(1)),
     ];
     for (seconds, input) in &inputs {
-        crate::rollout_ends::run(&mut world, *seconds, |_, _| Fate::Succeed);
+        run(&mut world, *seconds, |_, _| Fate::Succeed);
         apply(&mut world, input);
     }
-    let update = world.state.rollout(&crate::fleet::group("big"));
+    let update = world.state.rollout(&group("big"));
     assert!(update.is_some_and(|update| update.prior.is_some()));
 }

@@ -1,7 +1,7 @@
 //! What the model says the present attempt of a slot does: the first rule that has something to say (R35 to R46).
 
 use reconciler_core::{
-    desired::{GroupKind, ProbeKind, RunNodeGroupSpec},
+    desired::{GroupKind, HookPoint, ProbeKind, RunNodeGroupSpec},
     hold::HoldCode,
     limits,
     observed::{DeleteReason, NodeRecord, StageName},
@@ -18,12 +18,18 @@ use super::{
     update::{Turn, Update},
 };
 
+/// The pre-stop hook of what runs is over (R138).
+fn is_told(record: &NodeRecord) -> bool {
+    let told = record.hooks.passed.filter(|mark| mark.point == HookPoint::PreStop);
+    told.is_some_and(|mark| Some(mark.session) == record.stage.session())
+}
+
 impl Sight<'_> {
     /// What the present attempt of one slot does.
     pub(super) fn present(&mut self, record: &NodeRecord) -> Answer {
         let index = record.slot.index;
         let wanted = self.spec.filter(|spec| index < spec.count);
-        if wanted.is_some_and(|spec| is_as_wanted(record, spec)) {
+        if wanted.is_some_and(|spec| is_as_wanted(record, spec)) && !is_told(record) {
             return wait(Rung::Steady, None);
         }
         let answer = forbidden(record)
@@ -172,7 +178,7 @@ impl Sight<'_> {
         }
         let kept = self.frozen().or_else(|| self.occupied(record)).or_else(|| self.unfollowed());
         if !behind || (record.revision != spec.revision && kept.is_none()) {
-            return None;
+            return stop(record).filter(|_| is_told(record));
         }
         if let Some(closed) = self.closed_to(record) {
             return Some(closed);
