@@ -194,7 +194,7 @@ fn total(text: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CASES, Count, executable, total, verdict};
+    use super::{CASES, Count, case, executable, total, verdict};
 
     #[test]
     fn the_total_is_read_from_what_the_tool_writes() {
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn too_many_instructions_and_too_fast_a_growth_are_missed() {
-        let case = CASES.iter().find(|case| case.workload == "plan").expect("a case");
+        let case = &const { case("plan", (1_000, 4_000), 111_000.0, 4.4) };
         let each = |n: u32, percent: u64| u64::from(n) * 1_000 * percent;
         let of = |small, large| Count { case, small, large };
         assert!(verdict(&[of(each(case.small, 100), each(case.large, 100))]).is_ok());
