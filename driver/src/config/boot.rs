@@ -2,7 +2,7 @@
 
 use executor::seam::Capabilities;
 use reconciler_core::{
-    desired::{BootSpec, VerifyCommand},
+    desired::{BootSpec, NodeSettings, VerifyCommand},
     id::GroupId,
     time::Millis,
 };
@@ -11,7 +11,7 @@ use toml::de::DeValue;
 use super::{
     credential,
     diagnostic::{Diagnostic, Report},
-    env, keys,
+    env, keys, node_settings,
     placeholder::{self, Placeholder},
     reader::{self, At, Section},
     suggest::listed,
@@ -33,6 +33,8 @@ const PORTS_MAX: usize = 64;
 pub(super) struct Boot {
     /// The spec.
     pub(super) spec: BootSpec,
+    /// How the workload is started and stopped.
+    pub(super) settings: NodeSettings,
     /// How long the workload must run before it counts as joined.
     pub(super) settle: Option<At<Millis>>,
     /// Time between the polite and the forced end.
@@ -73,6 +75,7 @@ impl Boot {
 /// Reads `boot`; `capabilities` are absent if the provider itself is in doubt.
 pub(super) fn read(
     group: &Section<'_>,
+    has_image: bool,
     capabilities: Option<&Capabilities>,
     out: &mut Report,
 ) -> Boot {
@@ -105,7 +108,8 @@ pub(super) fn read(
     let spec = BootSpec { command, env, secret_env, workdir, ports, verify };
     let settle = boot.duration("settle", out);
     let stop_grace = boot.duration("stop_grace", out);
-    Boot { spec, settle, stop_grace, verify_timeouts, ports_sound }
+    let settings = node_settings::read(&boot, has_image, out);
+    Boot { spec, settings, settle, stop_grace, verify_timeouts, ports_sound }
 }
 
 pub(super) fn owned(texts: &[At<&str>]) -> Vec<String> {

@@ -83,7 +83,7 @@ fn one(
     let provider = provider::chosen(&section, providers, out);
     let capabilities = provider.as_ref().and_then(|name| providers.capabilities(name));
     let shape = shape::read(&section, capabilities, out);
-    let boot = boot::read(&section, capabilities, out);
+    let boot = boot::read(&section, shape.image.is_some(), capabilities, out);
     let (join, joined) = join(&section, capabilities, out);
     let declared = Declared::read(name, &section, out);
     // An agent asks its workload by commands, whatever its provider can.
@@ -95,6 +95,7 @@ fn one(
     gates.push(declared);
     let power = power(&section, out);
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
+    let spec = spec.with_settings(&boot.settings);
     let group = RunNodeGroupSpec::new(parsed.ok()?, count?.value, spec, policy);
     Some(RunNodeGroupSpec { power, ..group })
 }

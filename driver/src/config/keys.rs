@@ -56,7 +56,20 @@ pub(super) const SHAPE: Part = Part {
 pub(super) const BOOT: Part = Part {
     what: "a boot section",
     header: "[group.NAME.boot]",
-    keys: &["command", "env", "secret_env", "workdir", "ports", "verify", "settle", "stop_grace"],
+    keys: &[
+        "command",
+        "env",
+        "secret_env",
+        "workdir",
+        "ports",
+        "verify",
+        "settle",
+        "stop_grace",
+        "stop_signal",
+        "stop_target",
+        "stdin",
+        "user",
+    ],
 };
 /// What a provider has.
 pub(super) const CAPACITY: Part = Part {

@@ -21,6 +21,7 @@ mod lines;
 mod load;
 mod mask;
 mod misfit;
+mod node_settings;
 mod placeholder;
 mod policy;
 mod probe_times;

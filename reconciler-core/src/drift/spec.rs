@@ -87,10 +87,10 @@ fn text(value: Option<&str>) -> String {
 }
 
 /// Names of the parts that differ, beside image and ports.
-fn other_parts(wanted: &NodeSpec, present: &NodeSpec) -> Vec<&'static str> {
+fn other_parts<'a>(wanted: &'a NodeSpec, present: &'a NodeSpec) -> Vec<&'a str> {
     // Taken apart in full, so that a new part cannot be forgotten here.
     let NodeSpec { role, provider, shape, boot, join } = wanted;
-    let DesiredNodeShape { image: _, cpu_millis, memory_mib, disk_gib, gpus, labels } = shape;
+    let DesiredNodeShape { image: _, cpu_millis, memory_mib, disk_gib, gpus, labels: _ } = shape;
     let crate::desired::BootSpec { command, env, secret_env, workdir, ports: _, verify } = boot;
     let parts = [
         ("role", *role != present.role),
@@ -99,7 +99,7 @@ fn other_parts(wanted: &NodeSpec, present: &NodeSpec) -> Vec<&'static str> {
         ("memory", *memory_mib != present.shape.memory_mib),
         ("disk", *disk_gib != present.shape.disk_gib),
         ("gpus", *gpus != present.shape.gpus),
-        ("labels", *labels != present.shape.labels),
+        ("labels", !wanted.declared_labels().eq(present.declared_labels())),
         ("command", *command != present.boot.command),
         ("env", *env != present.boot.env),
         ("secret-env", *secret_env != present.boot.secret_env),
@@ -107,5 +107,13 @@ fn other_parts(wanted: &NodeSpec, present: &NodeSpec) -> Vec<&'static str> {
         ("verify", *verify != present.boot.verify),
         ("join", *join != present.join),
     ];
-    parts.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
+    let settings = [wanted, present].map(|spec| spec.stored_settings().collect::<BTreeSet<_>>());
+    let [wanted, present] = &settings;
+    let settings: BTreeSet<_> = wanted.symmetric_difference(present).map(|(key, _)| *key).collect();
+    parts
+        .into_iter()
+        .filter(|(_, differs)| *differs)
+        .map(|(name, _)| name)
+        .chain(settings)
+        .collect()
 }

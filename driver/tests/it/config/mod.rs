@@ -7,6 +7,7 @@ mod gates;
 mod guardrails;
 mod hints;
 mod hooks;
+mod node_settings;
 mod probes;
 mod refuse;
 mod render;

@@ -85,15 +85,17 @@ impl Blueprint<'_> {
 
     fn labels(&self, role: Role) -> Result<Labels, Problem> {
         let (request, options) = (self.request, &self.ground.options);
-        let shape = &request.spec.shape;
         let mut labels: Labels = options.labels.clone().into_iter().collect();
-        labels.extend(shape.labels.clone());
+        labels.extend(
+            request.spec.declared_labels().map(|(key, value)| (key.clone(), value.clone())),
+        );
         self.ground.fence.raise(&self.ground.place.state_dir, self.fence)?;
         labels.extend(labels::of_attempt(request, &self.ground.name, self.fence));
         let ports = serde_json::to_string(self.ports)
             .map_err(|error| Problem::Invalid(format!("its ports cannot be written: {error}")))?;
         labels.insert(labels::ROLE.to_owned(), role.as_str().to_owned());
-        labels.insert(labels::IMAGE.to_owned(), shape.image.clone().unwrap_or_default());
+        labels
+            .insert(labels::IMAGE.to_owned(), request.spec.shape.image.clone().unwrap_or_default());
         labels.insert(labels::PORTS.to_owned(), ports);
         labels.insert(labels::MOUNTS.to_owned(), mounts::told(options).join("\n"));
         if options.volumes.iter().any(|volume| !volume.keep) {

@@ -161,7 +161,7 @@ pub(super) fn spec_value(spec: &NodeSpec) -> Value {
             "memory_mib": spec.shape.memory_mib,
             "disk_gib": spec.shape.disk_gib,
             "gpus": spec.shape.gpus,
-            "labels": spec.shape.labels,
+            "labels": spec.declared_labels().collect::<std::collections::BTreeMap<_, _>>(),
         },
         "boot": {
             "command": spec.boot.command,
