@@ -250,8 +250,14 @@ impl Loop {
             self.look(slot, *attempt);
         }
         for slot in &output.changed {
-            if self.state.cluster.record(slot).is_none() {
-                self.dispatcher.forget(slot, self.state.fence);
+            let fence = self.state.fence;
+            match self.state.cluster.record(slot) {
+                None => self.dispatcher.forget(slot, fence),
+                // The first attempt of a slot is never a surge candidate.
+                Some(one) if one.is_ready() && one.next_ordinal().get() > 2 => {
+                    self.dispatcher.serves(slot, one.attempt, &one.spec.provider, fence);
+                }
+                Some(_) => {}
             }
             self.watch(slot, now);
             self.judge_waiting(slot);

@@ -1,6 +1,9 @@
 //! Reads how a node comes up: its command, environment, ports and the commands that must succeed first.
 
-use executor::seam::Capabilities;
+use executor::{
+    provider::placeholder::{uses_data, uses_port},
+    seam::Capabilities,
+};
 use reconciler_core::{
     desired::{BootSpec, NodeSettings, VerifyCommand},
     id::GroupId,
@@ -12,18 +15,14 @@ use super::{
     credential,
     diagnostic::{Diagnostic, Report},
     env, keys, node_settings,
-    placeholder::{self, Placeholder},
+    placeholder::{Host, Scope},
     reader::{self, At, Section},
-    suggest::listed,
 };
 
 /// How long a verify command may take if nothing is said.
 const VERIFY_TIMEOUT_DEFAULT: Millis = Millis::from_secs(30);
 
-/// The placeholder that gives a node without named ports one.
-const MAIN_PORT: &str = "{port}";
-
-/// What that port is called.
+/// The name of the port that `{port}` gives a node without named ports.
 const MAIN_NAME: &str = "main";
 
 /// Most ports of one node: each is held for as long as the node lives.
@@ -43,6 +42,7 @@ pub(super) struct Boot {
     pub(super) verify_timeouts: Vec<At<Millis>>,
     /// True if the names of all its ports are known.
     ports_sound: bool,
+    host: Host,
 }
 
 impl Boot {
@@ -53,22 +53,25 @@ impl Boot {
         self.ports_sound.then(|| if main { vec![MAIN_NAME.to_owned()] } else { names.clone() })
     }
 
-    fn has_port(&self) -> bool {
+    fn texts(&self) -> impl Iterator<Item = &String> {
         let boot = &self.spec;
         let verify = boot.verify.iter().flat_map(|command| &command.argv);
-        let mut all = boot.command.iter().chain(boot.env.values()).chain(verify);
-        !boot.ports.is_empty() || all.any(|text| text.contains(MAIN_PORT))
+        boot.command.iter().chain(boot.env.values()).chain(verify)
+    }
+
+    fn has_port(&self) -> bool {
+        !self.spec.ports.is_empty() || self.texts().any(|text| uses_port(text))
     }
 
     /// Checks the placeholders of one text of a hook or probe, which gets the ports that the node has and no other.
     pub(super) fn check_hook(&self, text: &At<&str>, out: &mut Report) {
-        let boot = &self.spec;
-        check_placeholders(text, self.ports_sound.then_some(&boot.ports), out);
-        if self.ports_sound && !self.has_port() && text.value.contains(MAIN_PORT) {
-            let message = "`{port}` stands here, and the node has no port";
-            let hint = "name one in `ports` of [group.NAME.boot]";
-            out.push(Diagnostic::new(text.span.clone(), message).hint(hint));
-        }
+        let scope = Scope {
+            host: self.host,
+            ports: self.ports_sound.then_some(&self.spec.ports),
+            has_port: !self.ports_sound || self.has_port(),
+            has_data: self.texts().chain(&self.spec.workdir).any(|text| uses_data(text)),
+        };
+        scope.check(text, out);
     }
 }
 
@@ -86,9 +89,12 @@ pub(super) fn read(
         group.require("boot", "add [group.NAME.boot] with a `command`", out);
     }
     let (ports, ports_sound) = ports(&boot, out);
+    let host = Host::of(capabilities);
+    let scope =
+        Scope { host, ports: ports_sound.then_some(&ports), has_port: true, has_data: true };
     let check = |texts: &[At<&str>], out: &mut Report| {
         for text in texts {
-            check_placeholders(text, ports_sound.then_some(&ports), out);
+            scope.check(text, out);
         }
     };
     let command = command(&boot, out);
@@ -104,12 +110,14 @@ pub(super) fn read(
         verify.push(VerifyCommand { argv: owned(&argv), timeout: given });
         verify_timeouts.extend(timeout);
     }
-    let (command, workdir) = (owned(&command), workdir(&boot, out));
+    let (command, workdir) = (owned(&command), workdir(&boot, &scope, out));
+    // Spelling out the default must not change the revision.
+    let workdir = workdir.filter(|workdir| host != Host::Local || workdir != "{data}");
     let spec = BootSpec { command, env, secret_env, workdir, ports, verify };
     let settle = boot.duration("settle", out);
     let stop_grace = boot.duration("stop_grace", out);
     let settings = node_settings::read(&boot, has_image, out);
-    Boot { spec, settings, settle, stop_grace, verify_timeouts, ports_sound }
+    Boot { spec, settings, settle, stop_grace, verify_timeouts, ports_sound, host }
 }
 
 pub(super) fn owned(texts: &[At<&str>]) -> Vec<String> {
@@ -163,19 +171,14 @@ fn verify_commands<'d>(boot: &Section<'d>, out: &mut Report) -> Vec<Verify<'d>> 
     commands
 }
 
-fn workdir(boot: &Section<'_>, out: &mut Report) -> Option<String> {
+fn workdir(boot: &Section<'_>, scope: &Scope<'_>, out: &mut Report) -> Option<String> {
     let workdir = boot.text("workdir", out)?;
     if workdir.value.is_empty() {
-        let hint = "leave the key out for the lease's own directory";
+        let hint = "leave the key out for the default working directory";
         out.push(Diagnostic::new(workdir.span, "the directory is empty").hint(hint));
         return None;
     }
-    if !placeholder::find(workdir.value).is_empty() {
-        let message = "placeholders are not filled in here";
-        out.push(Diagnostic::new(workdir.span, message).hint("write the path out"));
-        return None;
-    }
-    Some(workdir.value.to_owned())
+    scope.check_workdir(&workdir, out).then(|| workdir.value.to_owned())
 }
 
 /// The names of the ports, and whether the list could be read as a whole.
@@ -205,22 +208,4 @@ fn ports(boot: &Section<'_>, out: &mut Report) -> (Vec<String>, bool) {
         seen.push(port);
     }
     (owned(&seen), out.len() == before)
-}
-
-/// Checks the placeholders of one text; without `ports` only their names are checked.
-fn check_placeholders(text: &At<&str>, ports: Option<&Vec<String>>, out: &mut Report) {
-    for (_, placeholder) in placeholder::find(text.value) {
-        let (message, hint) = match (placeholder, ports) {
-            (Placeholder::Port(name), Some(ports)) if !ports.iter().any(|port| port == name) => (
-                format!("`{{port:{name}}}` names a port that is not declared"),
-                format!("declared ports: {}", listed(ports.iter().map(String::as_str))),
-            ),
-            (Placeholder::Unknown(name), _) => (
-                format!("`{{{name}}}` is not a placeholder"),
-                format!("known: {}", placeholder::ALL),
-            ),
-            (Placeholder::Known | Placeholder::Port(_), _) => continue,
-        };
-        out.push(Diagnostic::new(text.span.clone(), message).hint(hint));
-    }
 }

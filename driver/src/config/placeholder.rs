@@ -1,93 +1,132 @@
-//! The placeholders that a provider fills in where a workload starts.
-//!
-//! | Placeholder | Stands for |
-//! |---|---|
-//! | `{port}` | the first port; a provider allocates one if the spec lists none |
-//! | `{port:NAME}` | the port of that name |
-//! | `{slot}`, `{group}`, `{index}` | the slot, its group, its place in the group |
-//! | `{attempt}` | the UUID of the attempt |
-//! | `{levelhead}` | the path of the running binary |
-//!
-//! They stay as they are written in the spec, so that its revision does not depend on the machine. Braces around
-//! anything that is no bare name (JSON, shell variables, templates) are left alone.
+//! Rejects placeholders that cannot be filled when a node starts.
 
-use std::ops::Range;
+use executor::{
+    provider::placeholder::{DATA, PORT, Placeholder, below_data, find},
+    seam::Capabilities,
+};
 
-/// The placeholders without a name of their own.
-const KNOWN: [&str; 6] = ["port", "slot", "group", "index", "attempt", "levelhead"];
+use super::{
+    diagnostic::{Diagnostic, Report},
+    reader::At,
+    suggest::listed,
+};
 
 /// The placeholders that may be written, for advice.
-pub(super) const ALL: &str =
-    "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{levelhead}`";
+const ALL: &str =
+    "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}`, `{levelhead}`";
 
-/// A placeholder of a text.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Placeholder<'a> {
-    /// One that is always filled.
-    Known,
-    /// `{port:NAME}`: the port of that name.
-    Port(&'a str),
-    /// Braces around a name that means nothing.
-    Unknown(&'a str),
+/// The longest name that an error quotes, in characters.
+const QUOTED_MAX: usize = 40;
+
+/// Where a group's nodes run, as far as placeholders depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Host {
+    /// On this machine. Every node has a data directory.
+    Local,
+    /// In an image. A node has a data directory if its `boot` uses one.
+    Image,
+    /// Wherever the user's own program puts them. That program names the ports, and there is no data directory.
+    External,
 }
 
-/// The placeholders of `text` in order, each with its bytes in `text`.
-pub(super) fn find(text: &str) -> Vec<(Range<usize>, Placeholder<'_>)> {
-    let mut found = Vec::new();
-    let mut from = 0;
-    while let Some(open) = text.get(from..).and_then(|rest| rest.find('{')).map(|at| from + at) {
-        from = open + 1;
-        let rest = text.get(from..).unwrap_or_default();
-        let Some(length) = rest.find(['{', '}']) else { break };
-        let inner = rest.get(..length).unwrap_or_default();
-        if rest.get(length..).is_some_and(|tail| tail.starts_with('}')) && is_name(inner) {
-            from = open + length + 2;
-            let placeholder = read(inner);
-            // `${name}` is a shell's variable, unless the name means something here.
-            let shell = text.get(..open).is_some_and(|before| before.ends_with('$'));
-            if !(shell && matches!(placeholder, Placeholder::Unknown(_))) {
-                found.push((open..from, placeholder));
+impl Host {
+    pub(super) fn of(capabilities: Option<&Capabilities>) -> Self {
+        match capabilities {
+            Some(provider) if provider.kind == "exec" => Self::External,
+            Some(provider) if provider.images => Self::Image,
+            Some(_) | None => Self::Local,
+        }
+    }
+}
+
+/// The values that a text's placeholders can get.
+pub(super) struct Scope<'a> {
+    pub(super) host: Host,
+    /// The declared ports; `None` if they could not be read.
+    pub(super) ports: Option<&'a Vec<String>>,
+    pub(super) has_port: bool,
+    pub(super) has_data: bool,
+}
+
+impl Scope<'_> {
+    /// Checks one word of a command or one environment value.
+    pub(super) fn check(&self, text: &At<&str>, out: &mut Report) {
+        // Doubled braces are either filled or an escape.
+        for found in find(text.value).filter(|found| !found.doubled) {
+            if let Some((message, hint)) = self.problem(&found) {
+                out.push(Diagnostic::new(text.span.clone(), message).hint(hint));
             }
         }
     }
-    found
+
+    /// Checks a `workdir`, in which only a leading `{data}` is filled. Returns true if it is valid.
+    pub(super) fn check_workdir(&self, workdir: &At<&str>, out: &mut Report) -> bool {
+        let below = below_data(workdir.value);
+        let problem = if find(below.unwrap_or(workdir.value)).any(|found| !found.doubled) {
+            let hint = "write the path out, or start it with `{data}/`";
+            Some(("placeholders are not filled in here".to_owned(), hint.to_owned()))
+        } else {
+            below.and_then(|_| self.data_problem())
+        };
+        let Some((message, hint)) = problem else { return true };
+        out.push(Diagnostic::new(workdir.span.clone(), message).hint(hint));
+        false
+    }
+
+    /// Why `found` cannot be filled, and a hint.
+    fn problem(&self, found: &Placeholder<'_>) -> Option<(String, String)> {
+        let name: String = found.name.chars().take(QUOTED_MAX).collect();
+        let escape = format!("write `{{{{{name}}}}}` for the literal text");
+        match (found.name, found.port_name()) {
+            (DATA, _) => self.data_problem(),
+            (PORT, _) => (!self.has_port).then(|| {
+                let message = "`{port}` stands here, and the node has no port";
+                (message.to_owned(), "name one in `ports` of [group.NAME.boot]".to_owned())
+            }),
+            // A name such as `22/tcp` cannot be declared, but the user's program may report it.
+            (_, Some(port))
+                if self.host == Host::External && !found.is_word() && !port.contains(' ') =>
+            {
+                None
+            }
+            (_, Some(port)) => {
+                let ports = self.ports.filter(|ports| ports.iter().all(|known| known != port))?;
+                let declared = listed(ports.iter().map(String::as_str));
+                let message = format!("`{{{name}}}` names a port that is not declared");
+                Some((message, format!("declared ports: {declared}; {escape}")))
+            }
+            (_, None) if found.is_always_filled() => None,
+            (_, None) => Some((
+                format!("`{{{name}}}` is not a placeholder"),
+                format!("known: {ALL}; {escape}"),
+            )),
+        }
+    }
+
+    fn data_problem(&self) -> Option<(String, String)> {
+        let (message, hint) = match self.host {
+            Host::External => (
+                "`{data}` is not available with an `exec` provider",
+                "write a path on the node's machine, such as \"/var/lib/app/{slot}\"",
+            ),
+            Host::Image if !self.has_data => (
+                "`{data}` is used here, but the node has no data directory",
+                "use `{data}` in [group.NAME.boot] too, such as env = { DATA = \"{data}\" }",
+            ),
+            Host::Image | Host::Local => return None,
+        };
+        Some((message.to_owned(), hint.to_owned()))
+    }
 }
 
 /// True if nothing is left of `text` without its placeholders.
 pub(super) fn is_all_placeholders(text: &str) -> bool {
-    let length: usize = find(text).iter().map(|(span, _)| span.len()).sum();
-    length == text.len()
-}
-
-fn is_name(inner: &str) -> bool {
-    let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | ':');
-    inner.starts_with(|c: char| c.is_ascii_lowercase()) && inner.chars().all(legal)
-}
-
-fn read(inner: &str) -> Placeholder<'_> {
-    if KNOWN.contains(&inner) {
-        return Placeholder::Known;
-    }
-    inner.strip_prefix("port:").map_or(Placeholder::Unknown(inner), Placeholder::Port)
+    find(text).map(|found| found.span.len()).sum::<usize>() == text.len()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn names_in_braces_are_placeholders_and_other_braces_are_not() {
-        let only = |text| find(text).into_iter().map(|(_, p)| p).collect::<Vec<_>>();
-        assert_eq!(only("--port={port}"), [Placeholder::Known]);
-        assert_eq!(
-            only("{levelhead}{port:http}{solt}"),
-            [Placeholder::Known, Placeholder::Port("http"), Placeholder::Unknown("solt")]
-        );
-        for text in ["{}", "{ port }", "{\"a\": {\"b\": 1}}", "${home}", "{port", "{a.b}", "}{"] {
-            assert_eq!(only(text), [], "{text}");
-        }
-        assert_eq!(find("a{{port}}"), [(2..8, Placeholder::Known)]);
-    }
 
     #[test]
     fn a_text_of_placeholders_alone_is_no_literal() {

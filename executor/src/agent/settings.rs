@@ -1,6 +1,11 @@
 //! What an agent is told by its environment.
 
-use std::{ffi::OsString, sync::Arc};
+use std::{
+    ffi::{OsStr, OsString},
+    io,
+    path::PathBuf,
+    sync::Arc,
+};
 
 use reconciler_core::{
     id::{Fence, LogicalNodeId, Uuid},
@@ -20,7 +25,10 @@ use super::{
         SLOT_VAR, TOKEN_VAR, VERSION,
     },
 };
-use crate::provider::template::{TemplateError, Values};
+use crate::provider::{
+    program::{self, DIRS_VAR},
+    template::{DATA_VAR, Values},
+};
 
 /// Why an environment is not that of an agent.
 #[derive(Debug, thiserror::Error)]
@@ -57,15 +65,26 @@ pub(super) struct Place {
     pub(super) endpoint: Endpoint,
     /// The one that `{port}` means.
     pub(super) first_port: Option<u16>,
+    data: Option<String>,
+    /// Where `./program` is looked for; empty for the working directory.
+    program_dirs: Vec<PathBuf>,
 }
 
 impl Place {
-    /// `argv` with its placeholders filled.
-    pub(super) fn filled(&self, argv: &[String]) -> Result<Vec<OsString>, TemplateError> {
-        let Self { slot, attempt, endpoint, first_port } = self;
-        let (attempt, first_port) = (*attempt, *first_port);
-        let values = Values { slot, attempt, ports: &endpoint.ports, first_port };
-        argv.iter().map(|text| values.fill(text).map(OsString::from)).collect()
+    /// `argv` with its placeholders filled and a relative program found.
+    pub(super) fn filled(&self, argv: &[String]) -> io::Result<Vec<OsString>> {
+        let Self { slot, attempt, endpoint, first_port, data, program_dirs } = self;
+        let (attempt, first_port, data) = (*attempt, *first_port, data.clone());
+        let values = Values { slot, attempt, ports: &endpoint.ports, first_port, data };
+        let word = |(index, text): (usize, &String)| {
+            let text = values.fill(text).map_err(io::Error::other)?;
+            if index > 0 || !text.contains('/') || program_dirs.is_empty() {
+                return Ok(text.into());
+            }
+            let found = program::find(&text, program_dirs, OsStr::new(""));
+            found.map(OsString::from).map_err(io::Error::other)
+        };
+        argv.iter().enumerate().map(word).collect()
     }
 }
 
@@ -86,6 +105,8 @@ impl Settings {
         let first_port = ports.first().map(|(_, port)| *port);
         let ports = Arc::new(ports.into_iter().collect());
         let endpoint = Endpoint { host: "127.0.0.1".into(), ports };
+        let dirs = variable(DIRS_VAR).map_or(Ok(Vec::new()), |dirs| serde_json::from_str(&dirs));
+        let program_dirs = dirs.map_err(|_bad| SettingsError::Bad(DIRS_VAR))?;
         Ok(Self {
             driver: var(DRIVER_VAR)?,
             tls: Arc::new(config(cert).map_err(SettingsError::Certificate)?),
@@ -101,7 +122,14 @@ impl Settings {
                 session: None,
             },
             fence: Fence::new(fence),
-            place: Place { slot, attempt, endpoint, first_port },
+            place: Place {
+                slot,
+                attempt,
+                endpoint,
+                first_port,
+                data: variable(DATA_VAR),
+                program_dirs,
+            },
         })
     }
 }

@@ -18,7 +18,7 @@ use super::{
     protocol::{Answer, CERT_VAR, DRIVER_VAR, FENCE_VAR, PORTS_VAR, TOKEN_VAR},
     settings::Place,
 };
-use crate::probe::over_network;
+use crate::{probe::over_network, provider::program::DIRS_VAR};
 
 /// How long the rest of the output of a workload that ended is waited for: what it left behind may hold its pipes open.
 const DRAIN_TIME: Duration = Duration::from_millis(500);
@@ -112,7 +112,7 @@ impl Questions {
             });
             return;
         };
-        let filled = place.filled(argv).map_err(io::Error::other);
+        let filled = place.filled(argv);
         let started = filled.and_then(|argv| command(&argv)).and_then(|mut command| {
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
             children.start(&mut command)
@@ -176,7 +176,7 @@ fn command(argv: &[OsString]) -> io::Result<Command> {
     };
     let mut command = Command::new(program);
     command.args(rest);
-    for own in [DRIVER_VAR, CERT_VAR, TOKEN_VAR, FENCE_VAR, PORTS_VAR] {
+    for own in [DRIVER_VAR, CERT_VAR, TOKEN_VAR, FENCE_VAR, PORTS_VAR, DIRS_VAR] {
         command.env_remove(own);
     }
     Ok(command)

@@ -92,6 +92,21 @@ impl Dispatcher {
         }
     }
 
+    /// Tells `provider` that `attempt` serves `slot`, unless a newer controller than that of `fence` has the run.
+    pub fn serves(
+        &self,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
+        provider: &ProviderName,
+        fence: Fence,
+    ) {
+        if let Some(ground) = self.shared.grounds.get(provider)
+            && (self.shared.fence)() == fence
+        {
+            ground.provider.serves(slot, attempt);
+        }
+    }
+
     /// Waits for the end of a workload, where its provider can notice it; answers with `Report::Exited`.
     ///
     /// A workload that is watched already is not watched twice.

@@ -4,6 +4,10 @@
 pub mod docker;
 pub mod exec;
 pub(crate) mod last_lines;
+mod ledger;
 mod lock;
+#[doc(hidden)]
+pub mod placeholder;
 pub mod process;
+pub(crate) mod program;
 pub(crate) mod template;

@@ -1,9 +1,10 @@
 //! Fills the placeholders of a boot spec.
 //!
-//! In command, environment and verify commands: `{port}` (the first port; one named `main` where the spec lists
-//! none), `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}` (its UUID), and `{levelhead}` (the path of
-//! this program, so that an example needs nothing installed). A port that the attempt does not have is refused.
-//! All other text in braces stays as it is, so that JSON needs no escapes.
+//! Commands and environment values may use `{port}` (the first port; one named `main` if the spec lists none),
+//! `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}` and `{levelhead}`. `placeholder` has the syntax.
+//!
+//! `{{name}}` gives the literal text `{name}`. The exception is a name that release 0.1 already filled there:
+//! `{{slot}}` still gives the slot in braces, so that valid files keep their meaning.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +13,20 @@ use reconciler_core::{
     id::{LogicalNodeId, Uuid},
 };
 
+use super::placeholder::{self, DATA, PORT, Placeholder};
+
+/// Tells a node where its data directory is.
+pub(crate) const DATA_VAR: &str = "LEVELHEAD_DATA";
+
 /// A placeholder that cannot be filled.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum TemplateError {
     /// It names a port that the attempt does not have.
     #[error("the placeholder for port `{0}` names no port of the spec")]
     NoPort(String),
+    /// The node has no data directory.
+    #[error("`{{data}}` is used, but the node has no data directory")]
+    NoData,
     /// A port is listed twice.
     #[error("port `{0}` is listed twice")]
     PortTwice(String),
@@ -33,6 +42,7 @@ pub(crate) struct Values<'a> {
     pub(crate) attempt: Uuid,
     pub(crate) ports: &'a BTreeMap<String, u16>,
     pub(crate) first_port: Option<u16>,
+    pub(crate) data: Option<String>,
 }
 
 impl<'a> Values<'a> {
@@ -47,33 +57,36 @@ impl<'a> Values<'a> {
             // What lists no port may still have one: `main` here, whatever it is called elsewhere.
             None => ports.values().next().copied().filter(|_| ports.len() == 1),
         };
-        Self { slot, attempt, ports, first_port }
+        Self { slot, attempt, ports, first_port, data: None }
+    }
+
+    /// The same with the directory that `{data}` stands for.
+    pub(super) fn with_data(self, data: Option<&str>) -> Self {
+        Self { data: data.map(str::to_owned), ..self }
     }
 
     /// `text` with its placeholders filled.
     pub(crate) fn fill(&self, text: &str) -> Result<String, TemplateError> {
-        let mut out = String::with_capacity(text.len());
-        let mut rest = text;
-        while let Some((before, after)) = rest.split_once('{') {
-            out.push_str(before);
-            let filled = match after.split_once('}') {
-                Some((name, tail)) => self.value(name)?.map(|value| (value, tail)),
-                None => None,
-            };
-            if let Some((value, tail)) = filled {
-                out.push_str(&value);
-                rest = tail;
-            } else {
-                out.push('{');
-                rest = after;
-            }
-        }
-        out.push_str(rest);
-        Ok(out)
+        replace(text, |found| match self.value(found.name) {
+            Ok(Some(value)) if !(found.doubled && found.name == DATA) => Ok(Some(value)),
+            Ok(_) | Err(_) if found.doubled => Ok(Some(found.name.to_owned())),
+            unfilled => unfilled,
+        })
+    }
+
+    /// A `workdir`, in which only a leading `{data}` is filled.
+    pub(super) fn workdir(&self, workdir: &str) -> Result<String, TemplateError> {
+        let (data, rest) = match placeholder::below_data(workdir) {
+            Some(rest) => (self.data.as_deref().ok_or(TemplateError::NoData)?, rest),
+            None => ("", workdir),
+        };
+        let rest = replace(rest, |found| Ok(found.doubled.then(|| found.name.to_owned())))?;
+        Ok(format!("{data}{rest}"))
     }
 
     fn value(&self, name: &str) -> Result<Option<String>, TemplateError> {
         Ok(Some(match name {
+            DATA => self.data.clone().ok_or(TemplateError::NoData)?,
             "slot" => self.slot.to_string(),
             "group" => self.slot.group.to_string(),
             "index" => self.slot.index.to_string(),
@@ -82,9 +95,7 @@ impl<'a> Values<'a> {
                 Ok(program) => program.to_string_lossy().into_owned(),
                 Err(_unknown) => return Ok(None),
             },
-            "port" => {
-                self.first_port.map(|port| port.to_string()).ok_or_else(|| no_port("main"))?
-            }
+            PORT => self.first_port.map(|port| port.to_string()).ok_or_else(|| no_port("main"))?,
             other => match other.strip_prefix("port:") {
                 Some(port) => {
                     self.ports.get(port).map(ToString::to_string).ok_or_else(|| no_port(port))?
@@ -93,6 +104,23 @@ impl<'a> Values<'a> {
             },
         }))
     }
+}
+
+/// `text` with each placeholder replaced by its `value`, if it has one.
+fn replace(
+    text: &str,
+    value: impl Fn(&Placeholder<'_>) -> Result<Option<String>, TemplateError>,
+) -> Result<String, TemplateError> {
+    let (mut out, mut done) = (String::with_capacity(text.len()), 0);
+    for found in placeholder::find(text) {
+        if let Some(value) = value(&found)? {
+            out.push_str(&text[done..found.span.start]);
+            out.push_str(&value);
+            done = found.span.end;
+        }
+    }
+    out.push_str(&text[done..]);
+    Ok(out)
 }
 
 fn no_port(name: &str) -> TemplateError {
@@ -107,13 +135,14 @@ pub(super) fn filled(spec: &NodeSpec, values: &Values<'_>) -> Result<NodeSpec, T
     for text in boot.command.iter_mut().chain(boot.env.values_mut()).chain(verify) {
         *text = values.fill(text)?;
     }
+    boot.workdir = boot.workdir.as_deref().map(|workdir| values.workdir(workdir)).transpose()?;
     Ok(spec)
 }
 
 /// Names of the ports to allocate for `boot`.
 pub(super) fn port_names(boot: &BootSpec) -> Result<Vec<String>, TemplateError> {
     let mut names = boot.ports.clone();
-    if names.is_empty() && texts(boot).any(|text| text.contains("{port}")) {
+    if names.is_empty() && texts(boot).any(|text| placeholder::uses_port(text)) {
         names.push(MAIN_PORT.to_owned());
     }
     let mut sorted: Vec<&String> = names.iter().collect();
@@ -127,6 +156,11 @@ pub(super) fn port_names(boot: &BootSpec) -> Result<Vec<String>, TemplateError> 
 /// Checks that every placeholder of `boot` can be filled, before anything is made for it.
 pub(super) fn check(boot: &BootSpec, values: &Values<'_>) -> Result<(), TemplateError> {
     texts(boot).filter(|text| text.contains('{')).try_for_each(|text| values.fill(text).map(drop))
+}
+
+/// True if the command, environment, verify commands or working directory of `boot` use `{data}`.
+pub(super) fn uses_data(boot: &BootSpec) -> bool {
+    texts(boot).chain(&boot.workdir).any(|text| placeholder::uses_data(text))
 }
 
 fn texts(boot: &BootSpec) -> impl Iterator<Item = &String> {
@@ -143,7 +177,7 @@ mod tests {
         let ports = BTreeMap::from([("http".to_owned(), 8080), ("raft".to_owned(), 9090)]);
         let boot = BootSpec { ports: vec!["raft".into(), "http".into()], ..BootSpec::default() };
         let values = Values::new(&slot, Uuid::from_bytes([0; 16]), &boot, &ports);
-        values.fill(text).map_err(|problem| problem.to_string())
+        values.with_data(Some("/d")).fill(text).map_err(|problem| problem.to_string())
     }
 
     #[test]
@@ -156,6 +190,13 @@ mod tests {
             ("{", "{"),
             ("{{slot}}", "{web-3}"),
             ("{}", "{}"),
+            ("{data}/pg", "/d/pg"),
+            ("${port} ${slot} ${data} ${port:-80}", "${port} ${slot} ${data} ${port:-80}"),
+            (
+                "{{print}} {{data}} {{port:grpc}} {{port: 80}}",
+                "{print} {data} {port:grpc} {port: 80}",
+            ),
+            ("{{port:http}} {{.Name}} {{ x }}", "{8080} {{.Name}} {{ x }}"),
             ("{attempt}", "00000000-0000-0000-0000-000000000000"),
         ];
         for (text, want) in rows {
@@ -173,7 +214,7 @@ mod tests {
         let boot =
             |command: &str| BootSpec { command: vec![command.into()], ..BootSpec::default() };
         assert_eq!(port_names(&boot("a {port}")).unwrap(), ["main"]);
-        assert!(port_names(&boot("a")).unwrap().is_empty());
+        assert!(port_names(&boot("a ${port}")).unwrap().is_empty());
         let twice = BootSpec { ports: vec!["a".into(), "b".into(), "a".into()], ..boot("x") };
         assert!(port_names(&twice).is_err());
     }

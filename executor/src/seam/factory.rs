@@ -8,7 +8,10 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::provider::{Capabilities, Provider, Work};
+use super::{
+    data::DataStore,
+    provider::{Capabilities, Provider, Work},
+};
 use crate::secret::Secrets;
 
 /// A provider's own settings, as neutral values by key; nested tables have dotted keys.
@@ -120,6 +123,24 @@ pub trait ProviderFactory: Send + Sync {
         _sink: OutputSink<'a>,
     ) -> Work<'a, Result<(), Redacted>> {
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// True if nodes of `group` may have slot data at providers of this kind.
+    fn keeps_data(&self, _group: &RunNodeGroupSpec) -> bool {
+        false
+    }
+
+    /// Opens the slot data of `run`; `None` if providers of this kind keep none.
+    ///
+    /// # Errors
+    /// Fails if the options are not valid.
+    fn data_store(
+        &self,
+        _options: &ProviderOptions,
+        _place: &ProviderPlace,
+        _run: Uuid,
+    ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
+        Ok(None)
     }
 
     /// Makes a provider.

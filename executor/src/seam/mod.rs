@@ -1,6 +1,7 @@
 //! What a provider must do, and the values that go in and out.
 
 mod context;
+mod data;
 mod factory;
 mod fences;
 mod image;
@@ -10,6 +11,7 @@ mod provider;
 mod session;
 
 pub use context::EffectContext;
+pub use data::{DataStore, SlotData};
 pub use factory::{
     BuildError, OptionProblem, OutputAsk, OutputSink, ProviderFactory, ProviderOptions,
     ProviderPlace,

@@ -236,6 +236,12 @@ pub trait Provider: Send + Sync {
     /// a provider that enforces fences keeps everything where a newer one was seen.
     fn forget(&self, _slot: &LogicalNodeId, _fence: Fence) {}
 
+    /// Learns that `attempt` serves `slot`, so that its data is the slot's data from now on.
+    ///
+    /// After a surge update this is called before the previous attempt is destroyed. It may be called repeatedly, and
+    /// must return at once.
+    fn serves(&self, _slot: &LogicalNodeId, _attempt: AttemptId) {}
+
     /// Finishes what was put off, before the controller ends; nothing is asked of the provider after that.
     fn close(&self) -> Work<'_, ()> {
         Box::pin(std::future::ready(()))

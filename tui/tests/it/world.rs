@@ -292,6 +292,7 @@ impl World {
         let mut names: Vec<String> = entries
             .filter(|entry| entry.as_ref().unwrap().file_type().unwrap().is_dir())
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .filter(|name| name != "data")
             .collect();
         names.sort();
         names

@@ -43,9 +43,11 @@ impl ProviderFactory for ExecFactory {
         }
         let fences = FenceFile::open(&place.state_dir)
             .map_err(|source| BuildError::Place { path: place.state_dir.clone(), source })?;
-        let argv = options.program.resolved(&place.base_dir);
-        let program =
-            Program::new(argv, place.base_dir.clone(), &options.env, place.secrets.clone());
+        // The program starts in this directory, where a relative path to it would mean something else.
+        let base_dir =
+            std::path::absolute(&place.base_dir).unwrap_or_else(|_| place.base_dir.clone());
+        let argv = options.program.resolved(&base_dir);
+        let program = Program::new(argv, base_dir, &options.env, place.secrets.clone());
         let capabilities = capabilities(&options);
         let provider = ExecProvider::new(program, fences, capabilities, options.timeout);
         Ok(Arc::new(provider.with_agent(options.agent)))

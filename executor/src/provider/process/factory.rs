@@ -6,15 +6,20 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_core::{
+    desired::RunNodeGroupSpec,
+    id::{LogicalNodeId, Uuid},
+};
 use serde_json::Value;
 
 use super::{
+    data::Store,
     logs::LOG_BYTES_DEFAULT,
     provider::{ProcessProvider, capabilities},
 };
+use crate::provider::template::uses_data;
 use crate::seam::{
-    BuildError, Capabilities, OptionProblem, Provider, ProviderFactory, ProviderOptions,
+    BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderFactory, ProviderOptions,
     ProviderPlace,
 };
 
@@ -40,6 +45,19 @@ impl ProviderFactory for ProcessFactory {
 
     fn log_paths(&self, place: &ProviderPlace, slot: &LogicalNodeId) -> Vec<PathBuf> {
         ProcessProvider::log_paths(&place.state_dir, slot)
+    }
+
+    fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
+        group.spec.boot.workdir.is_none() || uses_data(&group.spec.boot)
+    }
+
+    fn data_store(
+        &self,
+        _options: &ProviderOptions,
+        place: &ProviderPlace,
+        _run: Uuid,
+    ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
+        Ok(Some(Box::new(Store(place.state_dir.clone()))))
     }
 
     fn build(

@@ -10,8 +10,6 @@
 //! | `hook.json` | which hook was begun last, and how it ended, if the driver saw it |
 //! | `stdout.log`, `stderr.log`, `verify.log`, `hook-….log` | output; see `logs` |
 //!
-//! A workload that names no directory starts in that of its lease: one directory less to make for each node.
-//!
 //! Every file appears by a rename, so that it is whole or absent; a second line counts once its end is there: an end
 //! is noted while its replacement is under way, and a line costs that less than a file. Nothing is synced to the disk: what survives
 //! the death of a driver is the page cache, which needs no sync, and after a power loss the processes are gone
@@ -39,10 +37,10 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::problem::Problem;
+use crate::provider::ledger::DataSet;
 
 /// The files that a node writes itself.
 pub(super) const STREAMS: [&str; 2] = ["stdout.log", "stderr.log"];
-
 /// Which process was started, and how it ended.
 const PROCESS: &str = "process.json";
 
@@ -65,6 +63,8 @@ pub(super) struct Owner {
     pub(super) request: IdempotencyKey,
     pub(super) revision: Option<MadeOf>,
     pub(super) ports: BTreeMap<String, u16>,
+    /// `None` in a lease made by release 0.1, which works in its own directory.
+    pub(super) data: Option<DataSet>,
 }
 
 /// What tells one process from every other, past and future.

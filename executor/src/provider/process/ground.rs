@@ -25,6 +25,7 @@ use rustix::{
 
 use super::{
     census::Census,
+    data::Claims,
     descriptors,
     ending::wait,
     errands::Errands,
@@ -55,6 +56,7 @@ pub(super) struct Ground {
     pub(super) rotation: Arc<Rotation>,
     pub(super) sweeper: Arc<Sweeper>,
     pub(super) census: Census,
+    pub(super) data: Claims,
     /// Ends that are to be told.
     pub(super) errands: Errands,
     pub(super) spawners: Spawners,
@@ -73,6 +75,8 @@ pub(super) struct Ground {
 impl Ground {
     pub(super) fn new(mut place: ProviderPlace, log_max_bytes: u64) -> Self {
         place.state_dir = resolved(&place.state_dir);
+        // Nodes start in other directories than the driver's.
+        place.base_dir = std::path::absolute(&place.base_dir).unwrap_or(place.base_dir);
         Self {
             fence: FenceFile::new(place.state_dir.join(FENCE_FILE)),
             ports: Ports::default(),
@@ -80,6 +84,7 @@ impl Ground {
             rotation: Arc::new(Rotation::new(log_max_bytes)),
             sweeper: Arc::default(),
             census: Census::default(),
+            data: Claims::new(&place.state_dir),
             errands: Errands::new(1),
             spawners: Spawners::default(),
             briefs: Errands::new(turns()),

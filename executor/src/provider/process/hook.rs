@@ -65,10 +65,10 @@ impl Attempt<'_> {
     fn perform(&self) -> Result<(), EffectFailure> {
         let definite = |problem: Problem| problem.definite();
         let (point, hook) = (self.run.point, &self.run.hook);
-        let boot = &self.run.request.spec.boot;
+        let spec = &self.run.request.spec;
         let (inherited, place) = (&self.ground.inherited, &self.ground.place);
         // Whatever fails up to here has begun nothing.
-        let launch = Preparation::new(inherited, place, self.dir, self.owner, boot)
+        let launch = Preparation::new(inherited, place, self.dir, self.owner, spec)
             .and_then(|preparation| preparation.hook(&hook.argv, point))
             .map_err(definite)?;
         self.dir.forget_hook_log(point).map_err(definite)?;

@@ -15,6 +15,7 @@ use std::{
 use reconciler_core::effect::{EffectFailure, MadeOf, NodeRequest};
 
 use super::{
+    data,
     files::{LeaseDir, Owner, lease_name},
     ground::Ground,
     kept,
@@ -79,9 +80,10 @@ fn make(
     }
     let names = template::port_names(boot)?;
     let unset = names.iter().map(|name| (name.clone(), 0)).collect();
-    template::check(boot, &Values::new(&ctx.slot, ctx.attempt.uuid, boot, &unset))?;
+    let values = Values::new(&ctx.slot, ctx.attempt.uuid, boot, &unset);
+    template::check(boot, &values.with_data(Some("")))?;
     let ports = ground.ports.reserve(&names, &ground.place.state_dir)?;
-    let owner = Owner {
+    let mut owner = Owner {
         form: Owner::FORM,
         run: ctx.run,
         slot: ctx.slot.clone(),
@@ -91,8 +93,13 @@ fn make(
         request: ctx.key,
         revision: Some(MadeOf::new(request.revision)),
         ports,
+        data: None,
     };
-    place(ground, dir, &owner).inspect_err(|_| ground.ports.free(&owner.ports))?;
+    let placed = data::claim(ground, ctx, request.revision, |set| {
+        owner.data = Some(set);
+        place(ground, dir, &owner)
+    });
+    placed.inspect_err(|_| ground.ports.free(&owner.ports))?;
     Ok(owner)
 }
 
@@ -147,7 +154,9 @@ fn destroy_or_finish(ground: &Ground, ctx: &EffectContext) -> Result<(), Problem
         // Output is for people: a lease goes whether or not there is room for it.
         tracing::warn!(problem = %problem.told(), "cannot keep the output of a failed attempt");
     }
-    if let Err(error) = fs::rename(dir.path(), &gone) {
+    if !data::release(ground, &dir, &owner)?
+        && let Err(error) = fs::rename(dir.path(), &gone)
+    {
         // A rest of an earlier lease of this name is in the way, or nothing helps.
         tracing::debug!(%error, "a lease cannot be moved aside at once");
         remove_tree(&gone)?;

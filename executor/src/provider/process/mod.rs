@@ -8,6 +8,7 @@
 
 mod census;
 mod command;
+mod data;
 mod descriptors;
 mod ending;
 mod errands;

@@ -18,15 +18,22 @@ use reconciler_core::{
     desired::{BootSpec, HookPoint, JoinMode, NodeSpec},
     id::Fence,
 };
-use rustix::fs::{Access, access};
 
 use super::{
+    data,
     files::{LeaseDir, Owner},
     identity::{ATTEMPT_VAR, HOOK_VAR, LEASE_VAR, PROBES, VERIFY_VAR},
     problem::Problem,
     spawn::Launch,
 };
-use crate::{provider::template::Values, seam::ProviderPlace, secret::Missing};
+use crate::{
+    provider::{
+        placeholder, program,
+        template::{DATA_VAR, Values},
+    },
+    seam::ProviderPlace,
+    secret::Missing,
+};
 
 /// Names that a node inherits from the driver.
 const INHERITED: [&str; 5] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"];
@@ -56,6 +63,7 @@ pub(super) struct Preparation<'a> {
     values: Values<'a>,
     env: Env,
     workdir: PathBuf,
+    program_dirs: Vec<PathBuf>,
     place: &'a ProviderPlace,
     dir: &'a LeaseDir,
     owner: &'a Owner,
@@ -67,10 +75,12 @@ impl<'a> Preparation<'a> {
         place: &'a ProviderPlace,
         dir: &'a LeaseDir,
         owner: &'a Owner,
-        boot: &BootSpec,
+        spec: &NodeSpec,
     ) -> Result<Self, Problem> {
-        let base_dir = place.base_dir.as_path();
+        let boot = &spec.boot;
+        let data = data::prepare(&place.state_dir, dir, owner, spec)?;
         let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);
+        let values = values.with_data(data.to_str());
         let mut env = inherited.0.clone();
         let mut ports = owner.ports.values();
         if let (Some(port), None) = (ports.next(), ports.next()) {
@@ -95,15 +105,9 @@ impl<'a> Preparation<'a> {
         env.remove(HOOK_VAR);
         env.insert(LEASE_VAR.to_owned(), dir.mark());
         env.extend(identity.map(|(name, value)| (name.to_owned(), value.into_bytes())));
-        let workdir = match &boot.workdir {
-            Some(workdir) => base_dir.join(workdir),
-            None => dir.path().to_owned(),
-        };
-        if boot.workdir.is_some() && !workdir.is_dir() {
-            let text = format!("the workdir {} is no directory", workdir.display());
-            return Err(Problem::Workload(text));
-        }
-        Ok(Self { values, env, workdir, place, dir, owner })
+        env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
+        let (workdir, program_dirs) = directories(&place.base_dir, &data, boot, &values)?;
+        Ok(Self { values, env, workdir, program_dirs, place, dir, owner })
     }
 
     /// The workload itself, by its agent if it joins by one.
@@ -114,8 +118,10 @@ impl<'a> Preparation<'a> {
             JoinMode::Agent => {
                 let grants = self.place.secrets.grants().ok_or(Problem::NoAgents)?;
                 let owner = self.owner;
-                let told =
+                let mut told =
                     grants.env(&owner.slot, owner.attempt, fence, (&spec.boot, &owner.ports));
+                let dirs = serde_json::to_string(&self.program_dirs).ok();
+                told.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
                 let told: Vec<_> =
                     told.iter().map(|(name, value)| (*name, value.as_str())).collect();
                 let (program, argv) = self.found(&spec.boot.command)?;
@@ -192,53 +198,34 @@ impl<'a> Preparation<'a> {
         })
     }
 
-    /// Finds a program as a shell would, with the node's own `PATH`; a relative path starts where the file that
-    /// declares the node lies.
     fn find(&self, name: &str) -> Result<PathBuf, Problem> {
-        if name.contains('/') {
-            let path = self.place.base_dir.join(name);
-            return match executable(&path) {
-                Found::Yes => Ok(path),
-                Found::NotExecutable => Err(not_executable(&path)),
-                Found::No => {
-                    Err(Problem::Workload(format!("program {} was not found", path.display())))
-                }
-            };
-        }
-        let search = self.env.get("PATH").map_or(PATH_DEFAULT.as_bytes(), Vec::as_slice);
-        let mut denied = None;
-        for dir in env::split_paths(OsStr::from_bytes(search)) {
-            let path = self.place.base_dir.join(dir).join(name);
-            match executable(&path) {
-                Found::Yes => return Ok(path),
-                Found::NotExecutable => denied = denied.or(Some(path)),
-                Found::No => {}
-            }
-        }
-        Err(denied.map_or_else(
-            || Problem::Workload(format!("program `{name}` was not found in PATH")),
-            |path| not_executable(&path),
-        ))
+        let path = self.env.get("PATH").map_or(PATH_DEFAULT.as_bytes(), Vec::as_slice);
+        program::find(name, &self.program_dirs, OsStr::from_bytes(path))
+            .map_err(|error| Problem::Workload(error.to_string()))
     }
 }
 
-enum Found {
-    Yes,
-    NotExecutable,
-    No,
-}
-
-fn executable(path: &Path) -> Found {
-    match fs::metadata(path) {
-        Ok(facts) if !facts.is_file() => Found::NotExecutable,
-        Ok(_) if access(path, Access::EXEC_OK).is_err() => Found::NotExecutable,
-        Ok(_) => Found::Yes,
-        Err(_) => Found::No,
+/// The working directory, and the directories in which `./program` is looked for.
+///
+/// The data directory is never searched: a workload must not be able to replace its own program.
+fn directories(
+    base_dir: &Path,
+    data: &Path,
+    boot: &BootSpec,
+    values: &Values<'_>,
+) -> Result<(PathBuf, Vec<PathBuf>), Problem> {
+    let mut program_dirs = vec![base_dir.to_owned()];
+    let Some(written) = &boot.workdir else { return Ok((data.to_owned(), program_dirs)) };
+    let workdir = base_dir.join(values.workdir(written)?);
+    if placeholder::below_data(written).is_some() {
+        fs::create_dir_all(&workdir).map_err(Problem::io("create", &workdir))?;
+    } else if workdir.is_dir() {
+        program_dirs.push(workdir.clone());
+    } else {
+        let text = format!("the workdir {} is no directory", workdir.display());
+        return Err(Problem::Workload(text));
     }
-}
-
-fn not_executable(path: &Path) -> Problem {
-    Problem::Workload(format!("{} is not an executable file", path.display()))
+    Ok((workdir, program_dirs))
 }
 
 fn c_string(bytes: &[u8], what: &str) -> Result<CString, Problem> {

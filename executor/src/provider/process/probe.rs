@@ -38,10 +38,10 @@ fn asked(ground: &Ground, ask: &ProbeAsk) -> Result<Option<Problem>, Problem> {
     let dir = ground.dir(&request.slot, request.attempt);
     let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
     let Some(owner) = owner else { return Err(Problem::NoLease(dir.path().to_owned())) };
-    let boot = &request.spec.boot;
+    let spec = &request.spec;
     let log = dir.file(&format!("probe-{}.log", ask.kind.as_str()));
     end_older(ground)?;
-    let preparation = Preparation::new(&ground.inherited, &ground.place, &dir, &owner, boot)?;
+    let preparation = Preparation::new(&ground.inherited, &ground.place, &dir, &owner, spec)?;
     let launch = preparation.probe(&ask.argv, &log)?;
     // Its last words are those of this time.
     if let Err(error) = fs::remove_file(&log)

@@ -225,6 +225,10 @@ impl Provider for ProcessProvider {
         }
     }
 
+    fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {
+        self.ground.data.promote(slot, attempt.uuid);
+    }
+
     fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> Work<'a, Redacted> {
         let lease = lease.id.clone();
         let answer = beside(&self.ground, move |ground| {

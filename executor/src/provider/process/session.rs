@@ -146,9 +146,9 @@ impl Session<'_> {
             return Ok(started.handle());
         }
         self.reports.pass(SessionStage::StdoutStreaming);
-        let boot = &self.start.request.spec.boot;
+        let spec = &self.start.request.spec;
         let (inherited, place) = (&self.ground.inherited, &self.ground.place);
-        let preparation = Preparation::new(inherited, place, self.dir, self.owner, boot)?;
+        let preparation = Preparation::new(inherited, place, self.dir, self.owner, spec)?;
         // Prepared before anything runs, so that a missing program costs no verify command.
         let launch = preparation.workload(&self.start.request.spec, self.ctx.fence)?;
         let mark = self.dir.mark_starting()?;

@@ -1,0 +1,101 @@
+//! Finds placeholders in a text. The config reader and the providers share this parser, so that a file that validates
+//! also starts.
+//!
+//! A placeholder is a lower-case name in braces, such as `{slot}`, or `{port:NAME}`. Other braces (JSON, Go templates)
+//! and the shell's `${name}` are plain text. Placeholders stay in the spec as written, so that its revision does not
+//! depend on the machine.
+
+use std::ops::Range;
+
+/// The placeholders that every node can fill.
+const ALWAYS: [&str; 5] = ["slot", "group", "index", "attempt", "levelhead"];
+
+/// The name of the placeholder for the slot's data directory.
+pub const DATA: &str = "data";
+
+/// The name of the placeholder for the node's first port.
+pub const PORT: &str = "port";
+
+/// One placeholder in a text, known or not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Placeholder<'a> {
+    /// Its bytes in the text, with one pair of braces.
+    pub span: Range<usize>,
+    /// The text between the braces.
+    pub name: &'a str,
+    /// True if it has a second pair of braces, as in `{{name}}`.
+    pub doubled: bool,
+}
+
+impl<'a> Placeholder<'a> {
+    /// True if every node can fill it.
+    pub fn is_always_filled(&self) -> bool {
+        ALWAYS.contains(&self.name)
+    }
+
+    /// The `NAME` of `{port:NAME}`.
+    pub fn port_name(&self) -> Option<&'a str> {
+        self.name.strip_prefix("port:")
+    }
+
+    /// True if the name is one word. A port name such as `22/tcp` is not.
+    pub fn is_word(&self) -> bool {
+        let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | ':');
+        self.name.starts_with(|c: char| c.is_ascii_lowercase()) && self.name.chars().all(legal)
+    }
+}
+
+/// The placeholders of `text` in order.
+pub fn find(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
+    text.match_indices('{').filter_map(move |(open, _)| {
+        let (before, rest) = (text.get(..open)?, text.get(open + 1..)?);
+        let (name, rest) = rest.split_at(rest.find(['{', '}'])?);
+        let after = rest.strip_prefix('}')?;
+        let doubled = before.ends_with('{') && after.starts_with('}');
+        let found = Placeholder { span: open..open + name.len() + 2, name, doubled };
+        let is_named = found.is_word() || found.port_name().is_some();
+        (is_named && !before.ends_with('$')).then_some(found)
+    })
+}
+
+/// True if `text` asks for the node's first port. `{{port}}` does, and gives the port in braces.
+pub fn uses_port(text: &str) -> bool {
+    find(text).any(|found| found.name == PORT)
+}
+
+/// True if `text` asks for the slot's data directory.
+pub fn uses_data(text: &str) -> bool {
+    find(text).any(|found| found.name == DATA && !found.doubled)
+}
+
+/// The rest of a `workdir` that is in the data directory: empty for `{data}`, `/www` for `{data}/www`.
+pub fn below_data(workdir: &str) -> Option<&str> {
+    workdir.strip_prefix("{data}").filter(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(text: &str) -> Vec<&str> {
+        find(text).map(|found| found.name).collect()
+    }
+
+    #[test]
+    fn names_in_braces_are_placeholders() {
+        assert_eq!(names("--port={port}"), ["port"]);
+        assert_eq!(names("{levelhead}{port:http}{solt}"), ["levelhead", "port:http", "solt"]);
+        assert_eq!(names("listen({port: 80})"), ["port: 80"]);
+        let doubled: Vec<_> = find("é{{port}}").collect();
+        assert_eq!(doubled, [Placeholder { span: 3..9, name: "port", doubled: true }]);
+    }
+
+    #[test]
+    fn other_braces_and_shell_variables_are_text() {
+        let json = r#"{"a": {"b": 1}}"#;
+        for text in ["{}", "{ port }", json, "{port", "{a.b}", "}{", "${port}", "${port:-80}"] {
+            assert_eq!(names(text), [""; 0], "{text}");
+        }
+    }
+}
