@@ -43,7 +43,7 @@ impl BatteryOptions {
             shape: DesiredNodeShape::default(),
             stays: owned(&["sleep", "3600"]),
             fails: owned(&["false"]),
-            once: owned(&["mkdir", "conformance-once"]),
+            once: owned(&["mkdir", "conformance-once-{attempt}"]),
             bound: Duration::from_mins(1),
             grace: Duration::from_secs(2),
             fence: Fence::new(2),

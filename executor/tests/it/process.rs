@@ -30,6 +30,7 @@ async fn the_battery_passes_for_processes() {
     let report = run(Arc::clone(&ward.provider) as Arc<dyn Provider>, options).await;
     assert!(report.passed(), "{report}");
     assert!(!report.to_string().contains("skipped"), "{report}");
+    fs::remove_dir_all(ward.place.state_dir.join("data")).unwrap();
     until("nothing but the fence is left", || {
         let entries = fs::read_dir(&ward.place.state_dir).unwrap();
         entries.map(|entry| entry.unwrap().file_name()).eq(["fence"])
@@ -61,7 +62,7 @@ async fn everyone_who_notices_an_end_gets_its_status() {
     let ward = Ward::new();
     let node = ward.node(0, script("read line < go; exit 7"));
     let leased = ward.create(&node).await.unwrap();
-    let fifo = ward.dir(&node).join("go");
+    let fifo = ward.data(&node).join("go");
     rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, rustix::fs::Mode::RWXU).unwrap();
     let workload = ward.start(&node, &leased, 1).await.unwrap();
     let watches: Vec<_> = (0..8)
@@ -304,6 +305,7 @@ async fn the_last_output_of_a_failed_attempt_is_kept() {
     ward.destroy(&node, &leased).await.unwrap();
     assert_eq!(kept(&node).0, Vec::<std::path::PathBuf>::new(), "it was ended, and did not fail");
     ward.provider.close().await;
+    fs::remove_dir(ward.place.state_dir.join("data")).unwrap();
     let left = fs::read_dir(&ward.place.state_dir).unwrap().map(|entry| entry.unwrap().path());
     assert_eq!(left.filter(|path| path.is_dir()).count(), 0);
 }

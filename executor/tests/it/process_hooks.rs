@@ -75,7 +75,7 @@ async fn a_hook_runs_as_its_node_would() {
     let port = leased.endpoint.as_ref().unwrap().ports["http"];
     let dir = ward.dir(&node);
     let said = ward.wrote(&node, "hook-post-start.log").await;
-    let want = format!("hello web-0 post-start {port} {port} 1\n{}\n", dir.display());
+    let want = format!("hello web-0 post-start {port} {port} 1\n{}\n", ward.data(&node).display());
     assert_eq!(said, want);
     let logs = ProcessProvider::log_paths(&ward.place.state_dir, &node.slot);
     assert!(logs.contains(&dir.join("hook-post-start.log")), "{logs:?}");
@@ -106,7 +106,7 @@ async fn a_hook_that_cannot_start_was_not_begun() {
     let ward = Ward::new();
     let node = ward.node(0, stays());
     let (leased, _workload) = ward.up(&node).await;
-    fs::write(ward.dir(&node).join("tool"), "no program at all").unwrap();
+    fs::write(ward.data(&node).join("tool"), "no program at all").unwrap();
     let hook = Hook { argv: argv(&["./missing"]), timeout: Millis::new(5_000) };
     let run = HookRun {
         point: POINT,
@@ -177,7 +177,7 @@ async fn a_look_tells_how_far_a_hook_came() {
     assert_eq!(sight(&ward, &node).await, HookSight::Nothing);
     hook(&ward, &node, &leased, "echo once > once", 5_000).await.unwrap();
     assert_eq!(ward.wrote(&node, "once").await, "once\n");
-    assert!(!ward.dir(&node).join("twice").exists());
+    assert!(!ward.data(&node).join("twice").exists());
     ward.destroy(&node, &leased).await.unwrap();
 }
 

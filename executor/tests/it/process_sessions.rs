@@ -135,11 +135,11 @@ async fn a_repeated_start_never_runs_twice() {
     let (leased, first) = ward.up(&node).await;
     assert_eq!(ward.exited(&node).await.0, ExitStatus::Code(0));
     assert_eq!(ward.start(&node, &leased, 1).await.unwrap(), first);
-    assert_eq!(fs::read_to_string(ward.dir(&node).join("runs")).unwrap(), "ran\n");
+    assert_eq!(fs::read_to_string(ward.data(&node).join("runs")).unwrap(), "ran\n");
     let second = ward.start(&node, &leased, 2).await.unwrap();
     assert_ne!(second, first);
     assert_eq!(ward.exited(&node).await.0, ExitStatus::Code(0));
-    assert_eq!(fs::read_to_string(ward.dir(&node).join("runs")).unwrap(), "ran\nran\n");
+    assert_eq!(fs::read_to_string(ward.data(&node).join("runs")).unwrap(), "ran\nran\n");
 }
 
 /// The session of a workload that is gone cannot be closed as if it had joined.

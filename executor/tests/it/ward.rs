@@ -246,9 +246,17 @@ impl Ward {
         self.place.state_dir.join(format!("{}.{}", node.slot, node.attempt.ordinal))
     }
 
-    /// Waits until a file of the lease has some content, and returns it.
+    /// The working directory of the node, which is created here if the node has not started yet.
+    pub(crate) fn data(&self, node: &Node) -> PathBuf {
+        let dir = self.place.state_dir.join("data").join(node.slot.to_string());
+        fs::create_dir_all(&dir).unwrap();
+        dir
+    }
+
+    /// Waits until a log of the lease, or a file in the working directory, has some content, and returns it.
     pub(crate) async fn wrote(&self, node: &Node, file: &str) -> String {
-        let path = self.dir(node).join(file);
+        let dir = if file.contains(".log") { self.dir(node) } else { self.data(node) };
+        let path = dir.join(file);
         let mut text = String::new();
         until("the workload wrote its file", || {
             text = fs::read_to_string(&path).unwrap_or_default();
