@@ -67,8 +67,11 @@ impl Loop {
             Ok(mut planner) => {
                 // The answer goes to who asked; nobody here waits for it.
                 let shown = self.state.shown.clone();
-                self.dispatcher.images(planner.images.looks(), move |found| {
+                let warners = self.state.providers_with_warnings();
+                let looks = planner.images.looks();
+                self.dispatcher.images_and_warnings(looks, warners, move |found, warnings| {
                     drop(tokio::task::spawn_blocking(move || {
+                        planner.warnings = warnings;
                         let view = planner.images.found(found).and_then(|()| planner.view());
                         if let Ok(view) = &view {
                             shown.keep(view);

@@ -31,6 +31,7 @@ impl Published {
             node.slot.group.as_str() == subject || node.slot.to_string() == subject
         };
         let drifts = classify(&self.cluster, &self.shape, self.fence());
+        let warnings = self.warning_drift();
         let catalogue = Catalogue::of(&self.cluster, [self.shape.as_ref()]);
         let view = |node: NodeView| {
             let slot = &node.slot;
@@ -46,7 +47,9 @@ impl Published {
                 DriftSubject::Group(_) | DriftSubject::Provider(_) => false,
             };
             let drift = drifts.iter().filter(|drift| own(&drift.subject));
-            let drift = drift.map(DriftView::from).collect();
+            let subjects = [slot.to_string(), slot.group.to_string()];
+            let warnings = warnings.iter().filter(|warning| subjects.contains(&warning.subject));
+            let drift = drift.map(DriftView::from).chain(warnings.cloned()).collect();
             let text = print_slot(&self.cluster, &catalogue, self.shape.uuid, slot);
             let text = text.lines().map(str::to_owned).collect();
             let driven = self.driver.is_some();

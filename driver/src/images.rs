@@ -6,10 +6,11 @@ use executor::seam::{ImageAnswer, ImageAsk, ImageWant};
 use reconciler_core::{
     effect::FailureClass,
     id::{GroupId, ProviderName},
-    plan::ImageNeed,
+    plan::{ImageNeed, revisions_in_use},
 };
 
 use crate::{
+    looping::Loop,
     refusing::refuse,
     view::{Refusal, RefusalKind},
 };
@@ -82,6 +83,20 @@ impl Images {
 
     fn all(&self) -> impl Iterator<Item = (&ImageNeed, &ImageAnswer)> {
         self.needs.iter().zip(&self.answers)
+    }
+}
+
+impl Loop {
+    /// Tells the providers which revisions need their images, if that has changed.
+    pub(crate) fn retain_images(&mut self) {
+        let state = &self.state;
+        if !state.capabilities.values().any(|can| can.images) {
+            return;
+        }
+        let in_use = revisions_in_use(&state.cluster, &state.shape).collect();
+        if self.retained.as_ref() != Some(&in_use) {
+            self.dispatcher.retain_images(self.retained.insert(in_use));
+        }
     }
 }
 

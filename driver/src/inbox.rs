@@ -1,7 +1,7 @@
 //! Everything that can wake the driver, as one closed list.
 
-use executor::dispatch::Report;
-use reconciler_core::id::{LogicalNodeId, PlanHash};
+use executor::{dispatch::Report, seam::Warning};
+use reconciler_core::id::{LogicalNodeId, PlanHash, ProviderName};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -38,6 +38,8 @@ pub(crate) enum Wake {
     Ask(Ask),
     /// Images or secrets of what is to be confirmed were asked for.
     Checked(Box<Checked>),
+    /// The warnings of a provider changed.
+    Warnings(ProviderName, Vec<Warning>),
     /// The driver is to stop.
     Stop(StopReason),
 }

@@ -70,6 +70,7 @@ pub mod view;
 mod view_build;
 mod waiting;
 mod waking;
+mod warnings;
 mod watch_file;
 
 pub use agents::AgentPlace;

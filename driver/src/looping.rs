@@ -55,6 +55,10 @@ pub(crate) struct Loop {
     pub(crate) follow: Option<Follow>,
     pub(crate) listings: Listings,
     pub(crate) answers: Answers,
+    /// The latest warnings of the providers.
+    pub(crate) warnings: crate::warnings::Warnings,
+    /// The revisions whose images the providers were last told to retain.
+    pub(crate) retained: Option<std::collections::BTreeSet<reconciler_core::id::RevisionDigest>>,
     /// Least time between two passes, so that a person can watch the steps.
     pub(crate) pace: Duration,
     /// What came in and is not folded yet.

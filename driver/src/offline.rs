@@ -146,6 +146,7 @@ impl Offline {
             due: None,
             parallelism: state.parallelism,
             short: Arc::default(),
+            warnings: Arc::default(),
             under_way: false,
             proving: false,
             observed: false,
@@ -227,6 +228,9 @@ impl Offline {
             });
         }
         planner.images.found(found)?;
+        for provider in state.providers_with_warnings().iter().filter_map(|it| providers.get(it)) {
+            planner.warnings.extend(provider.warnings(options.uuid).await.unwrap_or_default());
+        }
         Ok(planner.view()?)
     }
 

@@ -7,7 +7,10 @@ use checkpoint::{
     record::{ShapeRow, UsedPlan},
     store::Commit,
 };
-use executor::{seam::Capabilities, secret::Secrets};
+use executor::{
+    seam::{Capabilities, Warning},
+    secret::Secrets,
+};
 use reconciler_core::{
     desired::ClusterShape,
     drift::{Drift, classify},
@@ -35,6 +38,7 @@ use crate::{
     source::Source,
     state::{Mode, State},
     view::{DriftView, Edit, PlanView, Refusal, RefusalKind},
+    warnings,
 };
 
 /// A plan that passed its confirmation.
@@ -83,6 +87,8 @@ pub(crate) struct Planner {
     is_judged: bool,
     /// The images that it needs; what is known of them is part of its hash.
     pub(crate) images: Images,
+    /// The warnings of the providers. They are shown as drift, and are not part of the hash.
+    pub(crate) warnings: Vec<Warning>,
 }
 
 impl Planner {
@@ -141,7 +147,8 @@ impl Planner {
     /// The plan as it is shown.
     fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
         let drift = classify(&self.cluster, &self.target, None);
-        let drift = drift.iter().map(DriftView::from).collect();
+        let warnings = warnings::as_drift(&self.warnings, &self.cluster, &self.target);
+        let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         view.bound.observed = observation_text(&self.cluster);
         // A recovery is worth carrying out also where no step follows.
@@ -176,6 +183,7 @@ impl State {
         }
         Ok(Planner {
             images: Images::new(needs),
+            warnings: Vec::new(),
             target,
             base: Arc::clone(&self.shape),
             cluster,

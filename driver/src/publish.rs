@@ -37,6 +37,8 @@ pub struct Published {
     pub(crate) parallelism: u32,
     /// Slots whose lease waits for something to become free, and for what.
     pub(crate) short: Arc<BTreeMap<LogicalNodeId, String>>,
+    /// The latest warnings of the providers.
+    pub(crate) warnings: crate::warnings::Warnings,
     /// True while something that was begun may still change what is known: a look, a report, a step.
     pub(crate) under_way: bool,
     /// True while what serves after a way back is still to be looked at.
@@ -152,6 +154,7 @@ impl State {
             due: self.next_due(),
             parallelism: self.parallelism,
             short: self.shortages(),
+            warnings: Arc::default(),
             under_way: true,
             proving: self.file_checks > 0 || !self.operations.to_be_seen().is_empty(),
             observed: false,

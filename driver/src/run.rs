@@ -85,6 +85,11 @@ impl Loop {
                 tracing::error!(%error, socket = %socket.display(), "the control socket is not served");
             }
         });
+        let warned = inbox.clone();
+        let warn = move |name, warnings| drop(warned.send(Wake::Warnings(name, warnings)));
+        for follower in self.dispatcher.follow_warnings(warn) {
+            beside.spawn(follower);
+        }
         if let Some(file) = self.follow.as_ref().map(|follow| follow.path.clone()) {
             drop(inbox.send(Wake::FileChanged));
             beside.spawn(async move {
@@ -189,6 +194,10 @@ impl Loop {
             Wake::Ask(ask) if self.listings.first_round_over() => self.answer(ask),
             Wake::Ask(ask) => self.early.push(ask),
             Wake::Checked(checked) => self.take_checked(*checked),
+            Wake::Warnings(provider, warnings) => {
+                Arc::make_mut(&mut self.warnings).insert(provider, warnings);
+                self.unpublished = true;
+            }
             Wake::Stop(reason) => self.stop = Some(reason),
         }
     }
@@ -361,11 +370,13 @@ impl Loop {
 
     /// Shows what is known now.
     pub(crate) fn publish(&mut self) {
+        self.retain_images();
         let applied = self.state.file_digest.as_deref();
         let file = self.follow.as_ref().map(|f| Arc::new(f.view(&self.state.shape, applied)));
         let now = self.now();
         self.state.totals.store = self.store.stats();
         let published = Published {
+            warnings: Arc::clone(&self.warnings),
             under_way: self.is_under_way(),
             observed: self.listings.first_round_over(),
             ..self.state.published(&self.driver, file.as_ref(), now)

@@ -255,6 +255,8 @@ pub fn start_on<E>(
         driver,
         follow: options.follow.map(|f| Follow::new(f.path, f.load, options.providers)),
         answers: Answers::default(),
+        warnings: Arc::default(),
+        retained: None,
         pace: options.pace,
         facts: Waiting::default(),
         agents: Agents::new(options.agents, options.paths.agents()),

@@ -52,7 +52,11 @@ impl Loop {
                 }
             }
             // An agent says anew to the next driver what this one has no time to write down.
-            Wake::Agent(_) | Wake::Committed | Wake::FileChanged | Wake::Stop(_) => {}
+            Wake::Agent(_)
+            | Wake::Committed
+            | Wake::FileChanged
+            | Wake::Warnings(..)
+            | Wake::Stop(_) => {}
         }
     }
 }

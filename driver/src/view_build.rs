@@ -80,7 +80,11 @@ fn run_view(published: &Published) -> RunView {
                 paused_until: provider.paused_until,
             })
             .collect(),
-        drift: classify(cluster, shape, published.fence()).iter().map(DriftView::from).collect(),
+        drift: classify(cluster, shape, published.fence())
+            .iter()
+            .map(DriftView::from)
+            .chain(published.warning_drift())
+            .collect(),
     }
 }
 

@@ -53,7 +53,9 @@ enum Next {
     Free,
     /// A sign that gives a value to the key before it, or words like any other.
     Sign,
-    /// The value that a key or a scheme announced.
+    /// The word after `Basic` or `Bearer`: credentials, unless the text only names the scheme.
+    Credentials,
+    /// The value that a key announced.
     Secret,
     /// The rest of a quoted value, up to this mark; `escaped` if the text around it is quoted itself.
     Quoted { mark: char, escaped: bool },
@@ -180,7 +182,8 @@ fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
         (rest, next) = match next {
             Next::Free => push_free(out, rest),
             Next::Sign => push_sign(out, rest),
-            Next::Secret => push_announced(out, rest),
+            Next::Credentials if ["auth", "authentication"].contains(&rest) => push_free(out, rest),
+            Next::Credentials | Next::Secret => push_announced(out, rest),
             Next::Quoted { mark, escaped } => match closing(rest, mark, escaped) {
                 Some(end) => (rest.get(end..).unwrap_or_default(), Next::Free),
                 None => ("", next),
@@ -198,7 +201,7 @@ fn push_free<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
         || (bare.starts_with("--") && !bare.contains(['=', ':']) && is_secret_key(bare))
     {
         out.push_str(word);
-        return whole(Next::Secret);
+        return whole(if is_scheme(bare) { Next::Credentials } else { Next::Secret });
     }
     let account = word.find("://").map(|at| at.saturating_add(3)).and_then(|from| {
         let host = word.get(from..)?.split('/').next()?;

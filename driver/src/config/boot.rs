@@ -83,9 +83,14 @@ pub(super) fn read(
     out: &mut Report,
 ) -> Boot {
     let boot = group.sub("boot", &keys::BOOT, out);
-    if group.raw("boot").is_some() {
+    // An image has a command of its own.
+    let is_empty = |value: &toml::Spanned<DeValue<'_>>| {
+        value.get_ref().as_array().is_some_and(|it| it.is_empty())
+    };
+    let uses_image_command = has_image && boot.raw("command").is_none_or(is_empty);
+    if !has_image && group.raw("boot").is_some() {
         boot.require("command", "name the program and its arguments: command = [\"…\"]", out);
-    } else {
+    } else if !has_image {
         group.require("boot", "add [group.NAME.boot] with a `command`", out);
     }
     let (ports, ports_sound) = ports(&boot, out);
@@ -97,7 +102,7 @@ pub(super) fn read(
             scope.check(text, out);
         }
     };
-    let command = command(&boot, out);
+    let command = if uses_image_command { Vec::new() } else { command(&boot, out) };
     check(&command, out);
     let (env, values) = env::read(&boot, out);
     check(&values, out);

@@ -86,8 +86,13 @@ fn one(
     let boot = boot::read(&section, shape.image.is_some(), capabilities, out);
     let (join, joined) = join(&section, capabilities, out);
     let declared = Declared::read(name, &section, out);
-    // An agent asks its workload by commands, whatever its provider can.
     let by_agent = join == JoinMode::Agent;
+    if by_agent && shape.image.is_some() && boot.spec.command.is_empty() {
+        let span = joined.clone().unwrap_or_else(|| section.span.clone());
+        let hint = "set `boot.command`; the agent replaces the image's ENTRYPOINT and CMD";
+        out.push(Diagnostic::new(span, "an agent needs a command to run").hint(hint));
+    }
+    // An agent asks its workload by commands, whatever its provider can.
     let asking = capabilities.map(|c| Capabilities { probes: c.probes || by_agent, ..c.clone() });
     let policy = policy::read(&section, &boot, asking.as_ref(), out);
     probes::check_join(joined, join, &policy.probes, out);

@@ -27,7 +27,11 @@ pub(super) fn check(
         let all = root.sub_free("group", "groups by name", &mut said);
         let section =
             all.raw(group.group.as_str()).map(|at| Section::free(at, "a group", &mut said));
-        let span = section.and_then(|section| section.raw(&problem.key).map(toml::Spanned::span));
+        let span = section.and_then(|section| {
+            let (table, key) = problem.key.split_once('.').unwrap_or((&problem.key, ""));
+            let value = section.raw(table)?;
+            Some(value.get_ref().get(key).unwrap_or(value).span())
+        });
         let message = format!("group `{}`: {}", group.group, problem.message);
         let found = Diagnostic::new(span.unwrap_or_else(|| root.span.clone()), message);
         out.push(match problem.hint {

@@ -1,11 +1,20 @@
 //! Asks providers about images, beside the effects: a pull that takes long keeps none of them waiting.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
+
+use reconciler_core::id::RevisionDigest;
 
 use super::run::Dispatcher;
 use crate::seam::{ImageAnswer, ImageAsk};
 
 impl Dispatcher {
+    /// Tells every provider which revisions still need their locked images.
+    pub fn retain_images(&self, in_use: &BTreeSet<RevisionDigest>) {
+        for ground in self.shared.grounds.values() {
+            ground.provider.retain_images(self.shared.run, in_use);
+        }
+    }
+
     /// Hands `then` an answer to each of `asks`, in their order; at once if there are none.
     pub fn images(
         &self,

@@ -16,6 +16,7 @@ mod report;
 mod room;
 mod run;
 mod shared;
+mod warnings;
 
 pub use preflights::Now;
 pub use probe::Probing;

@@ -103,6 +103,11 @@ pub trait ProviderFactory: Send + Sync {
         Vec::new()
     }
 
+    /// The address of the backend and the setting that chose it, or the reason why there is none. `doctor` shows it.
+    fn address(&self, _options: &ProviderOptions, _place: &ProviderPlace) -> Option<String> {
+        None
+    }
+
     /// Fits `options` to the nodes of the battery, and its command `once`, which succeeds once as a hook of a node.
     fn fit_to_battery(&self, _options: &mut ProviderOptions, _once: &mut Vec<String>) {}
 

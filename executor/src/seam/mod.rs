@@ -9,6 +9,7 @@ mod preflight;
 mod probe;
 mod provider;
 mod session;
+mod warning;
 
 pub use context::EffectContext;
 pub use data::{DataStore, SlotData};
@@ -22,3 +23,4 @@ pub use preflight::Preflight;
 pub use probe::ProbeAsk;
 pub use provider::{Capabilities, Exit, Fencing, Leased, Provider, Rate, Work};
 pub use session::{SessionObservation, SessionSink, StartRequest};
+pub use warning::Warning;

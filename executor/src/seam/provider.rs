@@ -1,22 +1,24 @@
 //! `Provider`: the lease side (`create`, `lookup`, `list`, `inspect`, `destroy`) and the bootstrap side
 //! (`start`, `cancel`, `complete`, `watch`) of one kind of ground.
 
-use std::{future::Future, pin::Pin, time::Duration};
+use std::{collections::BTreeSet, future::Future, pin::Pin, sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Listing, Look, NodeRequest,
     },
-    id::{AttemptId, Fence, LogicalNodeId, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
     observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
     redact::Redacted,
 };
+use tokio::sync::Notify;
 
 use super::{
     context::EffectContext,
     image::{ImageAnswer, ImageAsk},
     probe::ProbeAsk,
     session::{SessionSink, StartRequest},
+    warning::Warning,
 };
 
 /// Work under way; dropping it cancels the waiting, never the effect.
@@ -134,6 +136,21 @@ pub trait Provider: Send + Sync {
     /// Finds or locks the image of a revision within a bound of its own; knows none where it keeps no images itself.
     fn image<'a>(&'a self, _ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
         Box::pin(std::future::ready(Ok(None)))
+    }
+
+    /// Reports the revisions whose locked images must stay available. The images of other revisions may be released.
+    ///
+    /// Returns at once, and is called within the runtime. `close` finishes any work that this begins.
+    fn retain_images(&self, _run: Uuid, _in_use: &BTreeSet<RevisionDigest>) {}
+
+    /// The current warnings about the nodes of `run`; `None` if they cannot be determined within a few seconds.
+    fn warnings(&self, _run: Uuid) -> Work<'_, Option<Vec<Warning>>> {
+        Box::pin(std::future::ready(Some(Vec::new())))
+    }
+
+    /// Gets `notify_one` whenever the warnings may have changed; `None` if the provider has no warnings.
+    fn warnings_stale(&self) -> Option<Arc<Notify>> {
+        None
     }
 
     /// Allocates a lease for an attempt without running anything.

@@ -296,6 +296,11 @@ impl GroupState {
         self.share(revision).map_or(0, |share| share.records)
     }
 
+    /// The revisions that its records implement.
+    pub(crate) fn present_revisions(&self) -> impl Iterator<Item = RevisionDigest> {
+        self.tally.shares().iter().filter(|share| share.records > 0).map(|share| share.revision)
+    }
+
     /// How many nodes of `revision` are ready.
     pub fn ready_at(&self, revision: RevisionDigest) -> u32 {
         self.share(revision).map_or(0, |share| share.get(Count::Ready))

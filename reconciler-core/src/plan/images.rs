@@ -31,7 +31,7 @@ pub fn image_needs(
         let grows = before.is_none_or(|before| before.count < group.count);
         (replaces || grows).then(|| ImageNeed {
             group: Arc::clone(group),
-            is_in_use: is_in_use(observed, base, group.revision),
+            is_in_use: revisions_in_use(observed, base).any(|used| used == group.revision),
             replaces,
         })
     };
@@ -40,9 +40,13 @@ pub fn image_needs(
     wanted.filter_map(need).collect()
 }
 
-fn is_in_use(observed: &ClusterState, live: &ClusterShape, revision: RevisionDigest) -> bool {
-    let mut priors = observed.rollouts().filter_map(|(_, rollout)| rollout.prior.as_ref());
-    live.groups().any(|group| group.count > 0 && group.revision == revision)
-        || observed.groups().any(|(_, group)| group.at_revision(revision) > 0)
-        || priors.any(|prior| prior.revision == revision)
+/// The revisions that are wanted, have nodes, or are the rollback target of an update. May repeat a revision.
+pub fn revisions_in_use<'a>(
+    observed: &'a ClusterState,
+    live: &'a ClusterShape,
+) -> impl Iterator<Item = RevisionDigest> + 'a {
+    let wanted = live.groups().filter(|group| group.count > 0).map(|group| group.revision);
+    let present = observed.groups().flat_map(|(_, group)| group.present_revisions());
+    let priors = observed.rollouts().filter_map(|(_, rollout)| rollout.prior.as_ref());
+    wanted.chain(present).chain(priors.map(|prior| prior.revision))
 }

@@ -24,7 +24,7 @@ pub use change::{Change, ChangeKind};
 pub use graph::GraphError;
 pub use guard::{Breach, Demanded, judge};
 pub use header::{PlanHeader, PlanInput, Scope, capability_digest, observation_text};
-pub use images::{ImageNeed, image_needs};
+pub use images::{ImageNeed, image_needs, revisions_in_use};
 pub use impact::Impact;
 pub use key::StepKey;
 pub use lifecycle::LifecyclePlan;

@@ -44,6 +44,14 @@ fn takes_writes(dir: &Path) -> io::Result<()> {
     if is_full { Err(Errno::NOSPC.into()) } else { Ok(()) }
 }
 
+/// The backend that the provider `name` connects to, if it has one.
+fn address(context: &Context, name: &ProviderName) -> Option<String> {
+    let decl = context.loaded.providers.get(name)?;
+    let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
+    let place = ProviderPlace { state_dir, base_dir, secrets: Secrets::default() };
+    context.catalogue.get(&decl.kind)?.address(&decl.options, &place)
+}
+
 fn surroundings(context: &Context) -> Outcome {
     let dir = context.paths.dir();
     check_modes(&context.paths).map_err(StartError::Journal)?;
@@ -56,7 +64,13 @@ fn surroundings(context: &Context) -> Outcome {
             .loaded
             .providers
             .iter()
-            .map(|(name, decl)| serde_json::json!({"name": name, "kind": decl.kind}))
+            .map(|(name, decl)| {
+                let mut provider = serde_json::json!({"name": name, "kind": decl.kind});
+                if let Some(address) = address(context, name) {
+                    provider["address"] = address.into();
+                }
+                provider
+            })
             .collect();
         out::json(&serde_json::json!({
             "file": context.file,
@@ -80,7 +94,8 @@ fn surroundings(context: &Context) -> Outcome {
     ));
     out::line(format!("driver    {}", if driven { "runs" } else { "none runs" }));
     for (name, decl) in &context.loaded.providers {
-        out::line(format!("provider  {name} of kind {}", decl.kind));
+        let address = address(context, name).map(|it| format!(": {it}")).unwrap_or_default();
+        out::line(format!("provider  {name} of kind {}{address}", decl.kind));
     }
     out::line(
         context

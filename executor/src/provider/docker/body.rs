@@ -1,8 +1,9 @@
 //! What the engine is asked to make: the container of a node, and those of what runs beside it.
 //!
 //! A container gets the environment that its spec declares, its identity (`LEVELHEAD_RUN`, `_SLOT`, `_ATTEMPT`,
-//! `_ORDINAL`), `PORT` if it has exactly one, and nothing of the driver's own. The spec's command is the whole command:
-//! an entrypoint of the image stands in front of it only where the options keep it. No shell is involved.
+//! `_ORDINAL`), `PORT` if it has exactly one, and nothing of the driver's own. The spec's command replaces the image's
+//! `ENTRYPOINT` and `CMD`, or only `CMD` with the option `entrypoint`. Without a command, both are used. No shell is
+//! involved.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,7 +12,7 @@ use bollard::models::{
     NetworkingConfig, PortBinding, RestartPolicy, RestartPolicyNameEnum,
 };
 use reconciler_core::{
-    desired::{DesiredNodeShape, HookPoint, JoinMode},
+    desired::{DesiredNodeShape, HookPoint, JoinMode, StopSignal, StopTarget},
     id::IdempotencyKey,
 };
 
@@ -30,6 +31,9 @@ const HOSTNAME_MAX: usize = 63;
 /// Networks that the engine makes itself; they know no names of their members.
 const NAMELESS: [&str; 4] = ["bridge", "default", "host", "none"];
 
+/// Makes the engine's init process (tini) forward signals to the command's process group.
+const SIGNAL_GROUP: &str = "TINI_KILL_PROCESS_GROUP=1";
+
 /// What runs beside a node.
 #[derive(Clone, Debug)]
 pub(super) struct Beside<'a> {
@@ -45,6 +49,7 @@ impl Blueprint<'_> {
         let mut labels = self.labels(Role::Node)?;
         labels.insert(labels::KEY.to_owned(), key.to_string());
         let mut body = self.base(&self.request.spec.boot.command, labels, None)?;
+        self.apply_settings(&mut body);
         if self.request.spec.join == JoinMode::Agent {
             wrap::by_agent(self, &mut body)?;
         }
@@ -62,6 +67,21 @@ impl Blueprint<'_> {
             host.network_mode = network.map(ToOwned::to_owned);
         }
         Ok(body)
+    }
+
+    /// Applies the settings that concern the workload alone, and not hooks or verify commands.
+    fn apply_settings(&self, body: &mut ContainerCreateBody) {
+        if self.request.spec.join == JoinMode::Agent {
+            // The agent stops on SIGTERM, and applies the settings to its workload itself.
+            body.stop_signal = Some(StopSignal::TERM.to_string());
+            return;
+        }
+        let settings = self.request.spec.settings();
+        body.stop_signal = settings.stop_signal.map(|signal| signal.to_string());
+        body.open_stdin = settings.open_stdin.then_some(true);
+        if settings.stop_target == Some(StopTarget::Group) {
+            body.env.get_or_insert_default().push(SIGNAL_GROUP.to_owned());
+        }
     }
 
     /// A container beside the node, for one verify command or hook.
@@ -116,24 +136,25 @@ impl Blueprint<'_> {
         let boot = &request.spec.boot;
         let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
         let argv = argv.iter().map(|text| values.fill(text)).collect::<Result<Vec<_>, _>>()?;
-        if argv.first().is_none_or(String::is_empty) {
+        let is_node = labels.get(labels::ROLE).is_some_and(|role| role == Role::Node.as_str());
+        if argv.first().map_or(!is_node, String::is_empty) {
             return Err(Problem::Invalid("the command is empty".to_owned()));
         }
         // The image's entrypoint belongs to the workload, and to nothing that runs beside it.
-        let keep = options.entrypoint
-            && labels.get(labels::ROLE).is_some_and(|role| role == Role::Node.as_str());
+        let keep = options.entrypoint && is_node;
         let (entrypoint, cmd) = match argv.split_first() {
-            Some((program, rest)) if !keep => (Some(vec![program.clone()]), rest.to_vec()),
-            Some(_) | None => (None, argv),
+            Some((program, rest)) if !keep => (Some(vec![program.clone()]), Some(rest.to_vec())),
+            Some(_) => (None, Some(argv)),
+            None => (None, None),
         };
         let volumes = labels::of_attempt(request, &self.ground.name, self.fence);
         Ok(ContainerCreateBody {
             image: Some(self.image.to_owned()),
             entrypoint,
-            cmd: Some(cmd),
+            cmd,
             env: Some(self.env(&values, &inside, hook)?),
             working_dir: boot.workdir.clone(),
-            user: options.user.clone(),
+            user: request.spec.settings().user.or_else(|| options.user.clone()),
             labels: Some(labels),
             host_config: Some(HostConfig {
                 // Levelhead is the supervisor: an engine that restarts by itself would work against it.

@@ -52,7 +52,8 @@ pub(super) async fn make(
     name: String,
     limit: Instant,
 ) -> Result<String, Problem> {
-    let options = CreateContainerOptions { name: Some(name), ..Default::default() };
+    let platform = ground.options.platform.clone().unwrap_or_default();
+    let options = CreateContainerOptions { name: Some(name), platform };
     let make =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
     Ok(ground.engine.ask(limit, make).await?.id)

@@ -7,7 +7,7 @@ use reconciler_core::{desired::RunNodeGroupSpec, redact::Redacted};
 use super::{
     engine::Engine,
     ground::Ground,
-    host::{Host, Surroundings},
+    host::{self, CliEnv},
     misfit, options, output,
     provider::{DockerProvider, capabilities},
 };
@@ -40,8 +40,18 @@ impl ProviderFactory for DockerFactory {
         loopback: bool,
     ) -> Vec<OptionProblem> {
         let (options, _told_before) = options::read(options);
-        let agent = misfit::agent(&options, group, loopback);
-        agent.into_iter().chain(misfit::fixed_port(&options, group)).collect()
+        let problems = [
+            misfit::agent(&options, group, loopback),
+            misfit::fixed_port(&options, group),
+            misfit::unreachable_probe(&options, group),
+            misfit::stop_target(&options, group),
+        ];
+        problems.into_iter().flatten().collect()
+    }
+
+    fn address(&self, options: &ProviderOptions, place: &ProviderPlace) -> Option<String> {
+        let resolved = host::resolve(&options::read(options).0, place, &CliEnv::read());
+        Some(resolved.map_or_else(|why| why, |(host, source)| format!("{host} ({source})")))
     }
 
     fn claims(&self, options: &ProviderOptions, group: &RunNodeGroupSpec) -> Vec<String> {
@@ -82,9 +92,8 @@ fn ground(options: &ProviderOptions, place: &ProviderPlace) -> Result<Ground, Bu
         let told = problems.iter().map(|problem| format!("{}: {}", problem.key, problem.message));
         return Err(BuildError::Options(told.collect::<Vec<_>>().join("; ")));
     }
-    let (host, tls) = (options.host.as_deref(), options.tls.as_ref());
-    let host = Host::chosen(host, tls, &place.base_dir, &Surroundings::read());
-    let engine = Engine::new(host.map_err(BuildError::Options)?);
+    let (host, _) = host::resolve(&options, place, &CliEnv::read()).map_err(BuildError::Options)?;
+    let engine = Engine::new(host);
     // The place of a provider is called like it; two of one run on one engine are told apart by that.
     let name = place.state_dir.file_name().and_then(OsStr::to_str).unwrap_or_default();
     Ok(Ground::new(engine, options, name.to_owned(), place.clone()))

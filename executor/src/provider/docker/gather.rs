@@ -68,8 +68,13 @@ impl Ground {
 fn of(attempt: Uuid, found: &[ContainerSummary]) -> Result<Vec<Listed>, EngineError> {
     let attempt = attempt.to_string();
     let label = |one: &ContainerSummary, name| one.labels.as_ref()?.get(name).cloned();
-    let is_asked_for = |one: &ContainerSummary| label(one, labels::RUN).is_some();
-    if !found.iter().all(is_asked_for) {
+    // An entry without labels is somebody else's if it has a name, and the name does not mention the attempt.
+    let has_labels = |one: &ContainerSummary| label(one, labels::RUN).is_some();
+    let may_be_ours = |one: &ContainerSummary| {
+        one.names.as_ref().is_none_or(|names| names.iter().any(|name| name.contains(&attempt)))
+    };
+    let is_garbage = !found.is_empty() && !found.iter().any(has_labels);
+    if is_garbage || found.iter().any(|one| !has_labels(one) && may_be_ours(one)) {
         let why = "it lists a container without the label that was asked for".to_owned();
         return Err(EngineError::Broken(why));
     }

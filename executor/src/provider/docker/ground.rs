@@ -2,24 +2,22 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
 };
 
-use bollard::{
-    models::{ContainerInspectResponse, ContainerSummary},
-    query_parameters::ListContainersOptions,
-};
+use bollard::models::{ContainerInspectResponse, ContainerSummary};
 use reconciler_core::{
     desired::ProbeKind,
     id::{Fence, IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, Handle, LeaseFacts, LeaseId},
 };
+use tokio::sync::Notify;
 
 use super::{
     batch::Gathering,
     engine::Engine,
-    images::Images,
+    images::{Images, Pins},
     kept::KeptFence,
     labels::{self, Labels, Mark},
     lone::{Lone, Made},
@@ -46,6 +44,9 @@ pub(super) struct Ground {
     pub(super) name: String,
     pub(super) place: ProviderPlace,
     pub(super) images: Images,
+    pub(super) pins: Pins,
+    /// Notified when the warnings may have changed.
+    pub(super) warnings_stale: Arc<Notify>,
     pub(super) fence: KeptFence,
     pub(super) lone: Lone,
     pub(super) ports: Ports,
@@ -78,6 +79,8 @@ pub(super) struct Listed {
     /// True if something runs in it, also while that is paused.
     pub(super) runs: bool,
     pub(super) paused: bool,
+    /// True if the engine reports a state that is not understood, so something may run in it.
+    pub(super) is_unclear: bool,
 }
 
 impl Ground {
@@ -87,7 +90,7 @@ impl Ground {
         name: String,
         place: ProviderPlace,
     ) -> Self {
-        let images = Images::new(place.state_dir.clone(), options.pull);
+        let images = Images::new(place.state_dir.clone(), &options);
         let (ports, wakes) = (Ports::default(), Wakes::default());
         Self {
             engine,
@@ -95,6 +98,8 @@ impl Ground {
             name,
             place,
             images,
+            pins: Pins::default(),
+            warnings_stale: Arc::default(),
             fence: KeptFence::default(),
             ports,
             wakes,
@@ -116,23 +121,21 @@ impl Ground {
         id: &str,
         limit: Instant,
     ) -> Result<Option<Container>, EngineError> {
-        let name = id.to_owned();
-        let look =
-            |client: bollard::Docker| async move { client.inspect_container(&name, None).await };
-        match self.engine.ask(limit, look).await {
+        match self.engine.inspect_container(id, limit).await {
             Ok(found) => Container::of(found).map(Some),
             Err(error) if error.is_absence() => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// Lists every container, also of what ended, that carries these labels.
+    /// Lists every container, also of what ended, that carries these labels. Malformed entries are left out.
     pub(super) async fn list<const N: usize>(
         &self,
         wanted: [(&str, String); N],
         limit: Instant,
     ) -> Result<Vec<Listed>, EngineError> {
-        self.summaries(wanted, limit).await?.into_iter().map(Listed::of).collect()
+        let all = self.summaries(wanted, limit).await?;
+        Ok(all.into_iter().filter_map(|one| Listed::of(one).ok()).collect())
     }
 
     /// The same as the engine tells it.
@@ -141,14 +144,7 @@ impl Ground {
         wanted: [(&str, String); N],
         limit: Instant,
     ) -> Result<Vec<ContainerSummary>, EngineError> {
-        let options = ListContainersOptions {
-            all: true,
-            filters: Some(labels::filter(wanted)),
-            ..ListContainersOptions::default()
-        };
-        let list =
-            |client: bollard::Docker| async move { client.list_containers(Some(options)).await };
-        self.engine.ask(limit, list).await
+        self.engine.list_containers(&serde_json::json!(labels::filter(wanted)), limit).await
     }
 
     /// What an attempt's container says of itself, if it is ours to touch.
@@ -163,7 +159,7 @@ impl Ground {
         let outside = ports.iter().map(|(name, pair)| (name.clone(), pair.outside));
         Endpoint {
             host: self.engine.host.reached_at(self.options.publish).into(),
-            ports: std::sync::Arc::new(outside.collect()),
+            ports: Arc::new(outside.collect()),
         }
     }
 
@@ -241,7 +237,15 @@ impl Container {
 impl Listed {
     /// One that is taken to run: an engine stops what has ended or is paused as well.
     pub(super) fn unseen(id: &str, Made { name, labels, .. }: Made) -> Self {
-        Self { id: id.to_owned(), name, created: 0, labels, runs: true, paused: false }
+        Self {
+            id: id.to_owned(),
+            name,
+            created: 0,
+            labels,
+            runs: true,
+            paused: false,
+            is_unclear: false,
+        }
     }
 
     pub(super) fn of(found: ContainerSummary) -> Result<Self, EngineError> {
@@ -262,6 +266,7 @@ impl Listed {
             labels: found.labels.unwrap_or_default(),
             runs,
             paused: matches!(found.state, Some(State::PAUSED)),
+            is_unclear: found.state.is_none(),
         })
     }
 

@@ -13,6 +13,14 @@ use reconciler_core::id::Fence;
 use super::problem::Problem;
 use crate::seam::FENCE_FILE;
 
+/// Marks a state directory whose first container was made by a version that follows docker contexts.
+const CONTEXTS_MARKER: &str = "follows-docker-context";
+
+/// True if the containers of the provider in `dir` were first made by a version that ignored docker contexts.
+pub(super) fn predates_contexts(dir: &Path) -> bool {
+    dir.join(FENCE_FILE).exists() && !dir.join(CONTEXTS_MARKER).exists()
+}
+
 /// The highest fence that is known to be on disk: a journal that is put back has to begin above it (C16).
 #[derive(Debug, Default)]
 pub(super) struct KeptFence(Mutex<Fence>);
@@ -27,7 +35,9 @@ impl KeptFence {
         let path = dir.join(FENCE_FILE);
         let is_as_high = |text: String| text.trim().parse().is_ok_and(|n| Fence::new(n) >= fence);
         if !fs::read_to_string(&path).is_ok_and(is_as_high) {
-            replace(dir, FENCE_FILE, fence.get().to_string().as_bytes()).map_err(|error| {
+            let marked = if path.exists() { Ok(()) } else { replace(dir, CONTEXTS_MARKER, b"") };
+            let text = fence.get().to_string();
+            marked.and_then(|()| replace(dir, FENCE_FILE, text.as_bytes())).map_err(|error| {
                 Problem::Away(format!("cannot keep the fence in {}: {error}", path.display()))
             })?;
         }

@@ -42,7 +42,8 @@ pub(super) async fn create(
     let name = labels::node_name(&request.slot, request.attempt.uuid);
     let body = blueprint.node(ctx.key).map_err(|problem| problem.failure())?;
     let lone = body.labels.clone().filter(|_| request.spec.boot.verify.is_empty());
-    let options = CreateContainerOptions { name: Some(name.clone()), ..Default::default() };
+    let platform = ground.options.platform.clone().unwrap_or_default();
+    let options = CreateContainerOptions { name: Some(name.clone()), platform };
     let ask =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
     match ground.engine.ask(ctx.deadline, ask).await {
@@ -56,7 +57,7 @@ pub(super) async fn create(
             let (lease, endpoint) = (lease(&made.id, ctx.fence, mounts), ground.endpoint(&ports));
             Ok(Leased { lease, endpoint: Some(endpoint) })
         }
-        Err(error) if error.is_conflict() => {
+        Err(error) if error.is_name_in_use() => {
             ground.ports.free(&ports);
             adopt(ground, ctx, &blueprint, &name).await.map_err(|problem| problem.failure())
         }
@@ -78,6 +79,12 @@ async fn unmade(
     request: &NodeRequest,
     (name, error): (&str, EngineError),
 ) -> Problem {
+    if error.words().to_ascii_lowercase().contains("no command") {
+        let image = request.spec.shape.image.as_deref().unwrap_or_default();
+        return Problem::Invalid(format!(
+            "image {image} has no ENTRYPOINT or CMD; set `boot.command`"
+        ));
+    }
     if error.is_own_failure()
         && let Ok(None) = ground.inspect(name, ctx.deadline).await
     {
@@ -105,6 +112,7 @@ async fn prepare(
         let taken = marks.iter().flat_map(|mark| mark.ports.values().map(|pair| pair.outside));
         ground.ports.note(taken);
     }
+    sweep::create_volumes(ground, ctx, request).await?;
     let here = ground.engine.host.is_here();
     let ports = ground.ports.reserve(&names, request.attempt.uuid, &ground.options, here)?;
     let inside = ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
@@ -119,8 +127,8 @@ fn refused(error: EngineError, request: &NodeRequest) -> Problem {
     }
     let image = request.spec.shape.image.as_deref().unwrap_or_default();
     Problem::Invalid(format!(
-        "the engine has lost what {image} was when its revision was made first ({}); load it again, or name \
-         another image",
+        "the engine has lost what {image} was when its revision was made first ({}). Load it again, or change \
+         the group (a label is enough) to run what {image} names now",
         error.words()
     ))
 }

@@ -97,18 +97,29 @@ pub(super) async fn list(ground: &Ground, run: Uuid) -> Listing {
     let both = async {
         let volumes = sweep::volumes_of_run(ground, run, limit).await?;
         let ours = [(labels::RUN, run.to_string()), (labels::PROVIDER, ground.name.clone())];
-        Ok((volumes, ground.list(ours, limit).await?))
+        Ok((volumes, ground.summaries(ours, limit).await?))
     };
     let both: Result<_, EngineError> = both.await;
-    let (volumes, all) = match both {
+    let (volumes, entries) = match both {
         Ok(both) => both,
         Err(error) => return Listing::Unknown(Redacted::new(&error.to_string())),
     };
+    ground.warnings_stale.notify_one();
+    let (mut all, mut bad) = (Vec::with_capacity(entries.len()), Vec::new());
+    for entry in entries {
+        match Listed::of(entry) {
+            Ok(one) => all.push(one),
+            Err(error) => bad.push(error.to_string()),
+        }
+    }
     let running: BTreeSet<&str> =
         all.iter().filter(|one| one.runs).map(|one| one.id.as_str()).collect();
     ground.lone.keep(&all.iter().map(|one| one.id.as_str()).collect());
     ground.wakes.wake_others(&running);
-    let (mut owned, mut bad) = (Vec::with_capacity(all.len()), Vec::new());
+    if all.is_empty() && !bad.is_empty() {
+        return Listing::Unknown(Redacted::new(&bad.join("; ")));
+    }
+    let mut owned = Vec::with_capacity(all.len());
     for one in all.iter().filter(|one| !one.is(Role::Verify) && !one.is(Role::Hook)) {
         match Mark::read(&one.labels) {
             Ok(mark) => owned.push(OwnedLease {

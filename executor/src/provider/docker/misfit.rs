@@ -1,8 +1,11 @@
 //! Groups that can never come up under the options of their provider.
 
-use reconciler_core::desired::{JoinMode, RunNodeGroupSpec};
+use reconciler_core::desired::{JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
 
-use super::options::Options;
+use super::{
+    host::{self, CliEnv},
+    options::Options,
+};
 use crate::seam::OptionProblem;
 
 /// The loopback address of a container is its own.
@@ -31,6 +34,41 @@ pub(super) fn fixed_port(options: &Options, group: &RunNodeGroupSpec) -> Option<
         key: "count".to_owned(),
         message: format!("{most} nodes at once cannot share the fixed port {port}"),
         hint: Some(hint.to_owned()),
+    })
+}
+
+/// The driver cannot probe a port that a remote engine publishes on its own loopback address.
+pub(super) fn unreachable_probe(
+    options: &Options,
+    group: &RunNodeGroupSpec,
+) -> Option<OptionProblem> {
+    let mut probes = group.policy.probes.declared();
+    let (kind, _) = probes.find(|(_, probe)| !matches!(probe.check, ProbeCheck::Exec { .. }))?;
+    let host = host::explicit(options, &CliEnv::read())?;
+    // An agent runs the probes inside its container.
+    (group.spec.join != JoinMode::Agent && options.publishes_out_of_reach(&host)).then(|| {
+        OptionProblem {
+            key: "provider".to_owned(),
+            message: format!(
+                "its {} probe cannot reach ports that the remote engine {host} publishes on {}",
+                kind.as_str(),
+                options.publish
+            ),
+            hint: Some(
+                "set the provider's `publish` to an address that this machine can reach, such as \"0.0.0.0\""
+                    .to_owned(),
+            ),
+        }
+    })
+}
+
+/// The engine signals only process 1 of a container, so an init process has to pass the signal on to a group.
+pub(super) fn stop_target(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
+    let is_group = group.spec.settings().stop_target == Some(StopTarget::Group);
+    (is_group && !options.init && group.spec.join != JoinMode::Agent).then(|| OptionProblem {
+        key: "boot.stop_target".to_owned(),
+        message: "stop_target = \"group\" needs an init process in the container".to_owned(),
+        hint: Some("add init = true to the provider, or remove `stop_target`".to_owned()),
     })
 }
 

@@ -40,6 +40,7 @@ mod tail;
 mod volumes;
 mod wake;
 mod wakes;
+mod warnings;
 mod wrap;
 
 pub use factory::DockerFactory;

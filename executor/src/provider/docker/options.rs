@@ -8,17 +8,19 @@ use std::{
 use serde_json::Value;
 
 use super::{
-    host::{self, TlsFiles},
+    host::{self, Host, TlsFiles},
+    images::Platform,
     port_rule::{self, PortRule},
     reader::{Reader, is_plain},
     volumes::{self, Bind, Volume},
 };
 use crate::seam::{OptionProblem, ProviderOptions};
 
-const KEYS: [&str; 18] = [
+const KEYS: [&str; 19] = [
     "host",
     "tls",
     "pull",
+    "platform",
     "publish",
     "port_range",
     "ports",
@@ -61,6 +63,8 @@ pub(super) struct Options {
     pub(super) host: Option<String>,
     pub(super) tls: Option<TlsFiles>,
     pub(super) pull: Pull,
+    /// A platform whose images the engine runs by emulation, such as `linux/amd64`.
+    pub(super) platform: Option<String>,
     /// The address of the engine's machine on which ports are published.
     pub(super) publish: IpAddr,
     /// The first and the last port that may be given to a node.
@@ -90,6 +94,11 @@ impl Options {
     pub(super) fn is_on_host(&self) -> bool {
         self.networks.first().is_some_and(|name| name == "host")
     }
+
+    /// True if `host` is another machine, and publishes ports on its own loopback address.
+    pub(super) fn publishes_out_of_reach(&self, host: &Host) -> bool {
+        host.is_remote() && self.publish.is_loopback() && !self.is_on_host()
+    }
 }
 
 /// Reads `options`; what is wrong is left at its default and told.
@@ -99,6 +108,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         host: host::read(&mut reader),
         tls: host::read_tls(&mut reader),
         pull: pull(&mut reader),
+        platform: platform(&mut reader),
         publish: publish(&mut reader),
         port_range: port_range(&mut reader),
         ports: port_rule::read(&mut reader),
@@ -139,6 +149,15 @@ fn pull(reader: &mut Reader<'_>) -> Pull {
             Pull::Never
         }
     }
+}
+
+fn platform(reader: &mut Reader<'_>) -> Option<String> {
+    let hint = "such as platform = \"linux/amd64\"";
+    let platform = reader.text("platform", hint)?;
+    if Platform::parse(&platform).is_none() {
+        reader.wrong("platform", "it must be OS/ARCH or OS/ARCH/VARIANT", hint);
+    }
+    Some(platform)
 }
 
 fn publish(reader: &mut Reader<'_>) -> IpAddr {

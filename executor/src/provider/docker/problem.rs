@@ -45,6 +45,11 @@ impl EngineError {
         matches!(self, Self::Refused { status: 409, .. })
     }
 
+    /// True if a container has the name already. Podman reports this as status 500.
+    pub(super) fn is_name_in_use(&self) -> bool {
+        self.is_conflict() || (self.is_own_failure() && self.words().contains("already in use"))
+    }
+
     /// True if the engine itself says that it failed; who stands before it says so in other ways (502 to 504).
     pub(super) const fn is_own_failure(&self) -> bool {
         matches!(self, Self::Refused { status: 500, .. })

@@ -1,26 +1,22 @@
 //! `DockerProvider`: each call of the seam, handed to the part that does it.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{EffectFailure, HookRun, Listing, Look, NodeRequest},
-    id::{AttemptId, LogicalNodeId, Uuid},
+    id::{AttemptId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
     redact::Redacted,
 };
+use tokio::sync::Notify;
 
 use super::{
-    ground::Ground,
-    hook, lease, look, mounts, probe,
-    problem::Problem,
-    session,
-    state::started_of,
-    tail::tail,
-    wake::{self},
+    ground::Ground, hook, lease, look, mounts, probe, problem::Problem, session, state::started_of,
+    tail::tail, wake, warnings,
 };
 use crate::seam::{
     Capabilities, EffectContext, Exit, Fencing, ImageAnswer, ImageAsk, Leased, ProbeAsk, Provider,
-    SessionSink, StartRequest, Work,
+    SessionSink, StartRequest, Warning, Work,
 };
 
 /// How often an engine is listed without any other reason; its events tell the rest.
@@ -62,6 +58,12 @@ impl DockerProvider {
         let capabilities = Capabilities { mounts: mounts::told(&ground.options), ..capabilities() };
         Self { ground: Arc::new(ground), capabilities }
     }
+
+    /// Updates the tags of locked images in the background.
+    fn update_pins(&self) {
+        let ground = Arc::clone(&self.ground);
+        tokio::spawn(async move { ground.pins.update(&ground).await });
+    }
 }
 
 impl Provider for DockerProvider {
@@ -72,6 +74,19 @@ impl Provider for DockerProvider {
     fn image<'a>(&'a self, ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
         let answer = self.ground.images.answer(&self.ground.engine, ask);
         Box::pin(async move { answer.await.map_err(|problem| problem.failure()) })
+    }
+
+    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
+        self.ground.pins.want(run, in_use.clone());
+        self.update_pins();
+    }
+
+    fn warnings(&self, run: Uuid) -> Work<'_, Option<Vec<Warning>>> {
+        Box::pin(async move { warnings::collect(&self.ground, run).await.ok() })
+    }
+
+    fn warnings_stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.ground.warnings_stale))
     }
 
     fn create_lease<'a>(
@@ -101,6 +116,8 @@ impl Provider for DockerProvider {
     }
 
     fn list_owned(&self, run: Uuid) -> Work<'_, Listing> {
+        // This retries a failed update, and covers an image that the first node of its revision locked.
+        self.update_pins();
         Box::pin(look::list(&self.ground, run))
     }
 
@@ -179,6 +196,6 @@ impl Provider for DockerProvider {
 
     fn close(&self) -> Work<'_, ()> {
         self.ground.wakes.close();
-        Box::pin(std::future::ready(()))
+        Box::pin(self.ground.pins.update(&self.ground))
     }
 }

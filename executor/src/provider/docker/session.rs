@@ -205,7 +205,7 @@ async fn cancel_any(
 ) -> Result<(), Problem> {
     let all = ours(ground, ctx, lease).await?;
     // What an earlier driver left running beside the node ends first, and is given no grace.
-    for one in all.iter().filter(|one| one.runs) {
+    for one in all.iter().filter(|one| one.runs || one.is_unclear) {
         if one.is(Role::Node) {
             let hush = ground.wakes.hush(&one.id);
             stop(ground, ctx, one, grace).await?;

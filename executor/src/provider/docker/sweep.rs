@@ -4,14 +4,37 @@
 
 use std::{collections::BTreeSet, time::Instant};
 
-use bollard::query_parameters::{ListVolumesOptions, RemoveContainerOptions, RemoveVolumeOptions};
-use reconciler_core::id::Uuid;
+use bollard::{
+    models::VolumeCreateRequest,
+    query_parameters::{ListVolumesOptions, RemoveContainerOptions, RemoveVolumeOptions},
+};
+use reconciler_core::{effect::NodeRequest, id::Uuid};
 
 use super::{
     ground::{Ground, Listed},
     labels::{self, Role},
+    mounts::volume_name,
     problem::{EngineError, Problem},
 };
+use crate::seam::EffectContext;
+
+/// Creates the volumes of an attempt with their labels. Podman drops labels that come with a mount.
+pub(super) async fn create_volumes(
+    ground: &Ground,
+    ctx: &EffectContext,
+    request: &NodeRequest,
+) -> Result<(), Problem> {
+    for volume in ground.options.volumes.iter().filter(|volume| !volume.keep) {
+        let volume = VolumeCreateRequest {
+            name: Some(volume_name(volume, request.attempt.uuid)),
+            labels: Some(labels::of_attempt(request, &ground.name, ctx.fence)),
+            ..VolumeCreateRequest::default()
+        };
+        let create = |client: bollard::Docker| async move { client.create_volume(volume).await };
+        ground.engine.ask(ctx.deadline, create).await?;
+    }
+    Ok(())
+}
 
 /// Removes the volumes that were made for an attempt.
 pub(super) async fn volumes_of(
@@ -21,7 +44,12 @@ pub(super) async fn volumes_of(
     limit: Instant,
 ) -> Result<(), Problem> {
     let labels = [(labels::RUN, run.to_string()), (labels::ATTEMPT, attempt.to_string())];
-    for (name, _) in volumes(ground, labels, limit).await? {
+    let mut names: BTreeSet<String> =
+        volumes(ground, labels, limit).await?.into_iter().map(|(name, _)| name).collect();
+    // A volume that Podman created for a mount has no labels, but its name contains the attempt.
+    let declared = ground.options.volumes.iter().filter(|volume| !volume.keep);
+    names.extend(declared.map(|volume| volume_name(volume, attempt)));
+    for name in names {
         remove_volume(ground, name, limit).await?;
     }
     Ok(())

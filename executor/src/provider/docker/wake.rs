@@ -21,6 +21,9 @@ use crate::seam::Exit;
 /// Pauses between two tries to hear the events: the first, and the longest.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 
+/// The event for a change of a container's health. Its action continues with the new status.
+const HEALTH_EVENT: &str = "health_status";
+
 /// A wait that is over when it is dropped.
 struct Waiting {
     ground: Arc<Ground>,
@@ -151,8 +154,10 @@ async fn hear_once(ground: &Ground) -> Result<(), EngineError> {
     let now = ground.engine.ask(Ground::soon(), now).await?.system_time.unwrap_or_default();
     let since = seconds(&now)
         .ok_or_else(|| EngineError::Broken(format!("its clock says `{now}`, which is no time")))?;
-    let filters = [("type", "container"), ("event", "die"), ("label", labels::RUN)];
-    let filters = filters.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
+    let filters: [(&str, &[&str]); 3] =
+        [("type", &["container"]), ("event", &["die", HEALTH_EVENT]), ("label", &[labels::RUN])];
+    let owned = |values: &[&str]| values.iter().copied().map(str::to_owned).collect();
+    let filters = filters.map(|(name, values)| (name.to_owned(), owned(values)));
     let filters = Some(HashMap::from(filters));
     let options = EventsOptions { since: Some(since), until: None, filters };
     let client = ground.engine.client().await?;
@@ -160,8 +165,12 @@ async fn hear_once(ground: &Ground) -> Result<(), EngineError> {
     // What happened before that moment is seen by looking.
     ground.wakes.wake_all();
     while let Some(event) = events.next().await {
-        if let Some(id) = event.map_err(EngineError::from)?.actor.and_then(|actor| actor.id) {
+        let event = event.map_err(EngineError::from)?;
+        let Some(id) = event.actor.and_then(|actor| actor.id) else { continue };
+        if !event.action.is_some_and(|action| action.starts_with(HEALTH_EVENT)) {
             ground.wakes.told_of(&id);
+        } else if ground.wakes.is_watched(&id) {
+            ground.warnings_stale.notify_one();
         }
     }
     Ok(())

@@ -129,6 +129,11 @@ impl Wakes {
         self.all().quiet.contains(id)
     }
 
+    /// True if somebody waits for the end of `id`.
+    pub(super) fn is_watched(&self, id: &str) -> bool {
+        self.all().waiting.contains_key(id)
+    }
+
     /// Ends the stream of events.
     pub(super) fn close(&self) {
         if let Some(listener) = self.lock_listener().take() {

@@ -9,7 +9,11 @@ mod door;
 pub(crate) mod engine;
 mod liar;
 mod mapping;
+#[cfg(test)]
+mod mock;
 mod options;
+#[cfg(test)]
+mod other_engines;
 mod probes;
 #[cfg(test)]
 mod pull;

@@ -62,9 +62,8 @@ async fn an_image_that_cannot_be_pulled_is_told_and_nothing_is_made() {
     let test = "an_image_that_cannot_be_pulled_is_told_and_nothing_is_made";
     let Some((mut rig, registry)) = pulling(test).await else { return };
     rig.spec.shape.image = Some(registry.missing());
-    // Engines differ in what they call this: a refusal, or a failure of their own.
     let missing = rig.create().await.unwrap_err();
-    told(&missing, &[FailureClass::Invalid, FailureClass::Unavailable], "manifest unknown");
+    told(&missing, &[FailureClass::Invalid], "manifest unknown");
     rig.spec.shape.image = Some(registry.image());
     drop(registry);
     told(&rig.create().await.unwrap_err(), &[FailureClass::Unavailable], "connection refused");

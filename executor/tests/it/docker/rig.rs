@@ -28,7 +28,10 @@ use reconciler_core::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::engine::{IMAGE, containers, engine, remove};
+use super::{
+    engine::{IMAGE, containers, engine, remove},
+    mock::Mock,
+};
 
 pub(crate) const FENCE: Fence = Fence::new(5);
 /// How long anything may take on a busy machine.
@@ -67,7 +70,17 @@ fn rustix_random(bytes: &mut [u8]) {
 impl Rig {
     /// A rig for the law called `test`; `None` where there is no engine.
     pub(crate) async fn new(test: &str, more: &[(&str, Value)]) -> Option<Self> {
-        let docker = engine(test).await?;
+        Some(Self::on(engine(test).await?, more))
+    }
+
+    /// A rig on a mock engine.
+    pub(crate) fn mocked(mock: &Mock, more: &[(&str, Value)]) -> Self {
+        let host = mock.host();
+        let docker = Docker::connect_with_host(host.1.as_str().unwrap()).unwrap();
+        Self::on(docker, &[more, &[host]].concat())
+    }
+
+    fn on(docker: Docker, more: &[(&str, Value)]) -> Self {
         let home = TempDir::new().unwrap();
         let place = ProviderPlace {
             state_dir: home.path().join("box"),
@@ -85,7 +98,7 @@ impl Rig {
             join: JoinMode::None,
         };
         let slot = "web-0".parse().unwrap();
-        Some(Self { docker, provider, run: fresh_run(), slot, spec, place, _home: home })
+        Self { docker, provider, run: fresh_run(), slot, spec, place, _home: home }
     }
 
     /// The same provider in another process: it remembers nothing.

@@ -10,7 +10,7 @@ use bollard::{
     Docker,
     exec::{CreateExecOptions, StartExecOptions},
     models::{ContainerSummary, ContainerSummaryStateEnum as State},
-    query_parameters::ListNetworksOptions,
+    query_parameters::{ListImagesOptions, ListNetworksOptions, RemoveImageOptions},
 };
 use reconciler_core::id::{AttemptId, AttemptOrdinal, Generation};
 use tokio::runtime::Runtime;
@@ -137,10 +137,30 @@ impl Fleet {
         format!("levelhead-{slot}-{}", attempt.uuid)
     }
 
+    /// The tags that keep the locked images of the run, each with its image id.
+    pub(crate) fn pins(&self) -> BTreeMap<String, String> {
+        let repo = format!("levelhead-locked/{}/", self.world.uuid());
+        let filters = Some(HashMap::from([("reference".to_owned(), vec![format!("{repo}*")])]));
+        let options = ListImagesOptions { filters, ..ListImagesOptions::default() };
+        let mut pins = BTreeMap::new();
+        for image in self.ask(self.docker.list_images(Some(options))).unwrap() {
+            let tags = image.repo_tags.into_iter().filter(|tag| tag.starts_with(&repo));
+            pins.extend(tags.map(|tag| (tag, image.id.clone())));
+        }
+        pins
+    }
+
+    /// Removes a tag, and its image if that has no other.
+    pub(crate) fn untag(&self, name: &str) {
+        self.ask(self.docker.remove_image(name, None::<RemoveImageOptions>, None)).unwrap();
+    }
+
     /// Nothing of the run is left at the engine: no container, however it ended, no volume and no network.
     pub(crate) fn is_bare(&self) {
         assert_eq!(self.nodes(), BTreeMap::new());
         assert_eq!(self.ask(volumes(&self.docker, self.world.uuid())), [""; 0]);
+        // A running driver removes them in the background.
+        until("the tags of locked images are gone", || self.pins().is_empty().then_some(()));
         let ours = vec![format!("levelhead.run={}", self.world.uuid())];
         let filters = Some(HashMap::from([("label".to_owned(), ours)]));
         let networks = self.docker.list_networks(Some(ListNetworksOptions { filters }));
@@ -163,5 +183,6 @@ impl Drop for Fleet {
         for found in self.ask(containers(&self.docker, self.world.uuid())) {
             self.ask(remove(&self.docker, &found.id.unwrap()));
         }
+        self.pins().keys().for_each(|tag| self.untag(tag));
     }
 }

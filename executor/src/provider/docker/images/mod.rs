@@ -3,6 +3,10 @@
 //! A tag can come to mean another image. What was confirmed is therefore remembered, so that a replacement a week later
 //! runs that too; where nothing is, the next node looks it up.
 
+mod pins;
+mod platform;
+mod pull;
+
 use std::{
     collections::BTreeMap,
     fs, io,
@@ -11,16 +15,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bollard::query_parameters::CreateImageOptions;
-use futures_util::StreamExt as _;
+use bollard::models::ImageInspect;
 use reconciler_core::id::RevisionDigest;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
+pub(super) use self::{pins::Pins, platform::Platform};
 use super::{
     engine::Engine,
     kept::replace,
-    options::Pull,
+    options::{Options, Pull},
     problem::{EngineError, Problem},
 };
 use crate::{
@@ -53,14 +57,17 @@ type Locks = BTreeMap<String, Lock>;
 pub(super) struct Images {
     dir: PathBuf,
     pull: Pull,
+    /// The option `platform`.
+    platform: Option<String>,
     locks: Mutex<Option<Locks>>,
     /// By revision: whose turn it is to find its image. A pull that takes long keeps no other revision waiting (P4).
     turns: Mutex<BTreeMap<String, Arc<Turn<()>>>>,
 }
 
 impl Images {
-    pub(super) fn new(dir: PathBuf, pull: Pull) -> Self {
-        Self { dir, pull, locks: Mutex::default(), turns: Mutex::default() }
+    pub(super) fn new(dir: PathBuf, options: &Options) -> Self {
+        let (pull, platform) = (options.pull, options.platform.clone());
+        Self { dir, pull, platform, locks: Mutex::default(), turns: Mutex::default() }
     }
 
     /// Does what a plan wants of an image.
@@ -95,15 +102,23 @@ impl Images {
         image: &str,
         lock: Option<String>,
     ) -> Result<Option<String>, Problem> {
-        match id_of(engine, lock.as_deref().unwrap_or(image), Instant::now() + LOOK).await {
+        let limit = Instant::now() + LOOK;
+        match inspect(engine, lock.as_deref().unwrap_or(image), limit).await {
             Err(error) if error.is_absence() => match (lock, self.pull) {
                 (Some(id), _) => Err(Problem::Invalid(format!(
-                    "the engine has lost {id}, which {image} is locked to: load it again, or name another image"
+                    "the engine has lost {id}, which {image} is locked to. Load it again, or change the group (a label is enough) to run what {image} names now"
                 ))),
                 (None, Pull::Never) => Err(missing(image)),
                 (None, Pull::Missing) => Ok(None),
             },
-            found => Ok(found?),
+            Err(error) => Err(error.into()),
+            Ok(found) => {
+                // A locked image was accepted before, and its nodes must stay repairable.
+                if lock.is_none() {
+                    self.check_platform(image, &found, engine.platform(limit).await?)?;
+                }
+                Ok(found.id)
+            }
         }
     }
 
@@ -174,15 +189,35 @@ impl Images {
     }
 
     async fn found(&self, engine: &Engine, image: &str, limit: Instant) -> Result<String, Problem> {
-        let id = match id_of(engine, image, limit).await {
+        let found = match inspect(engine, image, limit).await {
             Err(error) if error.is_absence() && self.pull == Pull::Missing => {
-                pulled(engine, image, limit).await?;
-                id_of(engine, image, limit).await?
+                pull::pull(engine, image, self.platform.as_deref(), limit).await?;
+                inspect(engine, image, limit).await?
             }
             Err(error) if error.is_absence() => return Err(missing(image)),
             found => found?,
         };
-        id.ok_or_else(|| EngineError::Broken(format!("image {image} has no id")).into())
+        self.check_platform(image, &found, engine.platform(limit).await?)?;
+        found.id.ok_or_else(|| EngineError::Broken(format!("image {image} has no id")).into())
+    }
+
+    /// Refuses an image that the engine runs neither natively nor, by the option `platform`, in an emulator.
+    fn check_platform(
+        &self,
+        image: &str,
+        found: &ImageInspect,
+        native: Option<Platform>,
+    ) -> Result<(), Problem> {
+        let built_for = Platform::new(found.os.as_deref(), found.architecture.as_deref());
+        let (Some(built_for), Some(native)) = (built_for, native) else { return Ok(()) };
+        let emulated = self.platform.as_deref().and_then(Platform::parse);
+        if native.runs(&built_for) || emulated.is_some_and(|it| it.runs(&built_for)) {
+            return Ok(());
+        }
+        Err(Problem::Invalid(format!(
+            "image {image} is built for {built_for}, but the engine's architecture is {native}. Use an image for \
+             {native}, or set platform = \"{built_for}\" on the provider if the engine can emulate it"
+        )))
     }
 
     fn broken(&self, error: &io::Error) -> Problem {
@@ -200,45 +235,13 @@ fn missing(image: &str) -> Problem {
     ))
 }
 
-async fn id_of(
+/// Inspects an image by its name or id.
+pub(super) async fn inspect(
     engine: &Engine,
     image: &str,
     limit: Instant,
-) -> Result<Option<String>, EngineError> {
-    let name = image.to_owned();
-    let look = |client: bollard::Docker| async move { client.inspect_image(&name).await };
-    Ok(engine.ask(limit, look).await?.id)
-}
-
-/// Has the engine fetch an image; one that it cannot have is a definite failure.
-async fn pulled(engine: &Engine, image: &str, limit: Instant) -> Result<(), Problem> {
-    let (name, tag) = match image.rsplit_once(':') {
-        Some((name, tag)) if !tag.contains('/') && !image.contains('@') => (name, Some(tag)),
-        _ if image.contains('@') => (image, None),
-        _ => (image, Some("latest")),
-    };
-    let options = CreateImageOptions {
-        from_image: Some(name.to_owned()),
-        tag: tag.map(ToOwned::to_owned),
-        ..CreateImageOptions::default()
-    };
-    let pull = |client: bollard::Docker| async move {
-        let mut progress = std::pin::pin!(client.create_image(Some(options), None, None));
-        while let Some(step) = progress.next().await {
-            step?;
-        }
-        Ok(())
-    };
-    // Nothing was made of the node yet, so whatever broke is no doubt about it.
-    engine.ask(limit, pull).await.map_err(|error| {
-        let text = format!("image {image} cannot be pulled: {}", error.words());
-        match &error {
-            EngineError::Late | EngineError::Unreachable(_) => Problem::Engine(error),
-            EngineError::Refused { status: 400..500, .. } => Problem::Invalid(text),
-            // A registry that is away comes back.
-            EngineError::Refused { .. } | EngineError::Broken(_) => Problem::Away(text),
-        }
-    })
+) -> Result<ImageInspect, EngineError> {
+    engine.ask(limit, |client| async move { client.inspect_image(image).await }).await
 }
 
 fn read(dir: &Path) -> io::Result<Locks> {

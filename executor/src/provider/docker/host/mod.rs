@@ -1,18 +1,24 @@
-//! Which engine a provider speaks to, and how: the option `host`, `DOCKER_HOST`, or the socket of this machine.
+//! Chooses the engine of a provider: the option `host`, `DOCKER_HOST`, the current docker context, or the local socket.
+
+mod cli;
 
 use std::{
+    fmt,
     net::IpAddr,
     path::{Path, PathBuf},
 };
 
-use bollard::{ClientVersion, Docker, errors::Error};
+pub(super) use self::cli::CliEnv;
+use self::cli::Endpoint;
+use super::{
+    kept,
+    options::Options,
+    reader::{Reader, is_plain},
+};
+use crate::seam::ProviderPlace;
 
-use super::reader::{Reader, is_plain};
-
-/// The socket of an engine of this machine.
+/// The socket of the local engine.
 const SOCKET: &str = "unix:///var/run/docker.sock";
-/// The client's own bound for one answer; effects have a shorter one of their own, pulls may need all of it.
-const ANSWER_SECS: u64 = 3_600;
 
 /// The files that prove who both ends are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,65 +93,70 @@ fn address(text: &str) -> Result<Address<'_>, String> {
     }
 }
 
-/// What the environment says of an engine.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Surroundings {
-    /// `DOCKER_HOST`.
-    pub(super) host: Option<String>,
-    /// `DOCKER_CERT_PATH`.
-    pub(super) certs: Option<PathBuf>,
+/// The engine of a provider, and the setting that chose it.
+pub(super) fn resolve(
+    options: &Options,
+    place: &ProviderPlace,
+    env: &CliEnv,
+) -> Result<(Host, String), String> {
+    let local = |source| Endpoint { address: SOCKET.to_owned(), tls: None, source };
+    let endpoint = match (named(options, env), env.context_name()) {
+        (Some(endpoint), _) => endpoint,
+        (None, None) => local("the default".to_owned()),
+        // Following the context now would abandon the containers that were made on the local engine.
+        (None, Some(name)) if kept::predates_contexts(&place.state_dir) => local(format!(
+            "the default; this run was started by a version that ignored docker contexts, so `{}` is not used",
+            name.escape_debug()
+        )),
+        (None, Some(name)) => env.context(&name)?,
+    };
+    Ok((Host::of(&endpoint, options.tls.as_ref(), &place.base_dir)?, endpoint.source))
 }
 
-impl Surroundings {
-    /// As they are now.
-    pub(super) fn read() -> Self {
-        let host = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
-        let certs = std::env::var_os("DOCKER_CERT_PATH").map(PathBuf::from);
-        Self { host, certs }
-    }
+/// The engine that the option `host` or `DOCKER_HOST` names, if it is valid.
+pub(super) fn explicit(options: &Options, env: &CliEnv) -> Option<Host> {
+    Host::of(&named(options, env)?, options.tls.as_ref(), Path::new("")).ok()
+}
+
+fn named(options: &Options, env: &CliEnv) -> Option<Endpoint> {
+    let option = |address| Endpoint { address, tls: None, source: "the option `host`".to_owned() };
+    options.host.clone().map(option).or_else(|| env.host())
 }
 
 impl Host {
-    /// The engine that options and surroundings name; relative paths of files start at `base_dir`.
-    pub(super) fn chosen(
-        host: Option<&str>,
-        tls: Option<&TlsFiles>,
-        base_dir: &Path,
-        surroundings: &Surroundings,
-    ) -> Result<Self, String> {
-        let named = host.or(surroundings.host.as_deref()).unwrap_or(SOCKET);
-        let rest = match address(named).map_err(|why| format!("{named}: {why}"))? {
-            Address::Unix => return Ok(Self::Unix(named.to_owned())),
-            Address::Tcp(rest) => rest.to_owned(),
+    /// `tls` overrides the endpoint's own files. Relative paths start at `base_dir`.
+    fn of(endpoint: &Endpoint, tls: Option<&TlsFiles>, base_dir: &Path) -> Result<Self, String> {
+        let Endpoint { address: named, source, .. } = endpoint;
+        let invalid = |why| format!("{named} (from {source}): {why}; set the provider's `host`");
+        let rest = match address(named).map_err(invalid)? {
+            Address::Unix => return Ok(Self::Unix(named.clone())),
+            Address::Tcp(rest) => rest,
         };
-        let of_surroundings = || {
-            let dir = surroundings.certs.as_ref().filter(|_| host.is_none())?;
-            let file = |name| dir.join(name);
-            Some(TlsFiles { ca: file("ca.pem"), cert: file("cert.pem"), key: file("key.pem") })
-        };
-        match tls.cloned().or_else(of_surroundings) {
+        match tls.or(endpoint.tls.as_ref()) {
             Some(files) => {
                 let at = |path: &PathBuf| base_dir.join(path);
                 let files =
                     TlsFiles { ca: at(&files.ca), cert: at(&files.cert), key: at(&files.key) };
                 Ok(Self::Tls(format!("tcp://{rest}"), files))
             }
-            None if is_loopback(&rest) => Ok(Self::Plain(format!("tcp://{rest}"))),
+            None if is_loopback(rest) => Ok(Self::Plain(format!("tcp://{rest}"))),
             None => Err(format!(
-                "tcp://{rest} without TLS would hand the machine to anybody on the way; add `tls`"
+                "tcp://{rest} (from {source}) is on another machine and needs TLS; add `tls` to the provider"
             )),
         }
     }
 
-    /// A client that speaks `version`; nothing is sent by this.
-    pub(super) fn connect(&self, version: &ClientVersion) -> Result<Docker, Error> {
+    /// `HOST:PORT`, unless this is a Unix socket.
+    pub(super) fn authority(&self) -> Option<&str> {
         match self {
-            Self::Unix(path) => Docker::connect_with_unix(path, ANSWER_SECS, version),
-            Self::Plain(address) => Docker::connect_with_http(address, ANSWER_SECS, version),
-            Self::Tls(address, TlsFiles { ca, cert, key }) => {
-                Docker::connect_with_ssl(address, key, cert, ca, ANSWER_SECS, version)
-            }
+            Self::Unix(_) => None,
+            Self::Plain(address) | Self::Tls(address, _) => address.strip_prefix("tcp://"),
         }
+    }
+
+    /// True if the address names another machine.
+    pub(super) fn is_remote(&self) -> bool {
+        self.authority().is_some_and(|authority| !is_loopback(authority))
     }
 
     /// True if ports of the engine's machine are ports of this one.
@@ -156,10 +167,8 @@ impl Host {
     /// By which name what is published on `publish` is reached from here.
     pub(super) fn reached_at(&self, publish: IpAddr) -> String {
         match self {
-            Self::Plain(address) | Self::Tls(address, _) => {
-                let rest = address.trim_start_matches("tcp://");
-                let host = rest.rsplit_once(':').map_or(rest, |(host, _)| host);
-                host.trim_matches(|c| c == '[' || c == ']').to_owned()
+            Self::Plain(_) | Self::Tls(..) => {
+                host_name(self.authority().unwrap_or_default()).to_owned()
             }
             Self::Unix(_) if publish.is_unspecified() && publish.is_ipv6() => "::1".to_owned(),
             Self::Unix(_) if publish.is_unspecified() => "127.0.0.1".to_owned(),
@@ -168,9 +177,21 @@ impl Host {
     }
 }
 
-fn is_loopback(rest: &str) -> bool {
-    let host = rest.rsplit_once(':').map_or(rest, |(host, _)| host);
-    let host = host.trim_matches(|c| c == '[' || c == ']');
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Unix(address) | Self::Plain(address) | Self::Tls(address, _)) = self;
+        f.write_str(address)
+    }
+}
+
+/// The host of `HOST:PORT`, without the brackets of an IPv6 address.
+pub(super) fn host_name(authority: &str) -> &str {
+    let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+    host.trim_matches(['[', ']'])
+}
+
+fn is_loopback(authority: &str) -> bool {
+    let host = host_name(authority);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
@@ -180,8 +201,12 @@ mod tests {
 
     fn chosen(host: Option<&str>, env: Option<&str>, tls: bool) -> Result<Host, String> {
         let files = TlsFiles { ca: "ca".into(), cert: "cert".into(), key: "/k/key".into() };
-        let surroundings = Surroundings { host: env.map(String::from), certs: None };
-        Host::chosen(host, tls.then_some(&files), Path::new("/base"), &surroundings)
+        let (mut options, _) = super::super::options::read(&crate::seam::ProviderOptions::new());
+        (options.host, options.tls) = (host.map(String::from), tls.then_some(files));
+        let (state_dir, base_dir) = ("/state".into(), "/base".into());
+        let place =
+            ProviderPlace { state_dir, base_dir, secrets: crate::secret::Secrets::default() };
+        resolve(&options, &place, &CliEnv::with_host(env)).map(|(host, _)| host)
     }
 
     /// R97: the option goes before the environment, and that before the socket of this machine.
