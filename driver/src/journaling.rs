@@ -48,6 +48,9 @@ impl State {
         }
         let settled = self.cluster.take_settled();
         commit.steps.extend(settled.into_iter().map(|s| step_write(s, now)));
+        for notice in std::mem::take(&mut self.notices) {
+            self.tell(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
+        }
         let notes = self.cluster.take_notes();
         tally.failures += notes.iter().filter(|note| note.what.is_failure()).count();
         commit.events.reserve(notes.len());

@@ -118,7 +118,10 @@ impl Loop {
     /// Turns a report into a fact.
     pub(crate) fn take_report(&mut self, report: Report) {
         let (trigger, fact) = match report {
-            Report::Effect(report) => ("effect", Fact::Reported(report)),
+            Report::Effect(report) => {
+                self.state.notices.extend(self.dispatcher.take_notices());
+                ("effect", Fact::Reported(report))
+            }
             Report::Session { slot, attempt, session, observation } => {
                 if let Some(line) = &observation.line {
                     tracing::info!(%slot, stage = ?observation.stage, "{line}");

@@ -52,6 +52,15 @@ pub(crate) struct Given {
     pub(crate) mode: Mode,
 }
 
+const fn counters(recovered: &Recovered) -> Counters {
+    Counters {
+        pass: recovered.last_pass,
+        operation: recovered.next_operation,
+        step: recovered.next_step,
+        serial: recovered.serial,
+    }
+}
+
 impl State {
     /// Takes back what the journal holds; with `doubt`, whatever was on its way has an unknown outcome now.
     pub(crate) fn resume(given: Given, recovered: Recovered, doubt: bool, now: Timestamp) -> Self {
@@ -60,6 +69,7 @@ impl State {
         let shape = recovered.shape.as_ref().map(|row| Arc::new(row.shape.redigested()));
         let shape = shape.unwrap_or_else(|| Arc::new(ClusterShape::empty(given.run, given.uuid)));
         let handed = handed_over(&recovered);
+        let counters = counters(&recovered);
         let holds = holds(&recovered, &handed, now);
         // What such a hold was made from may be readable again once its steps go on; the hold stays until it is ended.
         let unwritten_holds = holds.iter().filter(|(_, hold)| hold.code.is_of_operation());
@@ -81,12 +91,7 @@ impl State {
             file_checks: 0,
             fence: recovered.fence,
             plan_fence: given.plan_fence,
-            counters: Counters {
-                pass: recovered.last_pass,
-                operation: recovered.next_operation,
-                step: recovered.next_step,
-                serial: recovered.serial,
-            },
+            counters,
             operations: Operations::restore(open, unread(&recovered.unreadable), &handed),
             work: Slots::default(),
             queued: BTreeMap::new(),
@@ -105,6 +110,7 @@ impl State {
             mode: given.mode,
             unwritten: BTreeSet::new(),
             unwritten_holds,
+            notices: Vec::new(),
             looks: Vec::new(),
             taken_back: false,
         };

@@ -103,6 +103,8 @@ pub(crate) struct State {
     pub(crate) unwritten: BTreeSet<LogicalNodeId>,
     /// Groups whose hold was made from what is in the journal, and is not in it yet.
     pub(crate) unwritten_holds: BTreeSet<GroupId>,
+    /// Events from the dispatcher that the next pass writes to the journal.
+    pub(crate) notices: Vec<executor::dispatch::Notice>,
     /// Attempts that a proof of restored health wants looked at.
     pub(crate) looks: Vec<(LogicalNodeId, AttemptId)>,
     /// True once an operation was taken back: what was refused meanwhile may be asked again.

@@ -10,6 +10,7 @@ pub mod conformance;
 pub mod dispatch;
 pub mod output;
 mod probe;
+mod program;
 pub mod provider;
 pub mod seam;
 pub mod secret;

@@ -8,6 +8,7 @@ mod images;
 mod job;
 mod lane;
 mod look;
+mod notice;
 mod observe;
 mod perform;
 mod preflights;
@@ -18,6 +19,7 @@ mod run;
 mod shared;
 mod warnings;
 
+pub use notice::Notice;
 pub use preflights::Now;
 pub use probe::Probing;
 pub use report::{Report, ReportSink};

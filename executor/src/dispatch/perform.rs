@@ -1,6 +1,9 @@
 //! One effect from its permit to its report: fence, preflights, call, normalised outcome, look (D7, D8, D11).
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use reconciler_core::{
     effect::{
@@ -15,10 +18,14 @@ use super::{
     deadline::{Finish, TIMEOUT_MAX, within},
     ground::Ground,
     look::{LOOK_TIMEOUT, seen},
+    notice::Notice,
     report::{Report, ReportSink},
     shared::Shared,
 };
-use crate::seam::{EffectContext, Provider, SessionSink, StartRequest};
+use crate::{
+    provider::lock::locked,
+    seam::{EffectContext, Provider, SessionSink, StartRequest, Stopped},
+};
 
 /// Performs `intent`: what became of it, and what a look showed where one was called for.
 pub(super) async fn perform(
@@ -88,7 +95,8 @@ async fn effect(shared: &Shared, ground: &Ground, intent: Arc<Intent>) -> Effect
         deadline: (tokio::time::Instant::now() + timeout).into_std(),
     };
     let provider = Arc::clone(&ground.provider);
-    let work = async move { call(provider.as_ref(), &ctx, &intent.action, report).await };
+    let notices = Arc::clone(&shared.notices);
+    let work = async move { call(provider.as_ref(), &ctx, &intent.action, report, &notices).await };
     match within(timeout, work).await {
         Finish::Done(result) => result,
         Finish::Late(rest) => {
@@ -108,6 +116,7 @@ async fn call(
     ctx: &EffectContext,
     action: &Action,
     report: ReportSink,
+    notices: &Mutex<Vec<Notice>>,
 ) -> EffectResult {
     let command = match action {
         Action::Command(command) => command,
@@ -142,7 +151,9 @@ async fn call(
         }
         NodeManagerCommand::CancelBootstrap { lease, workload, grace, session: _ } => {
             let grace = Duration::from_millis(grace.get());
-            provider.cancel_bootstrap(ctx, lease, workload, grace).await?;
+            if provider.stop_workload(ctx, lease, workload, grace).await? == Stopped::Killed {
+                locked(notices).push(Notice::killed(&ctx.slot, grace));
+            }
             Ok(EffectOutcome::Cancelled)
         }
         NodeManagerCommand::DestroyLease(lease) => {

@@ -65,6 +65,8 @@ impl Dispatcher {
         fence: FenceReader,
         report: ReportSink,
     ) -> Self {
+        // Cached now, before an upgrade can move the binary.
+        drop(crate::program::path());
         let most = usize::try_from(limits::PARALLELISM_MAX).unwrap_or(usize::MAX);
         let parallelism = settings.parallelism.clamp(1, most);
         // One permit stays free for each other provider, so that one that hangs never delays them (P4).
@@ -85,6 +87,7 @@ impl Dispatcher {
             permits: Arc::new(Semaphore::new(parallelism)),
             ledger: Mutex::default(),
             in_flight: AtomicUsize::new(0),
+            notices: Arc::default(),
             settled: Notify::new(),
             closed: AtomicBool::new(false),
         };

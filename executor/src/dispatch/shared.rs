@@ -15,7 +15,7 @@ use reconciler_core::{
 };
 use tokio::sync::{Notify, Semaphore};
 
-use super::{dedup::Ledger, ground::Ground, report::ReportSink};
+use super::{dedup::Ledger, ground::Ground, notice::Notice, report::ReportSink};
 use crate::seam::Preflight;
 
 /// Reads the fence that is in force now; it neither waits nor fails.
@@ -33,6 +33,7 @@ pub(super) struct Shared {
     pub(super) permits: Arc<Semaphore>,
     pub(super) ledger: Mutex<Ledger>,
     pub(super) in_flight: AtomicUsize,
+    pub(super) notices: Arc<Mutex<Vec<Notice>>>,
     pub(super) settled: Notify,
     pub(super) closed: AtomicBool,
 }

@@ -1,8 +1,13 @@
-//! Output files of this machine: how one is rotated, and how it is read across its rotations.
+//! Output files on this machine: rotation, reading across rotations, and the archive of previous attempts.
 
+mod archive;
 mod reader;
 mod turn;
 
+pub(crate) use archive::Archive;
 pub use reader::{More, OutputReader};
 pub use turn::older;
-pub(crate) use turn::{begins_within_a_line, rotate};
+pub(crate) use turn::{begins_within_a_line, rotate, turn_file};
+
+/// The size at which an output file is rotated, unless `log_max_bytes` is set.
+pub(crate) const LOG_BYTES_DEFAULT: u64 = 10 * 1024 * 1024;

@@ -1,6 +1,10 @@
 //! Reads an output file and what its rotation kept as one text, each line once, and cleaned.
 
-use std::{fs::File, io, path::PathBuf};
+use std::{
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+};
 
 use super::turn::{Turn, line_from, locked, older, open, part};
 use crate::secret::{Lines, Secrets};
@@ -39,6 +43,11 @@ impl OutputReader {
     /// Has read nothing of `path` yet.
     pub fn new(path: PathBuf, secrets: &Secrets) -> Self {
         Self { path, seen: None, lines: secrets.cleaner() }
+    }
+
+    /// Continues with the same file under a new path.
+    pub fn moved_to(&mut self, path: &Path) {
+        path.clone_into(&mut self.path);
     }
 
     /// The lines that came since the last look; at the first one, those of the last mebibyte.

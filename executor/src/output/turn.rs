@@ -25,7 +25,7 @@ pub(super) struct Turn {
 impl Turn {
     pub(super) fn of(path: &Path) -> Self {
         let read = || {
-            let bytes = part(&open(&suffixed(path, ".turn")).ok()?, 0, 64).ok()?;
+            let bytes = part(&open(&turn_file(path)).ok()?, 0, 64).ok()?;
             let (count, from) = std::str::from_utf8(&bytes).ok()?.split_once(' ')?;
             Some(Self { count: count.parse().ok()?, from: from.parse().ok()? })
         };
@@ -36,6 +36,11 @@ impl Turn {
 /// Where the part of `path` is that its last rotation kept.
 pub fn older(path: &Path) -> PathBuf {
     suffixed(path, ".1")
+}
+
+/// The file that describes the last rotation of `path`.
+pub(crate) fn turn_file(path: &Path) -> PathBuf {
+    suffixed(path, ".turn")
 }
 
 /// Whether the last rotation of `path` parted a line; nothing if there was none.
@@ -60,7 +65,7 @@ pub(crate) fn rotate(path: &Path, cap: u64) -> io::Result<()> {
         file.set_len(0)?;
         fs::rename(&temporary, older(path))?;
         let count = Turn::of(path).count.saturating_add(1);
-        create(&suffixed(path, ".turn"))?.write_all(format!("{count} {from}").as_bytes())
+        create(&turn_file(path))?.write_all(format!("{count} {from}").as_bytes())
     })
 }
 

@@ -5,7 +5,7 @@ pub mod docker;
 pub mod exec;
 pub(crate) mod last_lines;
 mod ledger;
-mod lock;
+pub(crate) mod lock;
 #[doc(hidden)]
 pub mod placeholder;
 pub mod process;

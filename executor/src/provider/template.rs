@@ -91,7 +91,7 @@ impl<'a> Values<'a> {
             "group" => self.slot.group.to_string(),
             "index" => self.slot.index.to_string(),
             "attempt" => self.attempt.to_string(),
-            "levelhead" => match std::env::current_exe() {
+            "levelhead" => match crate::program::local_path() {
                 Ok(program) => program.to_string_lossy().into_owned(),
                 Err(_unknown) => return Ok(None),
             },

@@ -117,6 +117,11 @@ pub trait ProviderFactory: Send + Sync {
         Vec::new()
     }
 
+    /// The output files of a slot's previous attempts, oldest first, one directory per attempt.
+    fn previous_log_paths(&self, place: &ProviderPlace, slot: &LogicalNodeId) -> Vec<PathBuf> {
+        crate::output::Archive::new(&place.state_dir, slot).paths()
+    }
+
     /// Hands the output of a slot's attempts to `sink`, the oldest first, where the provider keeps it elsewhere than
     /// on this machine; with `follow` it goes on until it is dropped.
     ///

@@ -21,6 +21,6 @@ pub use fences::{FENCE_FILE, highest_fence};
 pub use image::{ImageAnswer, ImageAsk, ImageWant};
 pub use preflight::Preflight;
 pub use probe::ProbeAsk;
-pub use provider::{Capabilities, Exit, Fencing, Leased, Provider, Rate, Work};
+pub use provider::{Capabilities, Exit, Fencing, Leased, Provider, Rate, Stopped, Work};
 pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;

@@ -117,6 +117,16 @@ pub struct Exit {
     pub tail: Redacted,
 }
 
+/// How a workload was stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Stopped {
+    /// It exited within the grace period or was not running, or the provider cannot tell.
+    Gracefully,
+    /// At least one of its processes got SIGKILL after the grace period.
+    Killed,
+}
+
 /// One kind of ground on which nodes live.
 ///
 /// # Guarantees that callers rely on
@@ -202,6 +212,19 @@ pub trait Provider: Send + Sync {
         workload: &'a Handle,
         grace: Duration,
     ) -> Work<'a, Result<(), EffectFailure>>;
+
+    /// Does the same as [`Self::cancel_bootstrap`], and reports whether SIGKILL was needed. The dispatcher calls this
+    /// method; the default calls `cancel_bootstrap`.
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a Handle,
+        grace: Duration,
+    ) -> Work<'a, Result<Stopped, EffectFailure>> {
+        let cancelled = self.cancel_bootstrap(ctx, lease, workload, grace);
+        Box::pin(async move { cancelled.await.map(|()| Stopped::Gracefully) })
+    }
 
     /// Closes the session of a member that joined; the workload goes on.
     fn complete_bootstrap<'a>(

@@ -14,7 +14,7 @@ use reconciler_core::{
 };
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::ward::{BOUND, Node, Ward, argv, is_alive, pid_of, script, stays, until};
+use crate::ward::{BOUND, Ward, argv, is_alive, pid_of, script, stays, until};
 
 fn sigkill(pid: i32) {
     kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
@@ -269,45 +269,39 @@ async fn output_is_rotated_by_size() {
     assert_eq!(names, ["stdout.log.1", "stdout.log", "stderr.log"]);
 }
 
-/// The output of the last attempt that failed outlives its lease, until the slot has a node again or is gone.
+/// The output of the last three attempts outlives their leases, until the slot is gone.
 #[tokio::test]
-async fn the_last_output_of_a_failed_attempt_is_kept() {
+async fn the_output_of_the_last_three_attempts_is_kept() {
     let ward = Ward::with_log_cap(4096);
-    let kept = |node: &Node| {
-        let paths = ProcessProvider::log_paths(&ward.place.state_dir, &node.slot);
+    let slot = ward.node(0, stays()).slot;
+    let kept = || {
+        let paths = ProcessFactory.previous_log_paths(&ward.place, &slot);
+        assert!(paths.iter().all(|path| fs::metadata(path).unwrap().len() <= 4096));
         let text: String = paths.iter().map(|path| fs::read_to_string(path).unwrap()).collect();
-        (paths, text)
+        text.replace('\0', "")
     };
-    let failing = |text: &str| script(&format!("head -c 9000 /dev/zero; echo {text} >&2; exit 3"));
-    for (place, text) in ["first", "second"].into_iter().enumerate() {
-        let node = ward.attempt(0, u64::try_from(place).unwrap() + 1, failing(text));
-        let leased = ward.create(&node).await.unwrap();
-        ward.start(&node, &leased, 1).await.unwrap();
+    for ordinal in 8..=11 {
+        let text = format!("head -c 9000 /dev/zero; echo {ordinal} >&2; exit 3");
+        let node = ward.attempt(0, ordinal, script(&text));
+        let (leased, _) = ward.up(&node).await;
         ward.exited(&node).await;
         ward.destroy(&node, &leased).await.unwrap();
-        let (paths, told) = kept(&node);
-        assert!(told.contains(text) && told.matches('\n').count() == 1, "one attempt: {told}");
-        let attempt = format!("{}.{}", node.slot, node.attempt.ordinal);
-        assert!(paths.iter().all(|path| path.parent().unwrap().ends_with(&attempt)), "{paths:?}");
-        let sizes = paths.iter().map(|path| fs::metadata(path).unwrap().len());
-        assert!(sizes.max().unwrap() <= 4096, "as large as rotation leaves it");
-        assert_eq!(ward.provider.list_owned(ward.run).await, Listing::Complete(Vec::new()));
     }
-    let node = ward.attempt(0, 3, stays());
-    // R140: a driver that was overtaken removes nothing, however late it asks; a newer one may.
-    ward.provider.forget(&node.slot, Fence::new(ward.fence.get() - 1));
-    assert!(kept(&node).1.contains("second"), "a stale fence leaves what is kept");
+    assert_eq!(kept(), "9\n10\n11\n");
+    assert_eq!(ward.provider.list_owned(ward.run).await, Listing::Complete(Vec::new()));
+    ward.provider.forget(&slot, Fence::new(ward.fence.get() - 1));
+    assert_eq!(kept(), "9\n10\n11\n", "a stale driver removes nothing");
+
+    let node = ward.attempt(0, 12, script("echo healthy; exec sleep 120"));
     let (leased, workload) = ward.up(&node).await;
-    assert!(kept(&node).1.contains("second"), "it stays until the next one joined");
+    ward.wrote(&node, "stdout.log").await;
     ward.complete(&node, &leased, &workload).await.unwrap();
-    assert!(!kept(&node).1.contains("second"));
+    assert_eq!(kept(), "9\n10\n11\n", "a healthy successor removes nothing");
     ward.cancel(&node, &leased, &workload, BOUND).await.unwrap();
     ward.destroy(&node, &leased).await.unwrap();
-    assert_eq!(kept(&node).0, Vec::<std::path::PathBuf>::new(), "it was ended, and did not fail");
-    ward.provider.close().await;
-    fs::remove_dir(ward.place.state_dir.join("data")).unwrap();
-    let left = fs::read_dir(&ward.place.state_dir).unwrap().map(|entry| entry.unwrap().path());
-    assert_eq!(left.filter(|path| path.is_dir()).count(), 0);
+    assert_eq!(kept(), "10\n11\nhealthy\n");
+    ward.provider.forget(&slot, ward.fence);
+    assert_eq!(kept(), "");
 }
 
 /// R69: what is absent is ended and given back already.

@@ -270,9 +270,12 @@ pub(crate) enum RunVerb {
         slot: String,
         #[command(flatten)]
         file: FileFlag,
-        /// Keep printing as it comes.
+        /// Keep printing new output, also after the node is replaced.
         #[arg(long)]
         follow: bool,
+        /// Print the output of the slot's last three finished attempts instead, oldest first.
+        #[arg(long, conflicts_with = "follow")]
+        previous: bool,
         /// Print at most this many of the last lines of each file.
         #[arg(long, default_value_t = 200)]
         lines: usize,

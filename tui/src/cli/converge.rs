@@ -16,7 +16,9 @@ use super::{
     context::who,
     exit::{Exit, Failure, Outcome},
     flags::Going,
-    follow, gone, logging, out, plan, plan_text,
+    follow, gone,
+    kills::Kills,
+    logging, out, plan, plan_text,
     signals::Stops,
     way::Way,
 };
@@ -125,6 +127,7 @@ async fn go(
         let failure = Failure::new(Exit::Usage, "--detach needs a driver that goes on");
         return Err(failure.hint("levelhead driver"));
     }
+    let kills = Kills::new();
     let accepted = apply(way, session, &edit, shown);
     let generation = patience.wait(&context.first_look("its acceptance"), accepted).await??;
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
@@ -143,7 +146,7 @@ async fn go(
         out::note("paused; an update that is under way goes on when it is resumed");
         return Ok(Exit::Done);
     }
-    follow::run(way, session, &edit, generation, stops).await
+    follow::run(way, session, &edit, generation, stops, kills).await
 }
 
 /// Applies the plan that was shown; where the driver that was asked ends meanwhile, asks whoever has the run then.

@@ -14,7 +14,9 @@ use super::{
     context::Context,
     exit::{Exit, Failure, Outcome},
     flags::Going,
-    gone, out,
+    gone,
+    kills::Kills,
+    out,
     progress::Progress,
     signals::{Stops, exit_of},
     way::Way,
@@ -32,6 +34,7 @@ pub(crate) async fn run(
     edit: &Edit,
     mut generation: Generation,
     stops: &mut Stops,
+    mut kills: Kills,
 ) -> Outcome {
     let Way { context, going, patience } = way;
     let mut taken_back = false;
@@ -57,6 +60,9 @@ pub(crate) async fn run(
                 continue;
             }
         };
+        if kills.show(context, &view) {
+            progress = Progress::new();
+        }
         progress.show(&view);
         let doubted = view.drift.iter().filter(|drift| drift.needs_a_person());
         let doubts = doubted.map(|drift| format!("drift: {}", drift.line()));

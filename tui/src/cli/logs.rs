@@ -1,22 +1,19 @@
 //! `levelhead logs`: a node's own output, from files of this machine or, where its provider keeps it elsewhere, from
 //! there (`logs_elsewhere`); where it keeps none, from the node's agent (`logs_agent`).
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
-use driver::{Offline, config::ProviderDecl};
-use executor::{
-    output::{More, OutputReader, older},
-    seam::ProviderPlace,
-    secret::Secrets,
-};
-use reconciler_core::id::{LogicalNodeId, ProviderName};
+use driver::Offline;
+use executor::{seam::ProviderPlace, secret::Secrets};
+use reconciler_core::id::LogicalNodeId;
 
 use super::{
     context::Context,
     exit::{Exit, Failure, Outcome},
     logs_agent,
     logs_elsewhere::{self, Wish},
-    logs_shown::{nothing_written, show},
+    logs_files::{Files, identity},
+    logs_shown::nothing_written,
     out,
     signals::{Stops, exit_of},
 };
@@ -25,61 +22,74 @@ use super::{
 const PERIOD: Duration = Duration::from_millis(200);
 
 /// Prints the output of `slot`, without the secrets of its group.
-pub(crate) async fn run(context: &Context, slot: &str, follow: bool, lines: usize) -> Outcome {
+pub(crate) async fn run(
+    context: &Context,
+    slot: &str,
+    follow: bool,
+    previous: bool,
+    lines: usize,
+) -> Outcome {
     let slot: LogicalNodeId = slot.parse().map_err(|error: reconciler_core::id::IdError| {
         Failure::new(Exit::Invalid, error.to_string())
     })?;
     let secrets = known_secrets(context, &slot)?;
     let mut stops = Stops::listen()?;
-    let mut read: BTreeMap<PathBuf, (OutputReader, bool)> = BTreeMap::new();
-    if paths(context, &slot).is_empty() {
-        let elsewhere = logs_elsewhere::run(context, &slot, Wish { follow, lines }, &secrets);
-        let printed = tokio::select! {
-            reason = stops.requested() => return Ok(exit_of(reason)),
-            printed = elsewhere => printed?,
-        };
-        let by_agent = logs_agent::run(context, &slot, Wish { follow, lines });
-        let printed = printed
-            || tokio::select! {
-                reason = stops.requested() => return Ok(exit_of(reason)),
-                printed = by_agent => printed?,
-            };
-        if !follow {
-            let nothing = || Failure::new(Exit::Invalid, format!("{slot} has no output"));
-            return if printed { Ok(Exit::Done) } else { Err(nothing().hint("levelhead status")) };
+    let mut files = Files::new(context, &secrets);
+    let found = Paths::find(context, &slot);
+    if previous {
+        if !files.print(&found.previous, lines, true)? {
+            let text = format!("{slot} has no output of a previous attempt");
+            return Err(Failure::new(Exit::Invalid, text).hint(format!("levelhead logs {slot}")));
         }
+        return Ok(Exit::Done);
     }
-    let mut wrote = false;
-    loop {
-        let paths = paths(context, &slot);
-        // What a rotation kept is read with the file that it was a part of.
-        for path in paths.iter().filter(|path| paths.iter().all(|other| older(other) != **path)) {
-            let is_new = !read.contains_key(path);
-            let begin = || (OutputReader::new(path.clone(), &secrets), false);
-            let (file, is_named) = read.entry(path.clone()).or_insert_with(begin);
-            let More { text, missed } = file.more().map_err(|error| {
-                Failure::new(Exit::Unavailable, format!("cannot read {}: {error}", path.display()))
-            })?;
-            if missed {
-                out::note(format!("== {}: lines were rotated away unread", path.display()));
+    let printed = async {
+        if found.current.is_empty() {
+            let wish = Wish { follow, lines };
+            let printed = logs_elsewhere::run(context, &slot, wish, &secrets).await?
+                || logs_agent::run(context, &slot, wish).await?
+                || files.print(found.last_attempt(), lines, true)?;
+            if !printed && !follow {
+                let failure = Failure::new(Exit::Invalid, format!("{slot} has no output"));
+                return Err(failure.hint("levelhead status"));
             }
-            let text = if follow { text } else { text + &file.finish() };
-            wrote |= !text.is_empty();
-            let text = if is_new { last_lines(&text, lines) } else { &text };
-            show(context, path, text, !*is_named);
-            *is_named |= !text.is_empty();
-        }
-        if !follow && !wrote {
+        } else if !files.print(&found.current, lines, !follow)? && !follow {
             nothing_written(&slot);
         }
-        if !follow || out::nobody_reads() {
-            return Ok(Exit::Done);
+        if follow {
+            // Attempts that had ended before are skipped.
+            files.print(&found.previous, 0, true)?;
+            follow_files(context, &slot, &mut files).await?;
+        } else if !found.previous.is_empty() && !context.global.json {
+            let command = context.command(&format!("logs {slot} --previous"));
+            out::note(format!("output of previous attempts: {command}"));
         }
-        tokio::select! {
-            reason = stops.requested() => return Ok(exit_of(reason)),
-            () = tokio::time::sleep(PERIOD) => {}
-        }
+        Ok(Exit::Done)
+    };
+    tokio::select! {
+        reason = stops.requested() => Ok(exit_of(reason)),
+        outcome = printed => outcome,
     }
+}
+
+/// Prints new output until nobody reads it. The last lines of a replaced attempt are read from the archive.
+async fn follow_files(
+    context: &Context,
+    slot: &LogicalNodeId,
+    files: &mut Files<'_>,
+) -> Result<(), Failure> {
+    let mut before = Vec::new();
+    while !out::nobody_reads() {
+        tokio::time::sleep(PERIOD).await;
+        let Paths { previous, current } = Paths::find(context, slot);
+        files.print(&previous, usize::MAX, true)?;
+        files.print(&current, usize::MAX, false)?;
+        let now = [previous, current].concat();
+        // One listing can miss a file that is being rotated.
+        files.retain(&[before.as_slice(), &now].concat());
+        before = now;
+    }
+    Ok(())
 }
 
 /// What the nodes of `slot`'s group may have been given; refuses where that cannot be known here.
@@ -96,19 +106,30 @@ fn known_secrets(context: &Context, slot: &LogicalNodeId) -> Result<Secrets, Fai
     }
 }
 
-fn paths(context: &Context, slot: &LogicalNodeId) -> Vec<PathBuf> {
-    let base_dir = context.base_dir();
-    let of = |(name, decl): (&ProviderName, &ProviderDecl)| {
-        let (state_dir, base_dir) = (context.paths.provider(name), base_dir.clone());
-        let place = ProviderPlace { state_dir, base_dir, secrets: Secrets::default() };
-        let factory = context.catalogue.get(&decl.kind);
-        factory.map(|factory| factory.log_paths(&place, slot)).unwrap_or_default()
-    };
-    context.loaded.providers.iter().flat_map(of).collect()
+/// The output files of a slot on this machine.
+struct Paths {
+    previous: Vec<PathBuf>,
+    current: Vec<PathBuf>,
 }
 
-/// The last `lines` lines of `text`.
-fn last_lines(text: &str, lines: usize) -> &str {
-    let len: usize = text.split_inclusive('\n').rev().take(lines).map(str::len).sum();
-    text.get(text.len() - len..).unwrap_or_default()
+impl Paths {
+    fn find(context: &Context, slot: &LogicalNodeId) -> Self {
+        let (mut previous, mut current) = (Vec::new(), Vec::new());
+        for (name, decl) in &context.loaded.providers {
+            let Some(factory) = context.catalogue.get(&decl.kind) else { continue };
+            let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
+            let place = ProviderPlace { state_dir, base_dir, secrets: Secrets::default() };
+            current.extend(factory.log_paths(&place, slot));
+            previous.extend(factory.previous_log_paths(&place, slot));
+        }
+        current.retain(|path| !previous.contains(path));
+        // While an attempt is being archived, its files are in both places.
+        previous.retain(|old| current.iter().all(|path| identity(path) != identity(old)));
+        Self { previous, current }
+    }
+
+    /// The files of the newest previous attempt.
+    fn last_attempt(&self) -> &[PathBuf] {
+        self.previous.chunk_by(|a, b| a.parent() == b.parent()).last().unwrap_or_default()
+    }
 }

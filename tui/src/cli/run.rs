@@ -289,8 +289,8 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
         RunVerb::Explain { subject, short, file } => {
             explain::run(&look(&file.file)?, &subject, short).await
         }
-        RunVerb::Logs { slot, file, follow, lines } => {
-            logs::run(&look(&file.file)?, &slot, follow, lines).await
+        RunVerb::Logs { slot, file, follow, previous, lines } => {
+            logs::run(&look(&file.file)?, &slot, follow, previous, lines).await
         }
         RunVerb::Release { subject, file, confirm } => {
             release::run(&context(&file.file)?, &subject, confirm).await

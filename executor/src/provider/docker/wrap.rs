@@ -47,7 +47,7 @@ fn source(named: Option<&str>) -> Result<String, Problem> {
     if let Some(named) = named {
         return Ok(named.to_owned());
     }
-    let own = std::env::current_exe()
+    let own = crate::program::path()
         .map_err(|error| Problem::Invalid(format!("this program cannot be found: {error}")))?;
     Ok(own.to_string_lossy().into_owned())
 }

@@ -14,9 +14,9 @@ use serde_json::Value;
 
 use super::{
     data::Store,
-    logs::LOG_BYTES_DEFAULT,
     provider::{ProcessProvider, capabilities},
 };
+use crate::output::LOG_BYTES_DEFAULT;
 use crate::provider::template::uses_data;
 use crate::seam::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderFactory, ProviderOptions,

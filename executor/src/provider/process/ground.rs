@@ -69,7 +69,6 @@ pub(super) struct Ground {
     lanes: Mutex<BTreeMap<Uuid, Arc<Lane>>>,
     released: Mutex<BTreeSet<Uuid>>,
     watched: Mutex<BTreeMap<Uuid, (Handle, Arc<OwnedFd>)>>,
-    ended: Mutex<BTreeMap<Uuid, Process>>,
 }
 
 impl Ground {
@@ -94,7 +93,6 @@ impl Ground {
             lanes: Mutex::default(),
             released: Mutex::default(),
             watched: Mutex::default(),
-            ended: Mutex::default(),
             place,
         }
     }
@@ -139,7 +137,6 @@ impl Ground {
     pub(super) fn release(&self, attempt: Uuid) {
         locked(&self.lanes).remove(&attempt);
         locked(&self.watched).remove(&attempt);
-        locked(&self.ended).remove(&attempt);
         let mut released = locked(&self.released);
         if released.len() >= RELEASED_MAX {
             released.clear();
@@ -176,16 +173,6 @@ impl Ground {
         let process = watched.get(&attempt).and_then(|(known, _)| Process::from_handle(known));
         let leader = process.and_then(|process| Pid::from_raw(process.pid.max(0)));
         leader.is_some_and(|leader| test_kill_process_group(leader) == Err(Errno::SRCH))
-    }
-
-    /// Notes that `process` ends because it was asked to.
-    pub(super) fn note_ended(&self, attempt: Uuid, process: &Process) {
-        locked(&self.ended).insert(attempt, process.clone());
-    }
-
-    /// True if `process` ended because it was asked to.
-    pub(super) fn was_ended(&self, attempt: Uuid, process: &Process) -> bool {
-        locked(&self.ended).get(&attempt) == Some(process)
     }
 
     /// True if this process itself saw the attempt's processes and directory go.

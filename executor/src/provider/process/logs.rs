@@ -14,47 +14,34 @@ use reconciler_core::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
 
 use super::files::{LeaseDir, STREAMS, hook_log_name, parse_lease_name};
 use crate::{
-    output::begins_within_a_line,
+    output::{Archive, begins_within_a_line, older},
     provider::last_lines::clean,
     secret::{Needles, Secrets},
 };
 
-/// Size of one output file before it is rotated, unless the options say otherwise.
-pub(super) const LOG_BYTES_DEFAULT: u64 = 10 * 1024 * 1024;
 /// How much of a file's end is read for its last lines.
 const TAIL_READ: u64 = 4 * 1024;
 
-/// Where the output of `slot`'s last failed attempt is.
-pub(super) fn place_of(state_dir: &Path, slot: &LogicalNodeId) -> PathBuf {
-    state_dir.join(format!(".last.{slot}"))
-}
-
-/// Every output file of a slot, the oldest attempt first, each rotated file before its successor.
+/// Every output file of a slot: the archived attempts, then its leases, each rotated file before its successor.
 pub(super) fn log_paths(state_dir: &Path, slot: &LogicalNodeId) -> Vec<PathBuf> {
-    let places = [place_of(state_dir, slot), state_dir.to_owned()];
-    let mut attempts: Vec<_> = places
-        .iter()
-        .filter_map(|place| fs::read_dir(place).ok())
-        .flatten()
-        .filter_map(Result::ok)
-        .filter_map(|entry| {
-            let (other, ordinal) = parse_lease_name(entry.file_name().to_str()?)?;
-            (other == *slot).then(|| (ordinal, entry.path()))
-        })
-        .collect();
-    attempts.sort_unstable();
-    let names = output_names();
-    attempts
-        .iter()
-        .flat_map(|(_, dir)| names.iter().map(|name| dir.join(name)))
-        .filter(|path| path.is_file())
-        .collect()
+    let lease = |entry: fs::DirEntry| {
+        let (other, ordinal) = parse_lease_name(entry.file_name().to_str()?)?;
+        (other == *slot).then(|| (ordinal, entry.path()))
+    };
+    let entries = fs::read_dir(state_dir).into_iter().flatten().flatten();
+    let mut leases: Vec<_> = entries.filter_map(lease).collect();
+    leases.sort_unstable();
+    let names = log_names();
+    let logs = leases.iter().flat_map(|(_, dir)| names.iter().map(|name| dir.join(name)));
+    let mut paths = Archive::new(state_dir, slot).paths();
+    paths.extend(logs.flat_map(|log| [older(&log), log]).filter(|path| path.is_file()));
+    paths
 }
 
-/// The names of a lease's output files, each rotated file before its successor.
-pub(super) fn output_names() -> Vec<String> {
-    let names = STREAMS.iter().flat_map(|name| [format!("{name}.1"), (*name).to_owned()]);
-    names.chain(["verify.log".to_owned()]).chain(HookPoint::ALL.map(hook_log_name)).collect()
+/// The names of a lease's output files, without their rotated parts.
+pub(super) fn log_names() -> Vec<String> {
+    let names = STREAMS.into_iter().chain(["verify.log"]).map(str::to_owned);
+    names.chain(HookPoint::ALL.map(hook_log_name)).collect()
 }
 
 /// The last lines that a workload wrote: of its errors if it wrote any, else of its output.

@@ -125,7 +125,8 @@ impl<'a> Preparation<'a> {
                 let told: Vec<_> =
                     told.iter().map(|(name, value)| (*name, value.as_str())).collect();
                 let (program, argv) = self.found(&spec.boot.command)?;
-                let agent = env::current_exe().map_err(Problem::io("find", "this program"))?;
+                let agent =
+                    crate::program::local_path().map_err(Problem::io("find", "this program"))?;
                 let program = program.to_string_lossy().into_owned();
                 let wrapped =
                     [agent.to_string_lossy().into_owned(), "agent".into(), "--".into(), program];

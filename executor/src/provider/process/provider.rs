@@ -221,7 +221,7 @@ impl Provider for ProcessProvider {
     fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
         let admitted = self.ground.fence.admit(fence, false);
         if let Err(problem) = admitted.and_then(|()| kept::forget(&self.ground, slot)) {
-            tracing::warn!(problem = %problem.told(), "cannot remove the output of a failed attempt");
+            tracing::warn!(problem = %problem.told(), "cannot remove the output of previous attempts");
         }
     }
 

@@ -26,7 +26,6 @@ use super::{
     files::{LeaseDir, Owner, Process, Started, exists},
     ground::{Ground, Lane, kill_group},
     identity::{Role, Standing, open, scan, standing},
-    kept,
     prepare::Preparation,
     problem::Problem,
     spawn::Launch,
@@ -120,10 +119,6 @@ pub(super) fn complete(ground: &Ground, ctx: &EffectContext) -> Result<(), Effec
             let text = "the workload ended before its session was closed";
             return Err(Problem::Workload(text.to_owned()).definite());
         }
-    }
-    // What an earlier attempt wrote before it failed is not asked for any more.
-    if let Err(problem) = kept::forget(ground, &ctx.slot) {
-        tracing::warn!(problem = %problem.told(), "cannot remove the output of a failed attempt");
     }
     Ok(())
 }

@@ -104,7 +104,6 @@ fn stop(
     let deadline = deadline_in(grace);
     let told = match standing(process, attempt)? {
         Standing::Running(fd) => {
-            ground.note_ended(attempt, process);
             end_leader(pid, &fd, deadline)?;
             conclude(dir, process, Some(&fd));
             true
