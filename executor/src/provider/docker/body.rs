@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use bollard::models::{
-    ContainerCreateBody, DeviceRequest, EndpointSettings, HostConfig, HostConfigLogConfig,
-    NetworkingConfig, PortBinding, RestartPolicy, RestartPolicyNameEnum,
+    ContainerCreateBody, DeviceRequest, EndpointSettings, HostConfig, NetworkingConfig,
+    PortBinding, RestartPolicy, RestartPolicyNameEnum,
 };
 use reconciler_core::{
     desired::{DesiredNodeShape, HookPoint, JoinMode, StopSignal, StopTarget},
@@ -165,7 +165,7 @@ impl Blueprint<'_> {
                 init: options.init.then_some(true),
                 readonly_rootfs: Some(options.read_only),
                 mounts: Some(mounts::mounts(options, request.attempt.uuid, &volumes)),
-                log_config: options.log_max_bytes.map(log_config),
+                log_config: self.ground.log_limit.config(),
                 ..resources(&request.spec.shape, options.gpu_driver.as_deref())
             }),
             ..ContainerCreateBody::default()
@@ -247,10 +247,4 @@ fn resources(shape: &DesiredNodeShape, gpu_driver: Option<&str>) -> HostConfig {
         device_requests: shape.gpus.map(gpus),
         ..HostConfig::default()
     }
-}
-
-fn log_config(bytes: u64) -> HostConfigLogConfig {
-    let config = [("max-size", bytes.to_string()), ("max-file", "2".to_owned())];
-    let config = config.map(|(name, value)| (name.to_owned(), value));
-    HostConfigLogConfig { typ: Some("json-file".to_owned()), config: Some(HashMap::from(config)) }
 }

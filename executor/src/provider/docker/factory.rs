@@ -8,7 +8,7 @@ use super::{
     engine::Engine,
     ground::Ground,
     host::{self, CliEnv},
-    misfit, options, output,
+    logs, misfit, options,
     provider::{DockerProvider, capabilities},
 };
 use crate::seam::{
@@ -72,7 +72,7 @@ impl ProviderFactory for DockerFactory {
         Box::pin(async move {
             let ground = ground(ask.options, ask.place);
             let ground = ground.map_err(|error| Redacted::new(&error.to_string()))?;
-            output::output(&ground, ask, sink).await
+            logs::output(&ground, ask, sink).await
         })
     }
 

@@ -20,6 +20,7 @@ use super::{
     images::{Images, Pins},
     kept::KeptFence,
     labels::{self, Labels, Mark},
+    logs::LogLimit,
     lone::{Lone, Made},
     options::Options,
     ports::{PortPair, Ports},
@@ -48,6 +49,7 @@ pub(super) struct Ground {
     /// Notified when the warnings may have changed.
     pub(super) warnings_stale: Arc<Notify>,
     pub(super) fence: KeptFence,
+    pub(super) log_limit: LogLimit,
     pub(super) lone: Lone,
     pub(super) ports: Ports,
     pub(super) wakes: Wakes,
@@ -93,6 +95,7 @@ impl Ground {
         let images = Images::new(place.state_dir.clone(), &options);
         let (ports, wakes) = (Ports::default(), Wakes::default());
         Self {
+            log_limit: LogLimit::new(options.log_max_bytes),
             engine,
             options,
             name,

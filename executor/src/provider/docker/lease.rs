@@ -16,7 +16,7 @@ use super::{
     blueprint::Blueprint,
     ground::{Container, Ground, lease},
     labels::{self, Mark, Role},
-    mounts,
+    logs, mounts,
     ours::ours,
     ports::PortPair,
     problem::{EngineError, Problem},
@@ -112,6 +112,7 @@ async fn prepare(
         let taken = marks.iter().flat_map(|mark| mark.ports.values().map(|pair| pair.outside));
         ground.ports.note(taken);
     }
+    ground.log_limit.detect_driver(&ground.engine, ctx.deadline).await;
     sweep::create_volumes(ground, ctx, request).await?;
     let here = ground.engine.host.is_here();
     let ports = ground.ports.reserve(&names, request.attempt.uuid, &ground.options, here)?;
@@ -187,6 +188,7 @@ pub(super) async fn destroy(
     for mark in found.iter().filter_map(|one| Mark::read(&one.labels).ok()) {
         ground.ports.free(&mark.ports);
     }
+    logs::archive(ground, ctx, &found).await;
     for one in &found {
         remove(ground, ctx, &one.id).await.map_err(|problem| problem.half_done())?;
     }

@@ -2,9 +2,9 @@
 //!
 //! A lease is a container (`lease`, from `body`, `mounts`, `ports`, `images`); its workload is what runs in it
 //! (`session`). Verify commands and hooks run in containers of their own beside it (`errand`, `hook`). Labels carry
-//! identity and fence (`labels`), `look` says what is there, `wake` notices ends, `tail` reads last lines, and `output`
-//! whole outputs. `engine`
-//! speaks to the engine that `host` names, and `problem` says what a failure means.
+//! identity and fence (`labels`), `look` says what is there, `wake` notices ends, `tail` reads last lines, and `logs`
+//! whole outputs. `engine` speaks to the engine that `host` names, `problem` says what a failure means, and `warnings`
+//! finds conditions that the user should see.
 
 mod batch;
 mod blueprint;
@@ -20,13 +20,13 @@ mod images;
 mod kept;
 mod labels;
 mod lease;
+mod logs;
 mod lone;
 mod look;
 mod misfit;
 mod mounts;
 mod options;
 mod ours;
-mod output;
 mod port_rule;
 mod ports;
 mod probe;

@@ -80,7 +80,7 @@ pub(super) struct Options {
     /// Whether the image's entrypoint stays in front of the command.
     pub(super) entrypoint: bool,
     pub(super) labels: BTreeMap<String, String>,
-    /// Size of one output file before it is rotated; the engine's own setting if none is given.
+    /// Size of one output file before it is rotated; see `logs::LogLimit`.
     pub(super) log_max_bytes: Option<u64>,
     pub(super) gpu_driver: Option<String>,
     /// Where the image has the agent; without it, this machine's is mounted.

@@ -4,19 +4,19 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{EffectFailure, HookRun, Listing, Look, NodeRequest},
-    id::{AttemptId, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
     observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
     redact::Redacted,
 };
 use tokio::sync::Notify;
 
 use super::{
-    ground::Ground, hook, lease, look, mounts, probe, problem::Problem, session, state::started_of,
-    tail::tail, wake, warnings,
+    ground::Ground, hook, lease, logs, look, mounts, probe, problem::Problem, session,
+    state::started_of, tail::tail, wake, warnings,
 };
 use crate::seam::{
     Capabilities, EffectContext, Exit, Fencing, ImageAnswer, ImageAsk, Leased, ProbeAsk, Provider,
-    SessionSink, StartRequest, Warning, Work,
+    SessionSink, StartRequest, Stopped, Warning, Work,
 };
 
 /// How often an engine is listed without any other reason; its events tell the rest.
@@ -152,9 +152,19 @@ impl Provider for DockerProvider {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        _workload: &'a Handle,
+        workload: &'a Handle,
         grace: Duration,
     ) -> Work<'a, Result<(), EffectFailure>> {
+        Box::pin(async move { self.stop_workload(ctx, lease, workload, grace).await.map(drop) })
+    }
+
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        _workload: &'a Handle,
+        grace: Duration,
+    ) -> Work<'a, Result<Stopped, EffectFailure>> {
         Box::pin(session::cancel(&self.ground, ctx, lease, grace))
     }
 
@@ -192,6 +202,10 @@ impl Provider for DockerProvider {
         let started = started_of(workload).map(str::to_owned);
         let id = lease.id.as_str().to_owned();
         Some(Box::pin(wake::watch(&self.ground, id, started)))
+    }
+
+    fn forget(&self, slot: &LogicalNodeId, _fence: Fence) {
+        logs::forget(&self.ground, slot);
     }
 
     fn close(&self) -> Work<'_, ()> {

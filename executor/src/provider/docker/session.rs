@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use bollard::query_parameters::StopContainerOptions;
 use reconciler_core::{
-    effect::{Certainty, EffectFailure},
+    effect::{Certainty, EffectFailure, ExitStatus},
     id::SessionId,
     observed::{Handle, LeaseFacts, SessionStage},
     redact::Redacted,
@@ -22,7 +22,7 @@ use super::{
     state::{Run, handle},
 };
 use crate::{
-    seam::{EffectContext, SessionObservation, SessionSink, StartRequest},
+    seam::{EffectContext, SessionObservation, SessionSink, StartRequest, Stopped},
     secret::Missing,
 };
 
@@ -193,7 +193,7 @@ pub(super) async fn cancel(
     ctx: &EffectContext,
     lease: &LeaseFacts,
     grace: Duration,
-) -> Result<(), EffectFailure> {
+) -> Result<Stopped, EffectFailure> {
     cancel_any(ground, ctx, lease, grace).await.map_err(|problem| problem.half_done())
 }
 
@@ -202,19 +202,20 @@ async fn cancel_any(
     ctx: &EffectContext,
     lease: &LeaseFacts,
     grace: Duration,
-) -> Result<(), Problem> {
+) -> Result<Stopped, Problem> {
     let all = ours(ground, ctx, lease).await?;
+    let mut stopped = Stopped::Gracefully;
     // What an earlier driver left running beside the node ends first, and is given no grace.
     for one in all.iter().filter(|one| one.runs || one.is_unclear) {
         if one.is(Role::Node) {
             let hush = ground.wakes.hush(&one.id);
-            stop(ground, ctx, one, grace).await?;
+            stopped = stop(ground, ctx, one, grace).await?;
             hush.keep();
         } else {
             kill(ground, &one.id, ctx.deadline).await?;
         }
     }
-    Ok(())
+    Ok(stopped)
 }
 
 /// Stops a container: asks it to end, and ends it after the grace.
@@ -223,7 +224,7 @@ async fn stop(
     ctx: &EffectContext,
     one: &Listed,
     grace: Duration,
-) -> Result<(), Problem> {
+) -> Result<Stopped, Problem> {
     let id = one.id.as_str();
     if one.paused {
         // One that is paused would not notice that it is asked to end.
@@ -234,13 +235,24 @@ async fn stop(
         }
     }
     let left = ctx.deadline.saturating_duration_since(Instant::now()).saturating_sub(MARGIN);
-    let options = StopContainerOptions { signal: None, t: Some(whole_seconds(grace.min(left))) };
+    let (grace, begun) = (grace.min(left), Instant::now());
+    let options = StopContainerOptions { signal: None, t: Some(whole_seconds(grace)) };
     let stop =
         |client: bollard::Docker| async move { client.stop_container(id, Some(options)).await };
     match ground.engine.ask(ctx.deadline, stop).await {
         Err(error) if !error.is_absence() => Err(error.into()),
-        Ok(()) | Err(_) => Ok(()),
+        // An agent kills its workload shortly before the grace period ends.
+        Ok(()) if begun.elapsed() >= grace / 2 && was_killed(ground, ctx, id).await => {
+            Ok(Stopped::Killed)
+        }
+        Ok(()) | Err(_) => Ok(Stopped::Gracefully),
     }
+}
+
+/// True if the container ended by SIGKILL, and not because it ran out of memory.
+async fn was_killed(ground: &Ground, ctx: &EffectContext, id: &str) -> bool {
+    let run = ground.inspect(id, ctx.deadline).await.ok().flatten().map(|container| container.run);
+    matches!(run, Some(Run::Ended { status: ExitStatus::Signal(libc::SIGKILL), why: None, .. }))
 }
 
 /// The engine counts in seconds: a part of one is a whole one, and no grace is none.

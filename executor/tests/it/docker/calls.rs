@@ -42,8 +42,8 @@ async fn one_stream_of_events_tells_of_an_end() {
     rig.clean().await;
 }
 
-/// D6, D8: the end of what this provider made takes the stop, the removal, and the look
-/// that proves it; nobody asks besides how it ended, or for its last lines.
+/// D6, D8: the end of what this provider made takes the stop, one read of its output, the removal, and the
+/// inspection that proves it.
 #[tokio::test]
 async fn an_end_takes_no_more_calls_than_prove_it() {
     let test = "an_end_takes_no_more_calls_than_prove_it";
@@ -65,6 +65,7 @@ async fn an_end_takes_no_more_calls_than_prove_it() {
     assert_eq!(exit.status, ExitStatus::Unknown, "nobody looked");
     let wanted = [
         "POST /containers/ID/stop 204",
+        "GET /containers/ID/logs 200",
         "DELETE /containers/ID 204",
         "GET /containers/ID/json 404",
     ];

@@ -15,6 +15,7 @@ mod images;
 mod interval;
 mod left;
 mod life;
+mod output;
 mod own;
 mod preflight;
 mod restart;

@@ -48,3 +48,17 @@ fn a_container_gets_its_user_and_an_open_stdin() {
     let Some(fleet) = Fleet::new("a_container_gets_its_user", &file(script, keys)) else { return };
     assert_eq!(stopped(&fleet).0, "up as 1234:99\n");
 }
+
+#[test]
+fn a_kill_after_the_grace_period_is_reported() {
+    for (script, grace, kills) in [("trap '' TERM; ", "1s", 1), ("", "1m", 0)] {
+        let file = file(
+            &format!("{script}echo up; exec sleep 3600"),
+            &format!("stop_grace = \"{grace}\""),
+        );
+        let Some(fleet) = Fleet::new("a_kill_after_the_grace_period", &file) else { return };
+        let (_, output) = stopped(&fleet);
+        assert_eq!(output.matches("SIGKILL").count().min(1), kills, "{output}");
+        assert_eq!(fleet.world.events_of("killed", "web-0").len(), kills);
+    }
+}

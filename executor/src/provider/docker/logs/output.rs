@@ -6,7 +6,7 @@ use bollard::query_parameters::LogsOptions;
 use futures_util::StreamExt as _;
 use reconciler_core::redact::Redacted;
 
-use super::{
+use crate::provider::docker::{
     ground::{Ground, Listed},
     labels,
     problem::EngineError,
@@ -17,7 +17,7 @@ use crate::seam::{OutputAsk, OutputSink};
 const PERIOD: Duration = Duration::from_millis(500);
 
 /// Hands on what the containers of a slot wrote, the oldest container first.
-pub(super) async fn output(
+pub(in crate::provider::docker) async fn output(
     ground: &Ground,
     ask: OutputAsk<'_>,
     sink: OutputSink<'_>,

@@ -1,0 +1,11 @@
+//! The output of containers: its size limit, reading it from the engine, and keeping it after removal.
+
+mod archive;
+mod limit;
+mod output;
+
+pub(super) use self::{
+    archive::{archive, forget},
+    limit::LogLimit,
+    output::output,
+};
