@@ -25,6 +25,7 @@ use super::{
     limits::{CONNECTIONS, HANDSHAKE_TIME, HEAD_BYTES, HEAD_TIME, HEADERS, STALL_TIME},
     rights::Peer,
     seats::{Seat, Seats},
+    server_tls::ServerTls,
     tally::Tally,
 };
 
@@ -40,7 +41,7 @@ pub(super) enum Door {
     /// The socket of the run.
     Unix(UnixListener),
     /// The network.
-    Tls(TcpListener, TlsAcceptor),
+    Tls(TcpListener, ServerTls),
 }
 
 /// A connection before anything was said.
@@ -53,7 +54,7 @@ impl Door {
     async fn accept(&self) -> std::io::Result<Knock> {
         match self {
             Self::Unix(listener) => Ok(Knock::Unix(listener.accept().await?.0)),
-            Self::Tls(listener, tls) => Ok(Knock::Tls(listener.accept().await?.0, tls.clone())),
+            Self::Tls(listener, tls) => Ok(Knock::Tls(listener.accept().await?.0, tls.acceptor())),
         }
     }
 }

@@ -1,24 +1,19 @@
 //! The way to a driver over the network: its address, whom to trust, and what to show.
 
-use std::{
-    fmt, io,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{fmt, io, path::PathBuf, sync::Arc, time::Duration};
 
 use hyper::{Uri, header::HeaderValue};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{
     TlsConnector,
     client::TlsStream,
-    rustls::{
-        self, ClientConfig, RootCertStore,
-        pki_types::{PrivateKeyDer, ServerName, pem::PemObject as _},
-    },
+    rustls::{self, ClientConfig, RootCertStore, pki_types::ServerName},
 };
 
-use super::listen::{ListenError, certificates, provider};
+use super::{
+    certificates::{certificates, own_chain, private_key, provider},
+    listen::ListenError,
+};
 
 /// How long a connection and its handshake may take, each.
 const CONNECT_TIME: Duration = Duration::from_secs(10);
@@ -143,11 +138,6 @@ fn config(credentials: &Credentials) -> Result<ClientConfig, RemoteError> {
         .with_root_certificates(roots);
     Ok(match &credentials.cert {
         None => builder.with_no_client_auth(),
-        Some((cert, key)) => builder.with_client_auth_cert(certificates(cert)?, key_of(key)?)?,
+        Some((cert, key)) => builder.with_client_auth_cert(own_chain(cert)?, private_key(key)?)?,
     })
-}
-
-fn key_of(path: &Path) -> Result<PrivateKeyDer<'static>, ListenError> {
-    PrivateKeyDer::from_pem_file(path)
-        .map_err(|source| ListenError::Pem { path: path.to_owned(), source })
 }

@@ -12,7 +12,6 @@ use tokio::{
     },
     task::JoinSet,
 };
-use tokio_rustls::TlsAcceptor;
 
 use super::{
     accept::{self, Door},
@@ -118,7 +117,7 @@ fn network(
     let served = match listen {
         None => None,
         Some(Listen { listener, tls, tokens }) => {
-            let door = Door::Tls(TcpListener::from_std(listener)?, TlsAcceptor::from(tls));
+            let door = Door::Tls(TcpListener::from_std(listener)?, tls);
             let router = router(api.clone(), Guard::Tokens(tokens));
             Some(accept::serve(door, router, Arc::clone(&api.tally), closing))
         }

@@ -219,6 +219,54 @@ fn a_listener_that_makes_no_sense_is_refused() {
     assert!(matches!(bind(&ListenFiles { key: other, ..files.clone() }), ListenError::Tls(_)));
     let none = ListenFiles { cert: stand.beside("nowhere"), ..files.clone() };
     assert!(matches!(bind(&none), ListenError::Pem { .. }));
-    fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
     assert!(matches!(bind(&files), ListenError::OpenKey { .. }));
+}
+
+#[test]
+fn a_renewed_certificate_is_served_without_a_restart() {
+    let stand = Stand::new(2);
+    let (cert, key) = Papers::new(&stand, "old-ca.pem").issue("server", "localhost");
+    // A group may read the key, as with Debian's `ssl-cert` group.
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).unwrap();
+    Tokens::of(&stand.paths()).add("ci", "secret", true, Timestamp::from_millis(1)).unwrap();
+    let (run, address) = listening(&stand, &ListenFiles { cert, key, client_ca: None });
+    let trusts = |ca: &str| {
+        let (ca, token) = (stand.beside(ca), Some("secret".to_owned()));
+        run.block(client(address, &Credentials { ca, token, cert: None }).snapshot(None)).is_ok()
+    };
+    let renewed = Papers::new(&stand, "new-ca.pem");
+    renewed.write("server.pem", "half written");
+    assert!(trusts("old-ca.pem") && !trusts("new-ca.pem"));
+    renewed.issue("server", "localhost");
+    assert!(trusts("new-ca.pem") && !trusts("old-ca.pem"));
+    run.stop();
+}
+
+#[test]
+fn unusable_files_from_openssl_are_explained() {
+    let stand = Stand::new(0);
+    let openssl = |args: &str| {
+        let mut command = std::process::Command::new("openssl");
+        let output = command.args(args.split(' ')).current_dir(stand.beside("")).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    Papers::new(&stand, "ca.pem").issue("client", "client");
+    openssl("genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-521 -out p521.key");
+    openssl("pkey -in client.key -aes256 -passout pass:phrase -out encrypted.key");
+    // Newer versions of OpenSSL no longer make these by default.
+    fs::write(stand.beside("v1.pem"), include_str!("version-1-certificate.pem")).unwrap();
+    let rows = [
+        ("client.pem", "p521.key", "p521.key", "P-256"),
+        ("client.pem", "encrypted.key", "encrypted.key", "openssl pkey"),
+        ("client.pem", "ca.pem", "ca.pem", "no private key"),
+        ("v1.pem", "client.key", "v1.pem", "-extfile"),
+    ];
+    for (cert, key, named, advice) in rows {
+        let cert = Some((stand.beside(cert), stand.beside(key)));
+        let credentials = Credentials { ca: stand.beside("ca.pem"), token: None, cert };
+        let error = Client::remote("https://localhost:1", &credentials).unwrap_err();
+        let cause = std::error::Error::source(&error).unwrap().to_string();
+        assert!(error.to_string().ends_with(named) && cause.contains(advice), "{error}: {cause}");
+    }
 }

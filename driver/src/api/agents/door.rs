@@ -17,7 +17,7 @@ use tokio_rustls::{
 };
 
 use super::{
-    super::{accept::told, limits::AGENTS, listen::provider},
+    super::{accept::told, certificates::provider, limits::AGENTS},
     identity::Identity,
     opening::{DoorError, Opened, Opening},
     talk::{Heard, talk},

@@ -9,7 +9,7 @@ use rcgen::{CertificateParams, KeyPair};
 use serde::{Deserialize, Serialize};
 use tokio_rustls::rustls::crypto::SecureRandom;
 
-use super::super::{listen::provider, private};
+use super::super::{certificates::provider, private};
 
 /// The file's form; it rises when an older driver would misread it.
 const FORM: u32 = 1;
