@@ -192,8 +192,17 @@ fn a_stopped_driver_is_listed_as_stopped() {
 fn the_unit_in_the_documents_is_valid() {
     let unit = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/levelhead@.service");
     let text = fs::read_to_string(unit).unwrap();
-    for line in ["Type=notify", "WatchdogSec=", "KillMode=process", "Restart=on-failure"] {
+    for line in [
+        "Type=notify",
+        "WatchdogSec=",
+        "KillMode=process",
+        "Restart=on-failure",
+        "OOMPolicy=continue",
+    ] {
         assert!(text.contains(line), "{line}");
+    }
+    for inherited in ["\nUMask=", "\nNoNewPrivileges="] {
+        assert!(!text.contains(inherited), "nodes would inherit {inherited}");
     }
     // It looks for the program that the unit names: here, for this one.
     let dir = tempfile::tempdir().unwrap();
