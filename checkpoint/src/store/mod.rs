@@ -6,6 +6,7 @@ mod book;
 mod break_off;
 mod current;
 mod error;
+mod filesystem;
 mod memory;
 mod memory_operation;
 mod misfit;
@@ -23,6 +24,7 @@ mod void;
 mod writer;
 
 pub use error::OpenError;
+pub use filesystem::network_filesystem;
 pub use memory::MemoryStore;
 
 pub use rights::{check_modes, make_dir};

@@ -213,6 +213,7 @@ impl Store for Journal {
 
 impl Drop for Journal {
     fn drop(&mut self) {
+        self.shared.closing.store(true, Ordering::Relaxed);
         self.flush();
         // Closing the queue ends the writer after what it holds; only then may the lock go.
         drop(self.jobs.take());

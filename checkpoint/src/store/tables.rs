@@ -84,13 +84,11 @@ impl Tables {
         Ok(())
     }
 
-    /// Begins the transaction anew with these commits alone.
+    /// Applies these commits again, in a fresh transaction after a rollback.
     pub(super) fn redo<'a>(
         &mut self,
         mut commits: impl Iterator<Item = &'a Commit>,
     ) -> Result<(), StoreError> {
-        self.undo()?;
-        self.begin()?;
         self.current = Current::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
         self.repeats = Repeats::read(&self.conn).map_err(failure)?;
         commits.try_for_each(|commit| self.apply(commit))

@@ -5,12 +5,13 @@
 
 use std::sync::{
     Arc, Mutex, PoisonError,
-    atomic::{AtomicU32, AtomicU64, Ordering},
+    atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
     mpsc::{Receiver, RecvTimeoutError, Sender},
 };
 use std::{collections::BTreeSet, io, time::Duration};
 
 use reconciler_core::id::{OperationId, PlanHash};
+use rusqlite::ErrorCode;
 
 use super::{
     seal::seal,
@@ -88,6 +89,8 @@ pub(super) struct Shared {
     pub(super) rows: AtomicU64,
     /// Pages in the write-ahead log.
     pub(super) log_pages: AtomicU32,
+    /// True once the journal is being dropped.
+    pub(super) closing: AtomicBool,
     used: Mutex<BTreeSet<PlanHash>>,
 }
 
@@ -228,18 +231,40 @@ impl Writer {
 
     /// One transaction: rows are applied as they come, while whoever submits them still decides, and synced once.
     fn transact(&mut self, batch: &mut Batch) -> Result<Written, StoreError> {
-        self.tables.begin()?;
+        self.begin()?;
         while let Some((_, commit)) = &batch.next {
             lock(&mut self.locks, commit)?;
             let result = self.tables.apply(commit);
             match &result {
                 Ok(()) => {}
-                Err(error) if error.is_refusal() => self.tables.redo(batch.applied())?,
+                Err(error) if error.is_refusal() => {
+                    self.tables.undo()?;
+                    self.begin()?;
+                    self.tables.redo(batch.applied())?;
+                }
                 Err(error) => return Err(error.clone()),
             }
             batch.step(result, &self.jobs);
         }
         self.tables.keep(batch.applied())
+    }
+
+    /// Begins a transaction. Another program may hold the write lock, such as an `sqlite3` shell: that pauses the
+    /// driver for as long as it lasts, and does not end it.
+    fn begin(&self) -> Result<(), StoreError> {
+        loop {
+            match self.tables.begin() {
+                Err(StoreError::Database(error))
+                    if error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy)
+                        && !self.shared.closing.load(Ordering::Relaxed) =>
+                {
+                    tracing::warn!(
+                        "another program has locked the journal; no step is taken until it lets go"
+                    );
+                }
+                result => return result,
+            }
+        }
     }
 
     /// Moves the write-ahead log into the file if it has at least `pages`.
