@@ -103,9 +103,8 @@ impl Loop {
                 let Confirmed { generation, commit, instead } = *confirmed;
                 let ticket = self.submit(commit);
                 self.answers.defer(ticket, AcceptedView { generation, plan: instead }, answer);
-                // A file that waits for an image does not undo later what a person confirms now.
                 if let Some(follow) = &mut self.follow {
-                    follow.lacks = false;
+                    follow.note_confirmed(&edit);
                 }
                 self.trigger = "shape";
                 self.publish();

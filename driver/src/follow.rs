@@ -1,16 +1,27 @@
-//! Following the desired-state file: applied when its content changed, never merely because it is there (D14).
+//! The config file that a driver follows. It is applied when what it declares has changed, not merely because it is
+//! there, so a restart of the driver keeps live edits.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    os::unix::fs::MetadataExt as _,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use reconciler_core::{
     desired::ClusterShape,
     id::{GroupId, ProviderName},
 };
+use tokio::time::Instant;
 
 use crate::{
     config::{self, ProviderDecl},
     view::{Edit, FileView},
 };
+
+/// How long content that removes or replaces nodes must stay unchanged: a half-written file can be valid.
+const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
 /// The content of a desired-state file, as far as a running driver can take it over.
 #[derive(Clone, Debug)]
@@ -25,12 +36,30 @@ pub struct Content {
     pub auto: bool,
 }
 
-/// What is said of a valid content that nobody confirmed yet.
-const WAITS: &str =
-    "its content is new and waits: `levelhead plan` shows it, and how to confirm it";
-
 /// Reads the file anew; the error is one line for people.
 pub type Load = Arc<dyn Fn() -> Result<Content, String> + Send + Sync>;
+
+/// Why new, valid content is not applied yet.
+#[derive(Clone, Copy)]
+enum Pending {
+    /// An operator has to confirm it.
+    Confirmation,
+    /// It has to stay unchanged until this time.
+    Quiet(Instant),
+}
+
+impl Pending {
+    const fn text(self) -> &'static str {
+        match self {
+            Self::Confirmation => {
+                "its content is new and waits: `levelhead plan` shows it, and how to confirm it"
+            }
+            Self::Quiet(_) => {
+                "the change removes or replaces nodes, so it is applied once the file has been unchanged for 5 seconds"
+            }
+        }
+    }
+}
 
 /// A followed file and what was last seen of it.
 pub(crate) struct Follow {
@@ -44,14 +73,15 @@ pub(crate) struct Follow {
     offs: BTreeMap<GroupId, u32>,
     /// What its nodes are.
     revisions: BTreeMap<GroupId, String>,
-    /// What is wrong with its present content; told once per content (R188).
+    /// What is wrong with its present content; reported once per content.
     problem: Option<String>,
-    /// True if its valid content waits for an operator.
-    waits: bool,
+    pending: Option<Pending>,
     /// True if its content lacked an image or a secret: it is tried again with the next listing.
     pub(crate) lacks: bool,
     /// The digest of its present content, if that is valid.
     digest: Option<String>,
+    /// When its present content will have been unchanged for the quiet period; `None` before the first read.
+    quiet_at: Option<Instant>,
 }
 
 impl Follow {
@@ -69,21 +99,60 @@ impl Follow {
             offs: BTreeMap::new(),
             revisions: BTreeMap::new(),
             problem: None,
-            waits: false,
+            pending: None,
             lacks: false,
             digest: None,
+            quiet_at: None,
         }
     }
 
-    /// Notes a valid content; true if it is new and may be applied without an operator.
-    pub(crate) fn note(&mut self, content: &Content, applied: Option<&str>) -> bool {
-        let news = applied != Some(content.digest.as_str());
+    /// Records valid content, and returns true if it is to be applied now.
+    pub(crate) fn note(&mut self, content: &Content, is_new: bool, live: &ClusterShape) -> bool {
+        let now = Instant::now();
+        let quiet_at = match self.quiet_at {
+            Some(at) if self.digest.as_ref() == Some(&content.digest) => at,
+            Some(_) => now + QUIET_PERIOD,
+            // A file that was edited well before the driver started has already been quiet.
+            None => now + QUIET_PERIOD.saturating_sub(self.age().unwrap_or_default()),
+        };
+        self.quiet_at = Some(quiet_at);
         self.counts = content.shape.counts();
         self.offs = content.shape.offs();
         self.revisions = config::revisions(&content.shape);
         self.digest = Some(content.digest.clone());
-        self.waits = news && !content.auto;
-        news && content.auto
+        self.pending = if !is_new {
+            None
+        } else if !content.auto {
+            Some(Pending::Confirmation)
+        } else {
+            let must_wait = now < quiet_at && live.is_disrupted_by(&content.shape);
+            must_wait.then_some(Pending::Quiet(quiet_at))
+        };
+        is_new && self.pending.is_none()
+    }
+
+    /// The time since the file last changed. Its status change time is used, because tools preserve the other one.
+    fn age(&self) -> Option<Duration> {
+        let meta = self.path.metadata().ok()?;
+        let changed =
+            Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec().try_into().ok()?);
+        SystemTime::UNIX_EPOCH.checked_add(changed)?.elapsed().ok()
+    }
+
+    /// When to read the file again, if its content is waiting out the quiet period.
+    pub(crate) fn reread_at(&self) -> Option<Instant> {
+        match self.pending? {
+            Pending::Quiet(at) => Some(at),
+            Pending::Confirmation => None,
+        }
+    }
+
+    /// Records that an operator confirmed `edit`, which earlier content of the file must not undo later.
+    pub(crate) fn note_confirmed(&mut self, edit: &Edit) {
+        self.lacks = false;
+        if self.reread_at().is_some() && (self.still_says(edit) || matches!(edit, Edit::Down)) {
+            self.pending = None;
+        }
     }
 
     /// True if `edit` is its present content.
@@ -93,7 +162,7 @@ impl Follow {
 
     /// Notes that the present content cannot be taken as it is.
     pub(crate) fn note_invalid(&mut self) {
-        self.digest = None;
+        (self.digest, self.pending) = (None, None);
     }
 
     /// Notes what is wrong with the present content; true if that is to be told.
@@ -103,11 +172,11 @@ impl Follow {
         news
     }
 
-    /// The file as it is shown beside the live counts (D14).
+    /// The file as it is shown beside the live counts.
     pub(crate) fn view(&self, live: &ClusterShape, applied: Option<&str>) -> FileView {
         // A problem of it is over once it is applied, by whomever.
         let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
-        let waits = (self.waits && !is_applied).then(|| WAITS.to_owned());
+        let pending = self.pending.map(|pending| pending.text().to_owned());
         let (differs, off_differs) = if self.counts.is_empty() {
             (Vec::new(), Vec::new())
         } else {
@@ -116,7 +185,7 @@ impl Follow {
         };
         FileView {
             path: self.path.display().to_string(),
-            problem: self.problem.clone().filter(|_| !is_applied).or(waits),
+            problem: self.problem.clone().or(pending).filter(|_| !is_applied),
             differs,
             off_differs,
             revised: config::revised(&self.revisions, &config::revisions(live)),

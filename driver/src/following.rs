@@ -1,6 +1,7 @@
 //! Reading the followed file, and applying it when its content is new (D14).
 
 use checkpoint::{event::Subject, store::Commit};
+use tokio::time::Instant;
 
 use crate::{
     checks::Checks,
@@ -34,10 +35,19 @@ impl Loop {
         self.publish();
     }
 
+    /// When the followed file is to be read again, if its content is waiting out the quiet period.
+    pub(crate) fn reread_at(&self) -> Option<Instant> {
+        self.follow.as_ref()?.reread_at()
+    }
+
     /// Takes over a valid content; the problem, if there is one.
     fn take_content(&mut self, content: Content) -> Option<String> {
-        let applied = self.state.file_digest.as_deref();
-        if !self.follow.as_mut()?.note(&content, applied) {
+        let is_new = !self.state.has_applied(&content);
+        let now = self.now();
+        if !is_new && let Some(commit) = self.state.record_reformatted(&content.digest, now) {
+            self.submit(commit);
+        }
+        if !self.follow.as_mut()?.note(&content, is_new, &self.state.shape) {
             return None;
         }
         let Content { shape, digest, .. } = content;

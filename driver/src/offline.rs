@@ -16,6 +16,7 @@ use checkpoint::{
 use executor::{seam::Provider, secret::Secrets};
 use futures_util::future::join_all;
 use reconciler_core::{
+    effect::Listing,
     fixture::{self, Catalogue},
     fold::Fact,
     id::{AttemptId, LogicalNodeId, OperationId, PlanHash, ProviderName, RunName, Uuid},
@@ -130,7 +131,15 @@ impl Offline {
 
     /// What the journal says, marked as unattended.
     pub fn published(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> Published {
-        let mut state = self.state(self.given(run, uuid), false, now);
+        self.publish(self.state(self.given(run, uuid), false, now), now)
+    }
+
+    /// The path of the config file that was last applied, if the journal has one.
+    pub fn applied_from(&self) -> Option<&str> {
+        self.recovered.shape.as_ref()?.shape.origin().path.as_deref()
+    }
+
+    pub(crate) fn publish(&self, mut state: State, now: Timestamp) -> Published {
         let remembered = orphans::remembered(&self.recovered);
         state.cluster.recall_orphans(remembered.iter().map(orphans::as_listed));
         Published {
@@ -279,7 +288,7 @@ impl Offline {
     ) {
         let mut open = BTreeSet::new();
         for (name, provider) in providers {
-            open.extend(self.look(state, options, name, provider.as_ref()).await);
+            open.extend(self.look(state, options, name, provider.as_ref()).await.0);
         }
         // A driver looks at these before it acts; a plan that did not would show other steps than are taken (P3).
         open.extend(state.cluster.missing());
@@ -297,7 +306,7 @@ impl Offline {
     }
 
     /// What a driver with these options would have in mind; with `doubt`, before its first look.
-    fn stand_in(
+    pub(crate) fn stand_in(
         &self,
         options: &Options,
         providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
@@ -315,23 +324,28 @@ impl Offline {
         self.state(given, doubt, (options.clock)())
     }
 
-    /// Folds a listing, and says what it leaves open.
-    async fn look(
+    /// Folds a listing; returns the attempts that it leaves open, and the slots that it lists.
+    pub(crate) async fn look(
         &self,
         state: &mut State,
         options: &Options,
         name: &ProviderName,
         provider: &dyn Provider,
-    ) -> Vec<(LogicalNodeId, AttemptId)> {
+    ) -> (Vec<(LogicalNodeId, AttemptId)>, Vec<LogicalNodeId>) {
         let asked_at = (options.clock)();
         let listing = options.secrets.listing(provider.list_owned(options.uuid).await);
         let grace = limits::ABSENCE_GRACE.max(millis(provider.capabilities().visibility));
         let (provider, fence) = (name.clone(), state.fence);
         let open =
             [state.cluster.unvouched(name, &listing), unsaid(&state.cluster, &listing)].concat();
+        let listed = match &listing {
+            Listing::Complete(owned) | Listing::Partial(owned, _) => owned.as_slice(),
+            Listing::Unknown(_) => &[],
+        };
+        let listed = listed.iter().map(|lease| lease.slot.clone()).collect();
         let fact = Fact::Listed { provider, listing, asked_at, grace, fence };
         state.fold(fact, (options.clock)());
-        open
+        (open, listed)
     }
 
     /// What a driver would be told, without providers.
@@ -355,7 +369,7 @@ impl Offline {
 }
 
 /// Looks at one attempt in doubt, as a driver would.
-async fn look_by_id(
+pub(crate) async fn look_by_id(
     state: &State,
     options: &Options,
     providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,

@@ -289,19 +289,20 @@ impl State {
         now: Timestamp,
     ) -> Result<Confirmed, Refusal> {
         let digest = if let Edit::File { digest, .. } = edit { Some(digest.clone()) } else { None };
-        let target = self.target(edit)?;
+        let target = Arc::new(self.target(edit)?.with_origin(self.origin_after(edit)));
         let mut commit = Commit { at: now, ..Commit::default() };
         let was_waiting = self.mode == Mode::Waiting;
         if !closes_only(edit) {
             self.mode = Mode::Driving;
         }
         let reshaped = target.generation != self.shape.generation;
-        let redigested = digest.is_some() && digest != self.file_digest;
+        let refiled = (digest.is_some() && digest != self.file_digest)
+            || (target.origin() != self.shape.origin() && self.source.is_some());
         let old = std::mem::replace(&mut self.shape, target);
         if digest.is_some() {
             self.file_digest = digest;
         }
-        if reshaped || redigested {
+        if reshaped || refiled {
             let who = Redacted::new(&source.who);
             (self.source, self.who) = (Some(source.face.into()), Some(who.as_str().into()));
             commit.shape = Some(ShapeRow {

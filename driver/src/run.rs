@@ -208,7 +208,8 @@ impl Loop {
         if !self.listings.first_round_over() {
             return;
         }
-        if std::mem::take(&mut self.news.file) {
+        let is_quiet = self.reread_at().is_some_and(|at| at <= Instant::now());
+        if std::mem::take(&mut self.news.file) || is_quiet {
             self.read_file();
         }
         for ask in std::mem::take(&mut self.early) {
@@ -375,11 +376,13 @@ impl Loop {
         let file = self.follow.as_ref().map(|f| Arc::new(f.view(&self.state.shape, applied)));
         let now = self.now();
         self.state.totals.store = self.store.stats();
+        let published = self.state.published(&self.driver, file.as_ref(), now);
         let published = Published {
             warnings: Arc::clone(&self.warnings),
             under_way: self.is_under_way(),
+            proving: published.proving || self.reread_at().is_some(),
             observed: self.listings.first_round_over(),
-            ..self.state.published(&self.driver, file.as_ref(), now)
+            ..published
         };
         self.publisher.send_replace(Arc::new(published));
     }

@@ -136,6 +136,13 @@ impl Driver {
         Self { listen: Some(listen), ..self }
     }
 
+    /// The same driver, which applies its file again if the run was last taken down.
+    #[must_use]
+    pub fn reapplying_after_down(mut self) -> Self {
+        self.looping.state.forget_file_if_down();
+        self
+    }
+
     /// The loop itself and the way into it, for who steps it on simulated time.
     #[cfg(feature = "sim")]
     pub(crate) fn into_parts(self) -> (Loop, mpsc::UnboundedSender<Wake>) {
@@ -158,22 +165,28 @@ impl Driver {
 pub(crate) fn build_providers(
     options: &Options,
 ) -> Result<BTreeMap<ProviderName, Arc<dyn Provider>>, StartError> {
-    let build = |(name, decl): (&ProviderName, &ProviderDecl)| {
-        let factory = options.catalogue.get(&decl.kind).ok_or_else(|| StartError::UnknownKind {
-            name: name.clone(),
-            kind: decl.kind.clone(),
-        })?;
-        let place = ProviderPlace {
-            state_dir: options.paths.provider(name),
-            base_dir: options.base_dir.clone(),
-            secrets: options.secrets.clone(),
-        };
-        let provider = factory.build(&decl.options, &place);
-        let provider =
-            provider.map_err(|source| StartError::Provider { name: name.clone(), source })?;
-        Ok((name.clone(), provider))
-    };
+    let build =
+        |(name, decl): (&ProviderName, _)| Ok((name.clone(), build_provider(options, name, decl)?));
     options.providers.iter().map(build).collect()
+}
+
+/// Builds one provider of a run.
+pub(crate) fn build_provider(
+    options: &Options,
+    name: &ProviderName,
+    decl: &ProviderDecl,
+) -> Result<Arc<dyn Provider>, StartError> {
+    let factory = options
+        .catalogue
+        .get(&decl.kind)
+        .ok_or_else(|| StartError::UnknownKind { name: name.clone(), kind: decl.kind.clone() })?;
+    let place = ProviderPlace {
+        state_dir: options.paths.provider(name),
+        base_dir: options.base_dir.clone(),
+        secrets: options.secrets.clone(),
+    };
+    let provider = factory.build(&decl.options, &place);
+    provider.map_err(|source| StartError::Provider { name: name.clone(), source })
 }
 
 /// What the providers can do.

@@ -16,6 +16,7 @@ impl Loop {
             || !self.facts.is_empty()
             || !self.looking.is_empty()
             || self.state.file_checks > 0
+            || self.reread_at().is_some()
             || self.barrier.is_some()
             || self.news.next_step
             || self.state.cluster.has_dirty()

@@ -51,6 +51,7 @@ impl Loop {
         if self.barrier.is_some() || !self.listings.first_round_over() {
             return earliest;
         }
+        let earliest = self.reread_at().map_or(earliest, |at| at.min(earliest));
         let agents = self.agents.next_at();
         let earliest = agents.map_or(earliest, |at| at.min(earliest));
         if let Some(opened) = self.agents.opening() {

@@ -1,54 +1,104 @@
-//! Notices that a file may have changed: through the kernel's notices about its directory, without polling.
+//! Reports changes of a file through inotify, including a switched link anywhere in its path.
 
-use std::{ffi::OsStr, io, os::unix::ffi::OsStrExt as _, path::Path, time::Duration};
+use std::{
+    ffi::{OsStr, OsString},
+    fs, io,
+    mem::MaybeUninit,
+    os::{fd::AsFd, unix::ffi::OsStrExt as _},
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
-use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
+use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 use tokio::net::unix::pipe;
 
-/// Notices of other files in the directory may come thick: they are taken together, this long after the last.
+/// Pause between two batches of events, because other files in the watched directories may change very often.
 const PAUSE: Duration = Duration::from_millis(20);
-/// Bytes of a notice before its name: watch, mask, cookie and the length of the name, four bytes each.
-const HEADER: usize = 16;
+/// The most links that are followed in one path, as in the kernel.
+const LINKS_MAX: usize = 40;
 
-/// Calls `changed` whenever `path` was written, replaced or removed, until `changed` says that nobody listens.
+/// An inotify watch, and the directory entry that matters in it. The file's own watch has no entry.
+type Watch = (i32, Option<OsString>);
+
+/// Calls `changed` whenever `path` may have other content, until `changed` returns false.
+///
+/// The first call comes once the watches are in place, so a change just before that is not missed.
 ///
 /// # Errors
-/// Fails if the kernel gives no notices about the directory; the file is then read at the start alone.
+/// Fails if inotify is not available.
 pub(crate) async fn watch_file(path: &Path, changed: impl Fn() -> bool) -> io::Result<()> {
-    let name = path.file_name().unwrap_or(OsStr::new(""));
-    let dir = match path.parent() {
-        Some(dir) if !dir.as_os_str().is_empty() => dir,
-        Some(_) | None => Path::new("."),
-    };
-    let notices = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
-    let comes = WatchFlags::CLOSE_WRITE | WatchFlags::MOVED_TO | WatchFlags::CREATE;
-    let flags = comes | WatchFlags::DELETE | WatchFlags::MOVED_FROM;
-    inotify::add_watch(&notices, dir, flags)?;
-    // Read like a pipe: of an inotify descriptor whole notices come out, and nothing is ever written.
-    let notices = pipe::Receiver::from_owned_fd_unchecked(notices)?;
-    let mut buffer = [0; 4_096];
+    let inotify = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
+    // An inotify descriptor can be polled and read like a pipe.
+    let inotify = pipe::Receiver::from_owned_fd_unchecked(inotify)?;
+    let mut watches = Vec::new();
     loop {
-        notices.readable().await?;
-        let read = match notices.try_read(&mut buffer) {
-            Ok(read) => read,
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,
-            Err(error) => return Err(error),
-        };
-        let seen = buffer.get(..read).unwrap_or_default();
-        if names(seen).any(|file| file == name.as_bytes()) && !changed() {
+        let current = watch_path(&inotify, path)?;
+        for (old, _) in std::mem::replace(&mut watches, current) {
+            if watches.iter().all(|(watch, _)| *watch != old) {
+                // The kernel has already removed the watch of a deleted directory.
+                inotify::remove_watch(&inotify, old).unwrap_or_default();
+            }
+        }
+        if !changed() {
             return Ok(());
         }
-        tokio::time::sleep(PAUSE).await;
+        loop {
+            inotify.readable().await?;
+            if drain(&inotify, &watches)? {
+                break;
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
     }
 }
 
-/// The file names in a run of notices.
-fn names(mut notices: &[u8]) -> impl Iterator<Item = &[u8]> {
-    std::iter::from_fn(move || {
-        let length = notices.get(12..HEADER)?.try_into().ok()?;
-        let length = usize::try_from(u32::from_ne_bytes(length)).ok()?;
-        let padded = notices.get(HEADER..HEADER.checked_add(length)?)?;
-        notices = notices.get(HEADER.checked_add(length)?..)?;
-        padded.split(|byte| *byte == 0).next()
-    })
+/// Resolves `path` as the kernel would, and watches each directory before it looks up the next name there.
+fn watch_path(inotify: &impl AsFd, path: &Path) -> io::Result<Vec<Watch>> {
+    let entry_changes =
+        WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVED_TO | WatchFlags::MOVED_FROM;
+    let names = |path: &Path| path.iter().rev().map(OsStr::to_owned).collect::<Vec<_>>();
+    let (mut dir, mut remaining) = (PathBuf::from("."), names(path));
+    let (mut watches, mut links) = (Vec::new(), 0);
+    while let Some(name) = remaining.pop() {
+        let next = dir.join(&name);
+        match inotify::add_watch(inotify, &dir, entry_changes) {
+            Ok(watch) => watches.push((watch, Some(name))),
+            // The user's limit of watches is reached.
+            Err(rustix::io::Errno::NOSPC) => return Err(io::ErrorKind::QuotaExceeded.into()),
+            // The directory is missing, and its parent reports when it appears; or it may only be traversed.
+            Err(_) => {}
+        }
+        match fs::read_link(&next) {
+            Ok(target) if links < LINKS_MAX => {
+                links += 1;
+                remaining.extend(names(&target));
+            }
+            Ok(_) | Err(_) => dir = next,
+        }
+    }
+    // Writes are watched on the file itself: those through a bind mount or a hard link do not reach its directory.
+    let file = inotify::add_watch(inotify, &dir, WatchFlags::CLOSE_WRITE | WatchFlags::MASK_ADD);
+    watches.extend(file.map(|watch| (watch, None)));
+    Ok(watches)
+}
+
+/// Reads all pending events, and returns true if one concerns the watched path.
+fn drain(inotify: &pipe::Receiver, watches: &[Watch]) -> io::Result<bool> {
+    let mut buffer = [MaybeUninit::uninit(); 4_096];
+    let mut events = inotify::Reader::new(inotify, &mut buffer);
+    let mut relevant = false;
+    let ended = inotify.try_io::<()>(|| {
+        loop {
+            let event = events.next()?;
+            let entry = event.file_name().map(|name| OsStr::from_bytes(name.to_bytes()));
+            relevant |= event.events().contains(ReadFlags::QUEUE_OVERFLOW)
+                || watches
+                    .iter()
+                    .any(|(watch, name)| *watch == event.wd() && name.as_deref() == entry);
+        }
+    });
+    match ended {
+        Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error),
+        Err(_) | Ok(()) => Ok(relevant),
+    }
 }

@@ -37,6 +37,7 @@ pub mod drift;
 pub mod durable;
 pub mod effect;
 #[cfg(feature = "fixture")]
+mod excerpt;
 pub mod fixture;
 pub mod fold;
 mod hex;

@@ -10,6 +10,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::excerpt::excerpt;
 use crate::limits;
 
 /// Stands where a secret stood.

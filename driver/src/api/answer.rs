@@ -7,6 +7,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
+use reconciler_core::redact::excerpt;
+
 use crate::{
     refusing::refuse,
     view::{Refusal, RefusalKind},
@@ -30,7 +32,8 @@ impl Refused {
 }
 
 impl IntoResponse for Refused {
-    fn into_response(self) -> Response {
+    fn into_response(mut self) -> Response {
+        self.refusal.message = excerpt(&self.refusal.message).into_owned();
         let mut answer = (self.status, Json(&self.refusal)).into_response();
         if self.refusal.kind == RefusalKind::Busy {
             let after = header::HeaderValue::from_static(RETRY_AFTER);

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use reconciler_core::redact::Redacted;
+use reconciler_core::redact::{Redacted, excerpt};
 
 use super::lines::Lines;
 
@@ -33,7 +33,7 @@ impl Diagnostic {
     pub fn new(span: Range<usize>, message: impl AsRef<str>) -> Self {
         Self {
             span,
-            message: Redacted::new(message.as_ref()),
+            message: shown(message.as_ref()),
             label: None,
             hint: None,
             related: None,
@@ -45,21 +45,21 @@ impl Diagnostic {
     /// Adds a few words under the span.
     #[must_use]
     pub fn label(mut self, label: impl AsRef<str>) -> Self {
-        self.label = Some(Redacted::new(label.as_ref()));
+        self.label = Some(shown(label.as_ref()));
         self
     }
 
     /// Adds what to do.
     #[must_use]
     pub fn hint(mut self, hint: impl AsRef<str>) -> Self {
-        self.hint = Some(Redacted::new(hint.as_ref()));
+        self.hint = Some(shown(hint.as_ref()));
         self
     }
 
     /// Adds another place that has a part in it.
     #[must_use]
     pub fn related(mut self, span: Range<usize>, label: impl AsRef<str>) -> Self {
-        self.related = Some((span, Redacted::new(label.as_ref())));
+        self.related = Some((span, shown(label.as_ref())));
         self
     }
 
@@ -76,6 +76,11 @@ impl Diagnostic {
         self.doubtful = true;
         self
     }
+}
+
+/// Redacts `text`, then shortens what it quotes. In the other order, half of a secret could escape redaction.
+fn shown(text: &str) -> Redacted {
+    Redacted::new(&excerpt(Redacted::new(text).as_str()))
 }
 
 /// Everything that is wrong with one file.

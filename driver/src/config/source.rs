@@ -1,4 +1,4 @@
-//! Reads the desired-state file from disk: a regular file, no link, of bounded size, in UTF-8, and unchanged
+//! Reads the desired-state file from disk: a regular file or a link to one, of bounded size, in UTF-8, and unchanged
 //! while it was read.
 //!
 //! What its text means is decided elsewhere in this module.
@@ -47,8 +47,8 @@ pub enum ReadError {
         #[source]
         source: io::Error,
     },
-    /// It is a symbolic link.
-    #[error("{path} is a symbolic link, which is not followed")]
+    /// Its symbolic links form a loop.
+    #[error("{path} has too many levels of symbolic links")]
     Link {
         /// The file.
         path: PathBuf,
@@ -93,7 +93,7 @@ impl ReadError {
                 "`levelhead init` writes a starter file"
             }
             Self::Io { .. } => "check the path and its permissions",
-            Self::Link { .. } => "name the file that it points to",
+            Self::Link { .. } => "make the link point to a regular file",
             Self::NotRegular { .. } => "name a regular file",
             Self::TooLarge { .. } => "check that this is the desired-state file",
             Self::NotUtf8 { .. } => "save the file as UTF-8",
@@ -127,7 +127,7 @@ impl Identity {
 /// Reads a desired-state file.
 ///
 /// # Errors
-/// Refuses links, anything but a regular file, more than [`FILE_BYTES_MAX`] bytes, text that is not UTF-8, and a
+/// Refuses anything but a regular file, more than [`FILE_BYTES_MAX`] bytes, text that is not UTF-8, and a
 /// file that changes while it is read.
 pub fn read(path: &Path) -> Result<Source, ReadError> {
     let io = |source| ReadError::Io { path: path.to_owned(), source };
@@ -144,7 +144,7 @@ pub fn read(path: &Path) -> Result<Source, ReadError> {
     }
     // The open file and what now stands under its name must both still be what was opened.
     let now = Identity::of(&file.metadata().map_err(io)?);
-    let named = std::fs::symlink_metadata(path).map(|meta| Identity::of(&meta));
+    let named = std::fs::metadata(path).map(|meta| Identity::of(&meta));
     if now != before || named.ok().is_none_or(|named| named != before) {
         return Err(ReadError::Changed { path: path.to_owned() });
     }
@@ -154,8 +154,7 @@ pub fn read(path: &Path) -> Result<Source, ReadError> {
 
 fn open(path: &Path) -> Result<File, ReadError> {
     // Without NONBLOCK, opening a pipe that nobody writes to would wait for ever.
-    let flags =
-        OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOFOLLOW | OFlags::NOCTTY | OFlags::NONBLOCK;
+    let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
     match rustix::fs::open(path, flags, Mode::empty()) {
         Ok(fd) => Ok(File::from(fd)),
         Err(rustix::io::Errno::LOOP) => Err(ReadError::Link { path: path.to_owned() }),

@@ -143,6 +143,11 @@ pub trait Provider: Send + Sync {
     /// What it can do.
     fn capabilities(&self) -> &Capabilities;
 
+    /// True if listing and inspecting are fast and cost nothing, so that `status` may do so without a driver.
+    fn is_cheap_to_inspect(&self) -> bool {
+        false
+    }
+
     /// Finds or locks the image of a revision within a bound of its own; knows none where it keeps no images itself.
     fn image<'a>(&'a self, _ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
         Box::pin(std::future::ready(Ok(None)))

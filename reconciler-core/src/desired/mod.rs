@@ -5,6 +5,7 @@ mod group;
 mod groups;
 mod guardrail;
 mod hooks;
+mod origin;
 mod policy;
 mod power;
 mod probe;
@@ -25,6 +26,7 @@ pub use group::{
 pub(crate) use groups::Brief;
 pub use guardrail::{Deed, Demand, Guardrail};
 pub use hooks::{Hook, HookPoint, Hooks};
+pub use origin::Origin;
 pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use power::Power;
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};

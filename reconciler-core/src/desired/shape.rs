@@ -9,8 +9,8 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Brief, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Power, Probes, RunNodeGroupSpec,
-    gate, groups::Groups,
+    Brief, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Power, Probes,
+    RunNodeGroupSpec, gate, groups::Groups, terse,
 };
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
@@ -73,6 +73,8 @@ pub struct ClusterShape {
     groups: Groups,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     guardrails: Vec<Guardrail>,
+    #[serde(default, skip_serializing_if = "terse::is_default")]
+    origin: Origin,
 }
 
 impl ClusterShape {
@@ -105,7 +107,14 @@ impl ClusterShape {
             return Err(ShapeError::TooManyNodes(nodes));
         }
         gate::check(&map)?;
-        Ok(Self { run, uuid, generation, groups: map.into(), guardrails: Vec::new() })
+        Ok(Self {
+            run,
+            uuid,
+            generation,
+            groups: map.into(),
+            guardrails: Vec::new(),
+            origin: Origin::NONE,
+        })
     }
 
     /// The same shape with these guardrails in the place of its own.
@@ -117,6 +126,17 @@ impl ClusterShape {
     /// What it forbids of plans, and what it wants said before.
     pub fn guardrails(&self) -> &[Guardrail] {
         &self.guardrails
+    }
+
+    /// The config file that it was last applied from.
+    pub const fn origin(&self) -> &Origin {
+        &self.origin
+    }
+
+    /// The same content and generation with another origin.
+    #[must_use]
+    pub fn with_origin(&self, origin: Origin) -> Self {
+        Self { origin, ..self.clone() }
     }
 
     /// The next generation of this shape with other groups; what stands beside the groups stays.
@@ -140,7 +160,14 @@ impl ClusterShape {
     /// The shape of a run that nobody gave one yet: generation 0, without groups.
     pub const fn empty(run: RunName, uuid: Uuid) -> Self {
         let generation = Generation::new(0);
-        Self { run, uuid, generation, groups: Groups::none(), guardrails: Vec::new() }
+        Self {
+            run,
+            uuid,
+            generation,
+            groups: Groups::none(),
+            guardrails: Vec::new(),
+            origin: Origin::NONE,
+        }
     }
 
     /// The groups in order of their names.

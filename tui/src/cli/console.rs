@@ -9,7 +9,7 @@ use std::{
 };
 
 use driver::{
-    Begin, Face, Link, Source, StopReason,
+    Begin, Driver, Face, Link, Source, StopReason,
     api::CallError,
     start,
     view::{ExplainView, Refusal, RefusalKind},
@@ -65,9 +65,7 @@ pub(crate) async fn run(context: &Context, how: &Screen) -> Outcome {
     if let Some(link) = context.attached().await? {
         return shown(link, ground, options(false), record).await;
     }
-    let mut driving = context.options(Begin::Driving, how.pace);
-    driving.follow = Some(context.followed());
-    let driver = start(driving).map_err(Failure::from)?;
+    let driver = own_driver(context, how, read_only)?;
     let handle = driver.handle();
     let link = Link::Embedded(handle.clone());
     let mut task = tokio::spawn(driver.run());
@@ -84,6 +82,14 @@ pub(crate) async fn run(context: &Context, how: &Screen) -> Outcome {
     outcome
 }
 
+/// Starts the console's own driver. After `down` it applies the file again, unless the console is read-only.
+fn own_driver(context: &Context, how: &Screen, read_only: bool) -> Result<Driver, Failure> {
+    let mut options = context.options(Begin::Driving, how.pace);
+    options.follow = Some(context.followed());
+    let driver = start(options)?;
+    Ok(if read_only { driver } else { driver.reapplying_after_down() })
+}
+
 /// True for a variable that says yes.
 fn is_set(value: Option<std::ffi::OsString>) -> bool {
     value.is_some_and(|value| !value.is_empty() && value != "0")
@@ -95,9 +101,7 @@ async fn in_lines(context: &Context, how: &Screen, read_only: bool) -> Outcome {
     if let Some(link) = context.attached().await? {
         return lines(context, &link, read_only).await;
     }
-    let mut driving = context.options(Begin::Driving, how.pace);
-    driving.follow = Some(context.followed());
-    let driver = start(driving).map_err(Failure::from)?;
+    let driver = own_driver(context, how, read_only)?;
     let handle = driver.handle();
     let link = Link::Embedded(handle.clone());
     let mut task = tokio::spawn(driver.run());

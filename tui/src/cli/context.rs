@@ -7,7 +7,11 @@ use std::{
     time::Duration,
 };
 
-use checkpoint::{paths::StatePaths, reader::Reader, store::OpenError};
+use checkpoint::{
+    paths::StatePaths,
+    reader::Reader,
+    store::{OpenError, network_filesystem},
+};
 use driver::{
     AgentPlace, Begin, Content, Driver, Followed, Link, Offline, Options,
     api::{CallError, Client},
@@ -18,7 +22,7 @@ use driver::{
 
 use executor::secret::Secrets;
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, Origin},
     id::{ProviderName, RunName, Uuid},
     limits,
 };
@@ -124,7 +128,7 @@ impl Context {
             return Err(Failure::new(Exit::Invalid, text).hint(hint));
         }
         Ok(Edit::File {
-            shape: Box::new(self.loaded.shape.clone()),
+            shape: Box::new(located(&self.loaded.shape, &self.file)),
             digest: self.loaded.digest.clone(),
         })
     }
@@ -165,6 +169,7 @@ impl Context {
         let (path, catalogue) = (self.file.clone(), self.catalogue.clone());
         let load = move || match config::load(&path, &catalogue) {
             Ok(Loaded { shape, providers, digest, confirm, .. }) => {
+                let shape = located(&shape, &path);
                 Ok(Content { shape, providers, digest, auto: confirm == Confirm::Auto })
             }
             Err(error) => {
@@ -185,7 +190,17 @@ impl Context {
         if self.named.is_some() {
             return Ok(None);
         }
+        self.filesystem_warning().into_iter().for_each(out::note);
         logging::start(&self.paths, None).map(Some)
+    }
+
+    /// A warning, if the state directory is on a network file system.
+    pub(crate) fn filesystem_warning(&self) -> Option<String> {
+        let (dir, kind) = (self.paths.dir(), network_filesystem(self.paths.dir())?);
+        Some(format!(
+            "warning: {} is on {kind}; using it from two hosts at once corrupts the journal, so prefer a local --state-dir",
+            dir.display()
+        ))
     }
 
     /// True if a driver has the run.
@@ -251,6 +266,13 @@ impl Context {
     pub(crate) fn take(&self, begin: Begin, pace: Duration) -> Result<Driver, Failure> {
         Ok(start(self.options(begin, pace))?)
     }
+}
+
+/// `shape` with the path of the file that declares it.
+fn located(shape: &ClusterShape, file: &Path) -> ClusterShape {
+    let mut origin = Origin::default();
+    origin.path = std::path::absolute(file).ok().map(|path| path.display().to_string());
+    shape.with_origin(origin)
 }
 
 /// Reads the file; where a driver elsewhere was named there need be none.

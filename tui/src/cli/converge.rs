@@ -41,6 +41,9 @@ pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome
             Err(failure) if failure.exit == Exit::Journal && way.context.bring_up()? => continue,
             plan => plan?,
         };
+        if let Some(path) = plan::applied_elsewhere(way.context) {
+            out::note(plan::path_note(way.context, &path));
+        }
         for line in plan_text::lines(&plan) {
             out::note(line);
         }

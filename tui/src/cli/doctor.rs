@@ -58,6 +58,7 @@ fn surroundings(context: &Context) -> Outcome {
     takes_writes(dir).map_err(|error| {
         StartError::Journal(OpenError::Io { path: dir.to_owned(), source: error.into() })
     })?;
+    context.filesystem_warning().into_iter().for_each(out::note);
     let driven = context.is_driven()?;
     if context.global.json {
         let providers: Vec<_> = context

@@ -30,6 +30,9 @@ pub(crate) async fn run(
     listening: &Listening,
 ) -> Outcome {
     let _guard = logging::start(&context.paths, Some(log_format))?;
+    if let Some(warning) = context.filesystem_warning() {
+        tracing::warn!("{warning}");
+    }
     let mut stops = Stops::listen()?;
     let mut notifier = Notifier::from_env()
         .map_err(|error| Failure::internal("NOTIFY_SOCKET cannot be used", &error))?;

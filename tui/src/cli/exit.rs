@@ -135,7 +135,7 @@ pub(crate) fn chain(error: &dyn Error) -> String {
     let mut cause = error.source();
     while let Some(error) = cause {
         // Some libraries tell their cause in their own words already, and some causes repeat what they caused.
-        let more = error.to_string();
+        let more = error.to_string().trim_start_matches("I/O error: ").to_owned();
         if !text.ends_with(&more) && !more.ends_with(&last) {
             text.push_str(": ");
             text.push_str(&more);
@@ -236,6 +236,10 @@ pub(super) fn unopened(error: &OpenError) -> String {
             "`chmod {wanted:04o} {}` if it is to be used, or give another --state-dir",
             path.display()
         ),
+        OpenError::Io { .. } if error.is_busy() => {
+            "close the program that has locked the journal, such as an sqlite3 shell, and try again"
+                .to_owned()
+        }
         OpenError::Io { .. } => ROOM_HINT.to_owned(),
         OpenError::Held { .. } | OpenError::Leased { .. } | OpenError::Damaged { .. } => {
             "`levelhead journal verify` checks the journal".to_owned()

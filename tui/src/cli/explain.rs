@@ -3,16 +3,15 @@
 //! The words come from the decider; only how they stand on the screen is decided here.
 
 use driver::{
-    Offline,
+    Begin, Offline,
     api::CallError,
-    system_clock,
     view::{ExplainView, Refusal},
 };
 
 use super::{
     context::Context,
     exit::{Exit, Failure, Outcome},
-    out, style,
+    out, status, style,
 };
 use crate::explained;
 
@@ -26,7 +25,7 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
         return Ok(Exit::Done);
     }
     if !views.iter().all(|view| view.driven) {
-        out::note("nobody drives it, so nobody looks; this is what the journal says");
+        out::note("no driver is running; the nodes are not supervised");
     }
     for view in &views {
         let shown = if short { vec![line(view)] } else { lines(view) };
@@ -50,10 +49,13 @@ async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>,
             | CallError::Call(_) => error.into(),
         });
     }
-    let offline = Offline::open(&context.paths)?;
-    let shape = &context.loaded.shape;
-    let published = offline.published(&shape.run, shape.uuid, system_clock()());
-    published.explain(subject).map_err(unknown)
+    let options = context.options(Begin::Waiting, std::time::Duration::ZERO);
+    let inspected = Offline::open(&context.paths)?.inspect(&options).await;
+    let mut views = inspected.published.explain(subject).map_err(unknown)?;
+    for view in &mut views {
+        status::mark_stale(&mut view.node, &inspected.stale);
+    }
+    Ok(views)
 }
 
 fn line(view: &ExplainView) -> String {

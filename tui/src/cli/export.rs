@@ -44,6 +44,8 @@ pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
 
 /// Puts `text` in the place of `file` in one step, so that a reader sees the old or the new one.
 pub(crate) fn replace(file: &Path, text: &str) -> std::io::Result<()> {
+    // A link stays a link: the file that it points to is replaced.
+    let file = &fs::canonicalize(file)?;
     let beside = file.with_extension("toml.new");
     let mut new = fs::OpenOptions::new().write(true).create_new(true).open(&beside)?;
     let written = new.write_all(text.as_bytes()).and_then(|()| new.sync_all());

@@ -6,6 +6,7 @@ use std::{
     sync::atomic::{AtomicBool, AtomicU8, Ordering},
 };
 
+use reconciler_core::redact::excerpt;
 use serde::Serialize;
 
 use super::{
@@ -90,7 +91,7 @@ pub(crate) fn failure(failure: &Failure, as_json: bool) {
         let value = serde_json::json!({
             "error": {
                 "code": failure.exit as u8,
-                "message": short(&failure.message),
+                "message": excerpt(&failure.message),
                 "details": json.unwrap_or_else(details),
                 "hint": failure.hint.as_ref().map(short),
             }
@@ -105,7 +106,7 @@ pub(crate) fn failure(failure: &Failure, as_json: bool) {
     for detail in &failure.details {
         note(detail);
     }
-    note(format!("error: {}", failure.message));
+    note(format!("error: {}", excerpt(&failure.message)));
     if let Some(hint) = &failure.hint {
         note(format!("next: {hint}"));
     }

@@ -1,11 +1,14 @@
 //! `levelhead plan`: what would be done, and the hash that confirms it.
 
+use std::path::Path;
+
 use driver::{
     Begin, Offline,
     view::{Edit, PlanView, Refusal, RefusalKind},
 };
 
 use reconciler_core::id::PlanHash;
+use serde::Serialize;
 
 use super::{
     context::Context,
@@ -100,11 +103,42 @@ fn written(context: &Context, edit: &Edit) -> Option<String> {
     Some(format!("{} was written {} s ago", context.file.display(), age.as_secs()))
 }
 
+/// The file that the run was last applied from, if it is not the one that was named now.
+pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
+    if context.named.is_some() {
+        return None;
+    }
+    let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();
+    // Relative paths start at the file's directory, so a link to the same file from another directory differs.
+    let locate = |file: &Path| {
+        let file = std::path::absolute(file).ok()?;
+        Some(file.parent()?.canonicalize().ok()?.join(file.file_name()?))
+    };
+    (locate(Path::new(&path)) != locate(&context.file)).then_some(path)
+}
+
+/// Tells the user that the run was last applied from `path`.
+pub(crate) fn path_note(context: &Context, path: &str) -> String {
+    let file = std::path::absolute(&context.file).unwrap_or_else(|_| context.file.clone());
+    format!("note: this run was last applied from {path}, not from {}", file.display())
+}
+
+/// A plan as `--json` prints it.
+#[derive(Serialize)]
+struct PlanJson<'a> {
+    #[serde(flatten)]
+    plan: &'a PlanView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_applied_from: Option<String>,
+}
+
 /// Prints a plan as data, with the command that carries it out.
 pub(crate) fn show(context: &Context, plan: &PlanView, next: &str) -> Result<(), Failure> {
+    let applied_from = applied_elsewhere(context);
     if context.global.json {
-        return out::json(plan);
+        return out::json(&PlanJson { plan, last_applied_from: applied_from });
     }
+    applied_from.iter().map(|path| path_note(context, path)).for_each(out::line);
     for line in plan_text::lines(plan) {
         out::line(line);
     }

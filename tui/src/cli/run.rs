@@ -1,13 +1,15 @@
 //! From the words on the command line to an exit code.
 
 use std::{
+    ffi::OsString,
     io::{IsTerminal as _, Write as _},
     path::Path,
     process::ExitCode,
 };
 
-use clap::{Parser as _, error::ErrorKind};
+use clap::{CommandFactory as _, FromArgMatches as _, error::ErrorKind};
 use driver::config::Catalogue;
+use reconciler_core::redact::excerpt;
 
 use super::{
     agent, apply,
@@ -31,7 +33,7 @@ use crate::place::Place;
 
 /// Runs the command line with the providers of `catalogue`.
 pub fn main(catalogue: &Catalogue) -> ExitCode {
-    let cli = match Cli::try_parse() {
+    let cli = match parse(std::env::args_os().collect()) {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
     };
@@ -45,6 +47,13 @@ pub fn main(catalogue: &Catalogue) -> ExitCode {
         out::be_quiet();
     }
     ended(run(verb, &cli.global, catalogue), as_json)
+}
+
+/// Parses a command line. Help and usage errors come from the parser, so it gets `--color` beforehand.
+fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
+    let mut command = Cli::command().color(style::requested(&words));
+    let matches = command.try_get_matches_from_mut(words)?;
+    Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
 /// The exit code of what a verb came to, after a failure was told.
@@ -76,8 +85,9 @@ fn usage(error: &clap::Error) -> ExitCode {
         return ended(Ok(out::code(Exit::Done)), false);
     }
     // It quotes what was typed, which may be anything: it is made anew of words that can be told.
-    let words = std::env::args_os().map(|word| visible::line(&word.to_string_lossy()).into_owned());
-    let again = Cli::try_parse_from(words).err();
+    let words = std::env::args_os()
+        .map(|word| visible::line(&excerpt(&word.to_string_lossy())).into_owned().into());
+    let again = parse(words.collect()).err();
     let error = again.as_ref().unwrap_or(error);
     // What comes from the environment stands in it as it is.
     let plain = error.render().to_string();

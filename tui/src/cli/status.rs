@@ -1,15 +1,26 @@
-//! `levelhead status`: how the run stands, from the driver or, without one, from the journal.
+//! `levelhead status`: how the run stands, from the driver or, without one, from the journal and a quick inspection.
 
-use std::{collections::BTreeMap, io::IsTerminal as _, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::IsTerminal as _,
+    sync::Arc,
+    time::Duration,
+};
 
 use driver::{
-    Offline,
+    Begin, Offline,
     api::Seen,
     config, system_clock,
     view::{DriftView, FileView, GroupView, NodeView, RunState, RunView, SecondView, UpdateView},
 };
 
-use reconciler_core::{desired::ClusterShape, drift::DriftKind, id::GroupId, observed::StageName};
+use reconciler_core::{
+    desired::ClusterShape,
+    drift::DriftKind,
+    id::{GroupId, LogicalNodeId},
+    observed::StageName,
+};
+use serde::Serialize;
 
 use super::{
     context::Context,
@@ -35,9 +46,9 @@ pub(crate) async fn run(
     if again {
         return watch(context, problems).await;
     }
-    let view = view(context).await?;
+    let (view, stale) = inspected(context).await?;
     if context.global.json {
-        out::json(view.as_ref())?;
+        out::json(&StatusJson { view: &view, stale: &stale })?;
     } else {
         show(context, &view, problems);
     }
@@ -93,13 +104,37 @@ fn fixture(context: &Context) -> Outcome {
     Ok(Exit::Done)
 }
 
+/// `status --json`: the run, and the slots that only the journal vouches for.
+#[derive(Serialize)]
+struct StatusJson<'a> {
+    #[serde(flatten)]
+    view: &'a RunView,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    stale: &'a BTreeSet<LogicalNodeId>,
+}
+
 /// The run as it is seen now.
 pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
-    let Some(view) = context.asked(async |link| link.view(None).await).await? else {
-        return journaled(context);
-    };
-    let view = view?;
-    Ok(Arc::new(completed(context, Arc::unwrap_or_clone(view))))
+    Ok(Arc::new(inspected(context).await?.0))
+}
+
+/// The run as its driver reports it. Without a driver, also the slots that could not be inspected.
+async fn inspected(context: &Context) -> Result<(RunView, BTreeSet<LogicalNodeId>), Failure> {
+    if let Some(view) = context.asked(async |link| link.view(None).await).await? {
+        return Ok((completed(context, Arc::unwrap_or_clone(view?)), BTreeSet::new()));
+    }
+    let options = context.options(Begin::Waiting, Duration::ZERO);
+    let inspected = Offline::open(&context.paths)?.inspect(&options).await;
+    let mut view = inspected.published.view();
+    view.nodes.iter_mut().for_each(|node| mark_stale(node, &inspected.stale));
+    Ok((completed(context, view), inspected.stale))
+}
+
+/// Says in a node's reason that it was not inspected, if its slot is in `stale`.
+pub(crate) fn mark_stale(node: &mut NodeView, stale: &BTreeSet<LogicalNodeId>) {
+    if stale.contains(&node.slot) {
+        node.reason = format!("stale, not inspected: {}", node.reason);
+    }
 }
 
 /// The run as the journal has it.
@@ -151,7 +186,7 @@ fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> 
 
 fn show(context: &Context, view: &RunView, problems: bool) {
     let driver = view.driver.as_ref().map_or_else(
-        || "nobody drives it; this is what the journal says".to_owned(),
+        || "no driver is running; the nodes are not supervised".to_owned(),
         |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
     );
     out::line(format!(

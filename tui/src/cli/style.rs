@@ -1,11 +1,12 @@
 //! How times look to a person, and whether styles are shown at all.
 
 use std::{
+    ffi::OsString,
     io::{self, IsTerminal as _},
     sync::OnceLock,
 };
 
-use clap::ValueEnum;
+use clap::{ColorChoice, ValueEnum};
 use jiff::SignedDuration;
 use reconciler_core::time::Timestamp;
 
@@ -29,7 +30,18 @@ pub(crate) fn decide(when: When) {
     let _first = COLOR.set(when);
 }
 
-/// True if stderr shows styles: by `--color`, else by `NO_COLOR`, else by `CLICOLOR_FORCE`, else on a terminal.
+/// The last `--color` of a command line that is not parsed yet.
+pub(crate) fn requested(words: &[OsString]) -> ColorChoice {
+    let words: Vec<_> =
+        words.iter().filter_map(|word| word.to_str()).take_while(|word| *word != "--").collect();
+    let value = |(at, word): (usize, &&str)| match word.strip_prefix("--color")? {
+        "" => words.get(at + 1)?.parse().ok(),
+        rest => rest.strip_prefix('=')?.parse().ok(),
+    };
+    words.iter().enumerate().rev().find_map(value).unwrap_or(ColorChoice::Auto)
+}
+
+/// True if stderr shows styles: by `--color`, else by `NO_COLOR`, else by `CLICOLOR_FORCE`, else on a terminal that has them.
 pub(crate) fn stderr_is_styled() -> bool {
     let set = |name| std::env::var(name).ok().filter(|value: &String| !value.is_empty());
     match COLOR.get().copied().unwrap_or(When::Auto) {
@@ -37,7 +49,7 @@ pub(crate) fn stderr_is_styled() -> bool {
         When::Never => false,
         When::Auto if set("NO_COLOR").is_some() => false,
         When::Auto if set("CLICOLOR_FORCE").is_some_and(|value| value != "0") => true,
-        When::Auto => io::stderr().is_terminal(),
+        When::Auto => io::stderr().is_terminal() && set("TERM").is_some_and(|term| term != "dumb"),
     }
 }
 

@@ -69,11 +69,11 @@ fn a_slot_is_explained_in_one_line_and_in_full() {
     assert!(unknown.err.contains("there is no slot or group `wbe-0`"), "{unknown:?}");
     let status = world.expect(0, &["status", "FILE"]);
     assert!(
-        status.out.contains("nobody drives it") && !status.out.contains("drift:"),
+        status.out.contains("no driver is running") && !status.out.contains("drift:"),
         "{status:?}"
     );
     let drift = world.json(&["status", "FILE"])["drift"].clone();
-    assert_eq!(drift[0]["kind"], "unobserved", "without a driver nothing is claimed: {drift}");
+    assert_eq!(drift, serde_json::json!([]), "processes are inspected without a driver");
 }
 
 /// P6: a lease whose owner file is garbled holds its slot with the name of the file and the way out; the rest goes.

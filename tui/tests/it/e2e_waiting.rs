@@ -128,7 +128,7 @@ fn after_a_rollback_the_file_differs() {
     let shown = world.expect(0, &["status", "FILE"]);
     assert!(shown.out.contains("says revision "), "{shown:?}");
     let explained = world.expect(0, &["explain", "web-0", "--file", "FILE"]);
-    assert!(explained.err.contains("nobody drives it"), "{explained:?}");
+    assert!(explained.err.contains("no driver is running"), "{explained:?}");
 }
 
 /// A verb on a group that is not there lists those that are; a job that is switched off is not run silently.

@@ -65,5 +65,6 @@ mod e2e_terminal;
 mod e2e_verbs;
 mod e2e_waiting;
 mod guides;
+mod operator;
 mod ward;
 mod world;

@@ -30,13 +30,16 @@ fn a_regular_file_is_read_and_bound_by_its_digest() {
 }
 
 #[test]
-fn links_directories_and_pipes_are_refused() {
+fn links_are_followed_and_loops_directories_and_pipes_are_refused() {
     let dir = directory();
     let target = dir.path().join("target.toml");
     std::fs::write(&target, "version = 1\n").unwrap();
     let link = dir.path().join("link.toml");
     symlink(&target, &link).unwrap();
-    assert!(matches!(read(&link), Err(ReadError::Link { .. })));
+    assert_eq!(read(&link).unwrap().text, "version = 1\n");
+    let cycle = dir.path().join("cycle.toml");
+    symlink(&cycle, &cycle).unwrap();
+    assert!(matches!(read(&cycle), Err(ReadError::Link { .. })));
     assert!(matches!(read(dir.path()), Err(ReadError::NotRegular { .. })));
     let pipe = dir.path().join("pipe");
     rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RUSR).unwrap();

@@ -67,6 +67,10 @@ impl DockerProvider {
 }
 
 impl Provider for DockerProvider {
+    fn is_cheap_to_inspect(&self) -> bool {
+        true
+    }
+
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
     }

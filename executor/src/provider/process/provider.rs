@@ -110,6 +110,10 @@ fn beside<T: Send + 'static>(
 }
 
 impl Provider for ProcessProvider {
+    fn is_cheap_to_inspect(&self) -> bool {
+        true
+    }
+
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
     }

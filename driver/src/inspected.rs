@@ -1,0 +1,60 @@
+//! The state of a run without a driver, checked against the providers that are cheap to ask.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use reconciler_core::{effect::Look, fold::Fact, id::LogicalNodeId};
+
+use crate::{
+    offline::{Offline, look_by_id},
+    publish::Published,
+    start::{Options, build_provider},
+};
+
+/// How long one provider may take before its remaining nodes are reported as stale.
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A run without a driver, after inspecting the nodes that could be inspected.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Inspected {
+    /// The journal's state, updated with the inspections.
+    pub published: Published,
+    /// The slots whose lease was not inspected: only the journal says how they are.
+    pub stale: BTreeSet<LogicalNodeId>,
+}
+
+impl Offline {
+    /// Inspects the nodes of providers that are cheap to ask. Takes no lock and writes nothing.
+    pub async fn inspect(&self, options: &Options) -> Inspected {
+        let leased = self.records().iter().filter(|record| record.stage.lease().is_some());
+        let mut unchecked: BTreeSet<_> = leased.clone().map(|record| record.slot.clone()).collect();
+        let in_use: BTreeSet<_> = leased.clone().map(|record| &record.spec.provider).collect();
+        // A provider that cannot be built leaves its nodes stale.
+        let providers = in_use.into_iter().filter_map(|name| {
+            let provider = build_provider(options, name, options.providers.get(name)?).ok()?;
+            provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
+        });
+        let providers = providers.collect();
+        let mut state = self.stand_in(options, &providers, false);
+        for (name, provider) in &providers {
+            let inspect = async {
+                let (open, listed) = self.look(&mut state, options, name, provider.as_ref()).await;
+                let is_open: BTreeSet<_> = open.iter().map(|(slot, _)| slot).collect();
+                for slot in listed.iter().filter(|slot| !is_open.contains(slot)) {
+                    unchecked.remove(slot);
+                }
+                for one in &open {
+                    let Some(fact) = look_by_id(&state, options, &providers, one).await else {
+                        continue;
+                    };
+                    if !matches!(fact, Fact::Looked { look: Look::Unknown { .. }, .. }) {
+                        unchecked.remove(&one.0);
+                    }
+                    state.fold(fact, (options.clock)());
+                }
+            };
+            tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
+        }
+        Inspected { published: self.publish(state, (options.clock)()), stale: unchecked }
+    }
+}
