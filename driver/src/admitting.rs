@@ -152,12 +152,21 @@ impl Loop {
     fn seat(&mut self, knock: Knock, welcome: Welcome) {
         let Some(attempt) = self.attempt_of(&knock).map(|record| record.attempt) else { return };
         let session = welcome.session;
-        let Knock { slot, seal, connection, to, answer, .. } = knock;
+        let Knock { slot, seal, connection, probe_options, to, answer, .. } = knock;
         if answer.send(Ok(welcome)).is_err() {
             return;
         }
         self.agents.missed.remove(&attempt.uuid);
-        let seat = Seat { slot, attempt, session, seal, connection, to, output: Vec::new() };
+        let seat = Seat {
+            slot,
+            attempt,
+            session,
+            seal,
+            connection,
+            probe_options,
+            to,
+            output: Vec::new(),
+        };
         self.agents.seats.insert(attempt.uuid, seat);
     }
 }

@@ -3,8 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use executor::agent::protocol::{Answer, ToAgent};
-use reconciler_core::{id::Uuid, observed::ProbeAnswer, redact::Redacted};
+use executor::agent::protocol::{Answer, ProbeRequest, ToAgent};
+use reconciler_core::{desired::ProbeOptions, id::Uuid, observed::ProbeAnswer, redact::Redacted};
 use tokio::time::Instant;
 
 use crate::{
@@ -15,8 +15,8 @@ use crate::{
 };
 
 impl Loop {
-    /// Has the agent at `place` ask its workload.
-    pub(crate) fn ask_agent(&mut self, place: Place) {
+    /// Has the agent at `place` run a probe. `options` are present if the probe needs more than [`ToAgent::Ask`].
+    pub(crate) fn ask_agent(&mut self, place: Place, options: Option<Arc<ProbeOptions>>) {
         let Place { slot, attempt, kind } = place;
         let record = self.state.cluster.record(&slot);
         let Some(record) = record.and_then(|record| record.of_attempt(attempt)) else { return };
@@ -32,7 +32,10 @@ impl Loop {
         let id = self.agents.next_question;
         self.agents.next_question = id.wrapping_add(1);
         let (check, timeout_ms) = (asked.probe.check.clone(), asked.probe.timeout.get());
-        seat.say(Said::Now(ToAgent::Ask { id, check, timeout_ms }));
+        seat.say(match options.map(Arc::unwrap_or_clone) {
+            Some(options) => Said::Probe(ProbeRequest::new(id, check, options, timeout_ms)),
+            None => Said::Now(ToAgent::Ask { id, check, timeout_ms }),
+        });
         self.agents.asked.insert((uuid, id), until, asked);
     }
 

@@ -66,6 +66,8 @@ pub(crate) struct Seat {
     /// What tells it from any other.
     pub(crate) seal: AgentSeal,
     pub(crate) connection: u64,
+    /// True if it runs probes with options.
+    pub(crate) probe_options: bool,
     pub(crate) to: mpsc::UnboundedSender<Said>,
     /// What its workload wrote last.
     pub(crate) output: Vec<Redacted>,

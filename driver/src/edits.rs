@@ -7,7 +7,7 @@ use std::{
 
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, Power, RunNodeGroupSpec, ShapeError},
-    id::{GroupId, LogicalNodeId},
+    id::{GroupId, LogicalNodeId, RevisionDigest},
 };
 
 use crate::{
@@ -69,6 +69,8 @@ impl State {
                 live.without(&names).map_err(|error| still_needed(&error))?
             }
         };
+        let target =
+            target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         self.refuse_stranding(&target)?;
         // A way back is never barred.
         if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
@@ -76,6 +78,33 @@ impl State {
         }
         live.may_become(&target).map_err(|error| invalid(&error))?;
         Ok(if live.same_content(&target) { Arc::clone(live) } else { Arc::new(target) })
+    }
+
+    /// True if nodes of `group` run `revision`, or a rollback may restore it.
+    fn may_run(&self, group: &GroupId, revision: RevisionDigest) -> bool {
+        let declared = self.shape.group(group).map(|declared| declared.revision);
+        let prior = self.cluster.rollout(group).and_then(|rollout| rollout.prior.as_ref());
+        let compensation = self.operations.get(group).and_then(|open| open.compensation.as_ref());
+        let before = compensation.and_then(|compensation| compensation.before.as_ref());
+        let records = self.cluster.group(group).into_iter().flat_map(|group| group.records());
+        let mut attempts = records.flat_map(|record| record.attempts());
+        [declared, prior.map(|prior| prior.revision), before.map(|before| before.revision)]
+            .contains(&Some(revision))
+            || attempts.any(|attempt| attempt.revision == revision)
+    }
+
+    /// Takes `limit_attempts` from a file that is applied already. Release 0.1 did not journal that setting.
+    pub(crate) fn adopt_attempt_limits(&mut self, file: &ClusterShape) {
+        let limits =
+            |shape: &ClusterShape, group| shape.settings(group).is_some_and(|s| s.limit_attempts);
+        for group in file.groups().map(|group| &group.group) {
+            if limits(file, group) && !limits(&self.shape, group) {
+                let mut settings = self.shape.settings(group).cloned().unwrap_or_default();
+                settings.limit_attempts = true;
+                self.shape =
+                    Arc::new(ClusterShape::clone(&self.shape).with_settings(group, settings));
+            }
+        }
     }
 
     /// Refuses what a file would be refused for, of the groups that grow or change: what is amiss already can shrink.

@@ -42,6 +42,9 @@ impl Loop {
 
     /// Takes over a valid content; the problem, if there is one.
     fn take_content(&mut self, content: Content) -> Option<String> {
+        if self.state.file_digest.as_ref() == Some(&content.digest) {
+            self.state.adopt_attempt_limits(&content.shape);
+        }
         let is_new = !self.state.has_applied(&content);
         let now = self.now();
         if !is_new && let Some(commit) = self.state.record_reformatted(&content.digest, now) {

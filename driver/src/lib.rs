@@ -65,6 +65,7 @@ mod start;
 mod state;
 mod stopping;
 mod taking_over;
+mod time_gap;
 mod timed;
 mod told;
 mod totals;

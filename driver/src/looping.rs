@@ -26,6 +26,7 @@ use crate::{
     prober::Prober,
     publish::Published,
     state::State,
+    time_gap::LastRun,
     view::DriverView,
     waiting::Waiting,
 };
@@ -51,6 +52,7 @@ pub(crate) struct Loop {
     pub(crate) wake: mpsc::UnboundedSender<Wake>,
     pub(crate) publisher: watch::Sender<Arc<Published>>,
     pub(crate) clock: Clock,
+    pub(crate) last_run: LastRun,
     pub(crate) driver: DriverView,
     pub(crate) follow: Option<Follow>,
     pub(crate) listings: Listings,

@@ -30,6 +30,8 @@ struct Round {
     probe: Arc<Probe>,
     at: Instant,
     under_way: bool,
+    /// True if the driver was paused while the probe ran, so that a failure may be a false timeout.
+    interrupted: bool,
 }
 
 type Rounds = BTreeMap<(AttemptId, ProbeKind), Round>;
@@ -72,7 +74,13 @@ impl Prober {
                 let same = same.filter(|r| r.session == session && *r.probe == **probe);
                 let round = same.unwrap_or_else(|| {
                     let at = Instant::now() + length(first.since(now));
-                    Round { session, probe: Arc::clone(probe), at, under_way: false }
+                    Round {
+                        session,
+                        probe: Arc::clone(probe),
+                        at,
+                        under_way: false,
+                        interrupted: false,
+                    }
                 });
                 // One that is there already is put there a second time, which changes nothing.
                 if !round.under_way {
@@ -105,13 +113,22 @@ impl Prober {
         taken
     }
 
-    /// An answer came: the probe is asked again when its interval is over.
-    pub(crate) fn answered(&mut self, place: &Place, session: SessionId, probe: &Probe) {
-        let Some(round) = self.round(place) else { return };
+    /// An answer came: the probe is asked again when its interval is over. Returns false if a failure is not to count.
+    pub(crate) fn answered(&mut self, place: &Place, session: SessionId, probe: &Probe) -> bool {
+        let Some(round) = self.round(place) else { return true };
+        let trusted = !std::mem::take(&mut round.interrupted);
         if round.session == session && *round.probe == *probe && round.under_way {
             round.under_way = false;
             let at = round.at;
             self.due.insert((at, place.clone()));
+        }
+        trusted
+    }
+
+    /// Marks the probes in progress as interrupted by a pause of the driver.
+    pub(crate) fn distrust_running(&mut self) {
+        for round in self.rounds.values_mut().flat_map(BTreeMap::values_mut) {
+            round.interrupted = round.under_way;
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use executor::dispatch::Probing;
 use reconciler_core::{
-    desired::{JoinMode, Probe, ProbeKind},
+    desired::{JoinMode, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     fold::Fact,
     id::{AttemptId, LogicalNodeId, SessionId},
     observed::{NodeRecord, ProbeAnswer},
@@ -23,13 +23,28 @@ impl Loop {
             let record = record.and_then(|record| record.of_attempt(place.attempt));
             // What is not to be asked any more is taken off with the change that made it so.
             let Some(record) = record else { continue };
+            let options = self.probe_options(record, place.kind);
+            // An agent of release 0.1 knows no options, so the driver runs such a probe itself.
+            let seat = self.agents.seats.get(&place.attempt.uuid);
+            let capable = options.is_none() || seat.is_none_or(|seat| seat.probe_options);
             // A node that hangs takes its agent with it, so it is asked as one that has none.
-            if record.spec.join == JoinMode::Agent && !record.misses_agent() {
-                self.ask_agent(place);
+            if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
+                self.ask_agent(place, options);
             } else if let Some(probing) = self.probing(&place, record) {
-                self.dispatcher.probe(probing);
+                self.dispatcher.probe_with(probing, options, &self.state.secrets);
             }
         }
+    }
+
+    /// The options of a probe, if it has any or names its port by number.
+    fn probe_options(&self, record: &NodeRecord, kind: ProbeKind) -> Option<Arc<ProbeOptions>> {
+        let declared = self.state.shape.probe_options(&record.slot.group, record.revision, kind);
+        declared.cloned().or_else(|| match &record.policy.probes.of(kind)?.check {
+            ProbeCheck::Http { port, .. } | ProbeCheck::Tcp { port } => {
+                port.parse::<u16>().is_ok().then(Arc::default)
+            }
+            ProbeCheck::Exec { .. } => None,
+        })
     }
 
     fn probing(&self, place: &Place, record: &NodeRecord) -> Option<Probing> {
@@ -54,9 +69,12 @@ impl Loop {
         answer: ProbeAnswer,
     ) -> Option<Fact> {
         let place = Place { slot, attempt, kind };
-        self.prober.answered(&place, session, &probe);
+        let trusted = self.prober.answered(&place, session, &probe);
+        if !trusted && answer != ProbeAnswer::Passed {
+            return None;
+        }
         let record = self.state.cluster.record(&place.slot)?.of_attempt(attempt)?;
-        if record.trial(kind).is_some_and(|trial| trial.knows(&answer)) {
+        if record.trial(kind).is_some_and(|trial| trial.is_unchanged_by(&answer)) {
             return None;
         }
         Some(Fact::Probed { slot: place.slot, attempt, session, kind, probe, answer })

@@ -76,12 +76,11 @@ impl State {
         let unwritten_holds = unwritten_holds.map(|(group, _)| group.clone()).collect();
         let cluster = ClusterState::restore(recovered.records, holds, now)
             .with_mounts(mounts(&given.capabilities))
+            .with_retries(given.fit.unlimited_retries(), now)
             .with_rollouts(recovered.rollouts, now)
             .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
-        let open = recovered
-            .open_operations
-            .iter()
-            .map(|open| (open.row.group.clone(), (&open.row).into()));
+        let open = recovered.open_operations.iter();
+        let open = open.map(|open| (open.row.group.clone(), (&open.row).into()));
         let mut state = Self {
             cluster,
             shape,

@@ -153,6 +153,7 @@ impl Loop {
     /// Dropping the future loses no event.
     pub(crate) async fn woken(&mut self) -> Option<Wake> {
         let until = self.wake_at();
+        self.last_run.sleeps_until(until);
         tokio::select! {
             biased;
             wake = self.inbox.recv() => Some(wake.unwrap_or(Wake::Stop(StopReason::Done))),
@@ -165,6 +166,7 @@ impl Loop {
     /// # Errors
     /// Fails when the journal does.
     pub(crate) fn step(&mut self, wake: Option<Wake>) -> Result<(), DriveError> {
+        self.now_after_gap();
         if let Some(wake) = wake {
             self.take(wake);
         }
@@ -237,7 +239,7 @@ impl Loop {
     }
 
     pub(crate) fn one_pass(&mut self) {
-        let now = (self.clock)();
+        let now = self.now_after_gap();
         let input = PassInput {
             facts: self.facts.take(),
             trigger: std::mem::replace(&mut self.trigger, "due"),

@@ -37,6 +37,7 @@ use crate::{
     run::{DriveError, Ended},
     secrets,
     state::{Mode, State},
+    time_gap::LastRun,
     view::DriverView,
     waiting::Waiting,
 };
@@ -265,6 +266,7 @@ pub fn start_on<E>(
         wake: inbox.clone(),
         publisher,
         clock: options.clock,
+        last_run: LastRun::new(now),
         driver,
         follow: options.follow.map(|f| Follow::new(f.path, f.load, options.providers)),
         answers: Answers::default(),

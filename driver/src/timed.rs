@@ -51,6 +51,13 @@ impl<K: Ord + Clone, V> Timed<K, V> {
         due
     }
 
+    /// Makes everything wait `by` longer.
+    pub(crate) fn postpone(&mut self, by: std::time::Duration) {
+        for (key, (until, value)) in std::mem::replace(self, Self::new()).values {
+            self.insert(key, until + by, value);
+        }
+    }
+
     /// The earliest time.
     pub(crate) fn next_at(&self) -> Option<Instant> {
         self.times.first().map(|(at, _)| *at)

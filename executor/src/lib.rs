@@ -9,6 +9,7 @@ pub mod agent;
 pub mod conformance;
 pub mod dispatch;
 pub mod output;
+mod pause;
 mod probe;
 mod program;
 pub mod provider;

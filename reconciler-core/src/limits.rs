@@ -32,6 +32,10 @@ pub const PARALLELISM_MAX: u32 = 32;
 pub const PARALLELISM_DEFAULT: u32 = 16;
 /// Consecutive failures without reaching `Dormant` before a crash-loop hold.
 pub const RESTART_ATTEMPTS_DEFAULT: u32 = 5;
+/// A service that exits with status 0 after running this long is restarted without counting a failure.
+///
+/// The rule is one second. A start is recorded slightly after it happens, so the measured time gets some tolerance.
+pub(crate) const CLEAN_RUN: Millis = Millis::new(800);
 /// First delay of the backoff.
 pub const BACKOFF_INITIAL: Millis = Millis::from_secs(1);
 /// Longest delay of the backoff.

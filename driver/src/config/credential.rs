@@ -62,6 +62,12 @@ pub(super) fn check(texts: &[At<&str>], out: &mut Report) {
     }
 }
 
+/// True if an HTTP header holds a credential.
+pub(super) fn is_in_header(name: &str, value: &str) -> bool {
+    let authorization = name.to_ascii_lowercase().ends_with("authorization");
+    (authorization || names_one(name)) && !value.is_empty() && !is_choice(value)
+}
+
 /// Where the words of `text` stand that hold one; `before` are the last two words, and are kept so.
 pub(super) fn find<'a>(text: &'a str, before: &mut [&'a str; 2]) -> Vec<Range<usize>> {
     let (mut found, mut at) = (Vec::new(), 0);

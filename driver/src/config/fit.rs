@@ -32,6 +32,15 @@ impl Fit {
         Some(PlanHash::of(options.to_string().as_bytes()))
     }
 
+    /// Every provider, with whether it allows unlimited retries.
+    pub(crate) fn unlimited_retries(&self) -> BTreeMap<ProviderName, bool> {
+        let allows = |decl: &ProviderDecl| {
+            let factory = self.catalogue.get(&decl.kind);
+            factory.is_some_and(|factory| factory.allows_unlimited_retries(&decl.options))
+        };
+        self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect()
+    }
+
     /// What keeps each of `groups` from working, alone or beside those before it; `loopback` if agents are sent there.
     pub(crate) fn problems<'g>(
         &self,

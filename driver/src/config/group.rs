@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use executor::seam::Capabilities;
 use reconciler_core::{
-    desired::{JoinMode, NodeSpec, Policy, Power, RunNodeGroupSpec},
+    desired::{GroupSettings, JoinMode, NodeSpec, Policy, Power, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId},
     limits,
 };
@@ -28,7 +28,7 @@ pub(super) fn read(
     root: &Section<'_>,
     providers: &Providers,
     out: &mut Report,
-) -> Vec<RunNodeGroupSpec> {
+) -> Vec<(RunNodeGroupSpec, GroupSettings)> {
     root.require("group", "declare at least one group as [group.NAME]", out);
     let declared = root.sub_free("group", "groups by name", out);
     let names: Vec<_> = declared.entries().map(|(name, _)| name).collect();
@@ -70,7 +70,7 @@ fn one(
     providers: &Providers,
     gates: &mut Vec<Declared>,
     out: &mut Report,
-) -> Option<RunNodeGroupSpec> {
+) -> Option<(RunNodeGroupSpec, GroupSettings)> {
     let section = Section::open(value, &keys::GROUP, out);
     let parsed = name.value.parse::<GroupId>();
     if let Err(error) = &parsed {
@@ -94,7 +94,7 @@ fn one(
     }
     // An agent asks its workload by commands, whatever its provider can.
     let asking = capabilities.map(|c| Capabilities { probes: c.probes || by_agent, ..c.clone() });
-    let policy = policy::read(&section, &boot, asking.as_ref(), out);
+    let (policy, settings) = policy::read(&section, &boot, asking.as_ref(), out);
     probes::check_join(joined, join, &policy.probes, out);
     let policy = Policy { kind: declared.kind(), after: declared.gates(), ..policy };
     gates.push(declared);
@@ -102,7 +102,7 @@ fn one(
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
     let spec = spec.with_settings(&boot.settings);
     let group = RunNodeGroupSpec::new(parsed.ok()?, count?.value, spec, policy);
-    Some(RunNodeGroupSpec { power, ..group })
+    Some((RunNodeGroupSpec { power, ..group }, settings))
 }
 
 fn power(section: &Section<'_>, out: &mut Report) -> Power {

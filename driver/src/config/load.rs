@@ -107,14 +107,17 @@ fn root_settings(
     let parallelism = root.whole("parallelism", 1..=limits::PARALLELISM_MAX, out);
     let agents = agent::read(root, out);
     let providers = provider::read(root, catalogue, out);
-    let groups = group::read(root, &providers, out);
+    let read = group::read(root, &providers, out).into_iter();
+    let (settings, groups): (Vec<_>, Vec<_>) =
+        read.map(|(group, settings)| ((group.group.clone(), settings), group)).unzip();
     let declared = providers.sound.iter();
     let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
     capacity::check(root, declared, &groups, out);
     misfit::check(root, &groups, &providers, catalogue, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
-    match shape.map(|shape| shape.guarded(guardrails)) {
+    let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
+    match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
         Ok(shape) => Some(Loaded {
             path: source.path.clone(),
             digest: source.digest.clone(),

@@ -24,6 +24,7 @@ mod misfit;
 mod node_settings;
 mod placeholder;
 mod policy;
+mod probe_options;
 mod probe_times;
 mod probes;
 mod provider;

@@ -2,7 +2,7 @@
 
 use executor::seam::Capabilities;
 use reconciler_core::{
-    desired::{Policy, RestartPolicy, Timeouts},
+    desired::{GroupSettings, Policy, RestartPolicy, Timeouts},
     limits,
     time::Millis,
 };
@@ -27,9 +27,10 @@ pub(super) fn read(
     boot: &Boot,
     capabilities: Option<&Capabilities>,
     out: &mut Report,
-) -> Policy {
+) -> (Policy, GroupSettings) {
     let policy = group.sub("policy", &keys::POLICY, out);
-    let restart = restart(&policy, out);
+    let mut settings = GroupSettings::default();
+    let restart = restart(&policy, &mut settings, out);
     let default = Policy::default();
     let settle = Setting::new("settle", boot.settle.as_ref(), default.settle);
     let stable = Setting::new("stable", policy.duration("stable", out).as_ref(), default.stable);
@@ -45,8 +46,8 @@ pub(super) fn read(
     let (update, progress) = update::read(&policy, joins, out);
     let hooks = hooks::read(&policy, boot, capabilities, out);
     let bounds = Bounds { bootstrap, progress };
-    let probes = probes::read(&policy, boot, capabilities, &bounds, out);
-    Policy {
+    let probes = probes::read(&policy, boot, capabilities, &bounds, &mut settings, out);
+    let policy = Policy {
         restart,
         timeouts,
         settle: settle.value,
@@ -57,10 +58,11 @@ pub(super) fn read(
         hooks,
         probes,
         ..default
-    }
+    };
+    (policy, settings)
 }
 
-fn restart(policy: &Section<'_>, out: &mut Report) -> RestartPolicy {
+fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report) -> RestartPolicy {
     let restart = policy.sub("restart", &keys::RESTART, out);
     let default = RestartPolicy::default();
     let initial = restart.duration("initial", out);
@@ -71,6 +73,9 @@ fn restart(policy: &Section<'_>, out: &mut Report) -> RestartPolicy {
         contradiction(&initial, &cap, "the longest delay is shorter than the first", out);
     }
     let attempts = restart.whole("attempts", 1..=1_000, out);
+    // Any other number is a limit by itself, and needs no setting that would change the hash of a plan.
+    settings.limit_attempts =
+        attempts.as_ref().is_some_and(|given| given.value == default.attempts);
     let jitter = restart.whole("jitter", 0..=JITTER_MAX, out);
     RestartPolicy {
         attempts: attempts.map_or(default.attempts, |attempts| attempts.value),

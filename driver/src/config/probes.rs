@@ -4,7 +4,9 @@ use std::{ops::Range, sync::Arc};
 
 use executor::seam::Capabilities;
 use reconciler_core::{
-    desired::{JoinMode, LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes},
+    desired::{
+        GroupSettings, JoinMode, LivenessBudget, Probe, ProbeCheck, ProbeKind, ProbeOptions, Probes,
+    },
     limits,
     time::Millis,
 };
@@ -13,7 +15,7 @@ use toml::{Spanned, de::DeValue};
 use super::{
     boot::{self, Boot},
     diagnostic::{Diagnostic, Report},
-    keys,
+    keys, probe_options,
     probe_times::{Bounds, Times},
     quantity,
     reader::{At, Section},
@@ -30,13 +32,20 @@ pub(super) fn read(
     boot: &Boot,
     capabilities: Option<&Capabilities>,
     bounds: &Bounds,
+    settings: &mut GroupSettings,
     out: &mut Report,
 ) -> Probes {
     let section = policy.sub("probes", &keys::PROBES, out);
     let mut liveness = None;
     let mut read = |kind: ProbeKind| {
         let value = section.raw(kind.as_str())?;
-        let (probe, times) = one(value, boot, capabilities, out);
+        let section = Section::open(value, &keys::PROBE, out);
+        let (probe, times) = one(&section, value, boot, capabilities, out);
+        let options =
+            probe.as_ref().map(|probe| probe_options::read(&section, &probe.check, boot, out));
+        if let Some(options) = options.filter(|options| *options != ProbeOptions::default()) {
+            settings.probes.insert(kind, Arc::new(options));
+        }
         times.check(kind, bounds, out);
         if kind == ProbeKind::Liveness {
             liveness = Some(times);
@@ -88,13 +97,13 @@ fn budget(section: &Section<'_>, liveness: Option<&Times>, out: &mut Report) -> 
 }
 
 fn one(
+    section: &Section<'_>,
     value: &Spanned<DeValue<'_>>,
     boot: &Boot,
     capabilities: Option<&Capabilities>,
     out: &mut Report,
 ) -> (Option<Arc<Probe>>, Times) {
-    let section = Section::open(value, &keys::PROBE, out);
-    let check = check(&section, value, boot, capabilities, out);
+    let check = check(section, value, boot, capabilities, out);
     let initial_delay = section.duration("initial_delay", out);
     bounded("initial_delay", initial_delay.as_ref(), limits::PROBE_PERIOD_MAX, out);
     let interval = section.duration("interval", out);
@@ -168,8 +177,7 @@ fn check(
         }
         _ => {
             refuse_port(section, "the port stands behind `tcp` already", out);
-            let named = section.text("tcp", out)?;
-            named_port(&named, &boot.port_names()?, out).map(|port| ProbeCheck::Tcp { port })
+            given_port(section, "tcp", boot, out).map(|port| ProbeCheck::Tcp { port })
         }
     }
 }
@@ -231,20 +239,32 @@ fn port(
     boot: &Boot,
     out: &mut Report,
 ) -> Option<String> {
-    let names = boot.port_names()?;
-    if let Some(named) = section.text("port", out) {
-        return named_port(&named, &names, out);
+    if section.raw("port").is_some() {
+        return given_port(section, "port", boot, out);
     }
+    let names = boot.port_names()?;
     let (message, hint) = match names.as_slice() {
         [only] => return Some(only.clone()),
-        [] => ("the node has no port to ask", "name one in `ports` of [group.NAME.boot]"),
+        [] => (
+            "the node has no port to ask",
+            "name one in `ports` of [group.NAME.boot], or give its number: port = 8080",
+        ),
         _ => ("it is not said which port is asked", "name it: port = \"…\""),
     };
     out.push(Diagnostic::new(value.span(), message).hint(hint));
     None
 }
 
-fn named_port(given: &At<&str>, names: &[String], out: &mut Report) -> Option<String> {
+/// The port under `key`: a number, or the name of a declared port.
+fn given_port(section: &Section<'_>, key: &str, boot: &Boot, out: &mut Report) -> Option<String> {
+    if section.raw(key)?.get_ref().is_integer() {
+        return section.whole(key, 1..=u16::MAX.into(), out).map(|port| port.value.to_string());
+    }
+    let given = section.text(key, out)?;
+    if let Ok(number) = given.value.parse::<std::num::NonZeroU16>() {
+        return Some(number.to_string());
+    }
+    let names = boot.port_names()?;
     if names.iter().any(|name| name == given.value) {
         return Some(given.value.to_owned());
     }

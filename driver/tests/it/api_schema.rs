@@ -273,7 +273,7 @@ fn differences(rows: &Rows, served: &Rows) -> Vec<String> {
 fn the_documented_schema_is_the_served_one() {
     let mut stand = Stand::new(9);
     stand.policy.restart.attempts = 1;
-    let fails = Act::Fail(FailureClass::Capacity);
+    let fails = Act::Fail(FailureClass::TimedOut);
     stand.world.script(CommandKind::CreateLease, Some("web-1"), 100, fails);
     let run = stand.drive(driver::Begin::Driving);
     run.edit(&stand.declare(&[("api", 2), ("web", 2)]));

@@ -59,7 +59,7 @@ fn a_backoff_outlives_its_driver() {
 fn a_run_is_not_called_held_before_it_was_looked_at() {
     let mut stand = Stand::new(1);
     stand.policy.restart.attempts = 1;
-    stand.world.script(CommandKind::CreateLease, None, 100, Act::Fail(FailureClass::Capacity));
+    stand.world.script(CommandKind::CreateLease, None, 100, Act::Fail(FailureClass::TimedOut));
     let run = stand.drive(Begin::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     run.until("it is held", |view| view.state == RunState::Held);
@@ -84,7 +84,7 @@ fn held(run: &Run, slot: &str) -> bool {
 fn a_crash_loop_is_held_until_exactly_it_is_released() {
     let mut stand = Stand::new(3);
     stand.policy.restart.attempts = 3;
-    let failure = Act::Fail(FailureClass::Capacity);
+    let failure = Act::Fail(FailureClass::TimedOut);
     stand.world.script(CommandKind::CreateLease, Some("web-1"), 1_000, failure);
     let run = stand.drive(Begin::Driving);
     run.edit(&stand.declare(&[("web", 3)]));

@@ -63,7 +63,7 @@ fn the_socket_answers_as_the_driver_does() {
 fn a_hold_is_released_over_the_socket() {
     let mut stand = Stand::new(1);
     stand.policy.restart.attempts = 2;
-    stand.world.script(CommandKind::CreateLease, None, 100, Act::Fail(FailureClass::Capacity));
+    stand.world.script(CommandKind::CreateLease, None, 100, Act::Fail(FailureClass::TimedOut));
     let run = stand.drive(Begin::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     run.until("it is held", |view| view.state == RunState::Held);

@@ -7,6 +7,7 @@ mod api_records;
 mod api_schema;
 mod api_tls;
 mod api_watch;
+mod clock;
 mod config;
 mod fake;
 mod http;

@@ -20,7 +20,9 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 use super::{
-    protocol::{Frames, FromAgent, Hello, ToAgent, Welcome, send},
+    protocol::{
+        Frames, FromAgent, FromDriver, Greeting, Hello, ProbeRequest, ToAgent, Welcome, send,
+    },
     settings::Settings,
 };
 
@@ -47,6 +49,8 @@ pub(super) enum News {
     },
     /// The driver said something.
     Heard(ToAgent),
+    /// The driver requests a probe with options.
+    Probe(ProbeRequest),
     /// The driver refuses this agent, for this reason.
     Refused(String),
     /// It is gone.
@@ -125,7 +129,7 @@ impl Link {
         let (read, mut write) = tokio::io::split(stream);
         let mut frames = Frames::new(read);
         let hello = Hello { session: self.session, ..self.settings.hello.clone() };
-        send(&mut write, &hello).await?;
+        send(&mut write, &Greeting { hello, probe_options: true }).await?;
         let answer = timeout(ANSWER_TIME, frames.next::<ToAgent>());
         let welcome = match answer.await.map_err(|_late| LinkError::Silent)?? {
             ToAgent::Welcome(welcome) => welcome,
@@ -164,11 +168,13 @@ impl Link {
         let mut silent_at = Instant::now() + silence;
         loop {
             let frame = tokio::select! {
-                heard = timeout_at(silent_at, frames.next::<ToAgent>()) => {
+                heard = timeout_at(silent_at, frames.next::<FromDriver>()) => {
                     let heard = heard.map_err(|_late| LinkError::Silent)??;
                     silent_at = Instant::now() + silence;
-                    if heard != ToAgent::Beat {
-                        drop(self.news.send(News::Heard(heard)));
+                    match heard {
+                        FromDriver::Basic(ToAgent::Beat) => {}
+                        FromDriver::Basic(heard) => drop(self.news.send(News::Heard(heard))),
+                        FromDriver::Probe(request) => drop(self.news.send(News::Probe(request))),
                     }
                     continue;
                 }

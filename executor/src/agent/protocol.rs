@@ -5,7 +5,7 @@
 use std::io;
 
 use reconciler_core::{
-    desired::ProbeCheck,
+    desired::{ProbeCheck, ProbeOptions},
     effect::ExitStatus,
     id::{Fence, LogicalNodeId, SessionId, Uuid},
     observed::SessionStage,
@@ -56,6 +56,44 @@ pub struct Hello {
     pub instance: String,
     /// The session that it joined before, if it did.
     pub session: Option<SessionId>,
+}
+
+/// A [`Hello`] with the features that the agent has beyond version 1 of the protocol.
+///
+/// A driver of release 0.1 ignores the added field, and an agent of that release leaves it out.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Greeting {
+    /// The identity of the agent.
+    #[serde(flatten)]
+    pub hello: Hello,
+    /// True if it understands [`ProbeRequest`].
+    #[serde(default)]
+    pub probe_options: bool,
+}
+
+/// Like [`ToAgent::Ask`], for a probe with options or a port number. Sent only to an agent that announced support.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProbeRequest {
+    pub(super) id: u64,
+    pub(super) check: ProbeCheck,
+    pub(super) options: ProbeOptions,
+    pub(super) timeout_ms: u64,
+}
+
+impl ProbeRequest {
+    /// A request whose answer carries `id`.
+    pub const fn new(id: u64, check: ProbeCheck, options: ProbeOptions, timeout_ms: u64) -> Self {
+        Self { id, check, options, timeout_ms }
+    }
+}
+
+/// Any frame from the driver.
+#[derive(Deserialize)]
+#[serde(untagged)]
+pub(super) enum FromDriver {
+    Basic(ToAgent),
+    Probe(ProbeRequest),
 }
 
 /// What an agent says once it was let in.

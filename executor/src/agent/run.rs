@@ -5,7 +5,7 @@
 
 use std::{ffi::OsString, io, time::Duration};
 
-use reconciler_core::{effect::ExitStatus, observed::SessionStage};
+use reconciler_core::{desired::ProbeOptions, effect::ExitStatus, observed::SessionStage};
 use rustix::process::{Signal, set_child_subreaper};
 use tokio::{
     signal::unix::{Signal as Signals, SignalKind, signal},
@@ -17,7 +17,7 @@ use tokio::{
 use super::{
     children::Children,
     link::{Link, News},
-    protocol::{FromAgent, ToAgent, Welcome},
+    protocol::{FromAgent, ProbeRequest, ToAgent, Welcome},
     settings::{Place, Settings},
     workload::{Questions, Workload},
 };
@@ -206,7 +206,7 @@ impl Agent {
                         return None;
                     }
                     News::Refused(why) => return Some(Ended::Refused(why)),
-                    News::Heard(_) | News::Down => {}
+                    News::Heard(_) | News::Probe(_) | News::Down => {}
                 },
             }
         }
@@ -274,9 +274,10 @@ impl Agent {
                 self.repeat();
             }
             News::Heard(ToAgent::Ask { id, check, timeout_ms }) => {
-                let asked = (id, check, Duration::from_millis(timeout_ms));
-                self.questions.ask(&mut self.children, &self.place, asked);
+                let request = ProbeRequest::new(id, check, ProbeOptions::default(), timeout_ms);
+                self.questions.ask(&mut self.children, &self.place, request);
             }
+            News::Probe(request) => self.questions.ask(&mut self.children, &self.place, request),
             News::Down => self.driver = None,
             // It runs, and whoever is to end it ends it: an agent that is not wanted any more is no reason.
             News::Refused(why) => tracing::warn!(why, "the workload goes on without the driver"),

@@ -15,10 +15,14 @@ use tokio::{sync::oneshot, task::JoinSet, time::timeout};
 use super::{
     children::{Children, Group},
     output::{Tail, pass_on},
-    protocol::{Answer, CERT_VAR, DRIVER_VAR, FENCE_VAR, PORTS_VAR, TOKEN_VAR},
+    protocol::{Answer, CERT_VAR, DRIVER_VAR, FENCE_VAR, PORTS_VAR, ProbeRequest, TOKEN_VAR},
     settings::Place,
 };
-use crate::{probe::over_network, provider::program::DIRS_VAR};
+use crate::{
+    pause,
+    probe::{Route, over_network, with_secrets},
+    provider::program::DIRS_VAR,
+};
 
 /// How long the rest of the output of a workload that ended is waited for: what it left behind may hold its pipes open.
 const DRAIN_TIME: Duration = Duration::from_millis(500);
@@ -94,16 +98,20 @@ pub(super) struct Questions(JoinSet<(u64, Answer)>);
 
 impl Questions {
     /// Asks `check` of the workload at `place`.
-    pub(super) fn ask(
-        &mut self,
-        children: &mut Children,
-        place: &Place,
-        (id, check, time): (u64, ProbeCheck, Duration),
-    ) {
+    pub(super) fn ask(&mut self, children: &mut Children, place: &Place, request: ProbeRequest) {
+        let ProbeRequest { id, check, options, timeout_ms } = request;
+        let time = Duration::from_millis(timeout_ms);
         let ProbeCheck::Exec { argv } = &check else {
             let endpoint = place.endpoint.clone();
             self.0.spawn(async move {
-                let answer = match timeout(time, over_network(&check, &endpoint, None)).await {
+                // The agent has the node's secrets in its environment, so none is sent with the request.
+                let options = match with_secrets(&options, |name| std::env::var(name).ok()) {
+                    Ok(options) => options,
+                    Err(why) => return (id, Answer::Unknown(why)),
+                };
+                let route = Route { endpoint: &endpoint, translated: None, relay: None };
+                let answer = match pause::timeout(time, over_network(&check, &options, route)).await
+                {
                     Ok(Some(answer)) => told(answer),
                     Ok(None) => Answer::Unknown("there is nothing to ask".to_owned()),
                     Err(_late) => late(time),
@@ -122,7 +130,7 @@ impl Questions {
                 Ok(started) => started,
                 Err(error) => return (id, Answer::Failed(format!("cannot start it: {error}"))),
             };
-            let ended = timeout(time, started.end).await;
+            let ended = pause::timeout(time, started.end).await;
             // Also what it left in the background.
             started.group.signal(Signal::KILL);
             let answer = match ended {

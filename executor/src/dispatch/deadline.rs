@@ -40,7 +40,7 @@ pub(super) fn within<T>(
                 Ok(polled) => polled.map(Finish::Done),
                 Err(panic) => Poll::Ready(Finish::Crashed(words(panic.as_ref()))),
             });
-        let finish = tokio::time::timeout(timeout.min(TIMEOUT_MAX), guarded).await;
+        let finish = crate::pause::timeout(timeout.min(TIMEOUT_MAX), guarded).await;
         finish.unwrap_or(Finish::Late(work))
     }
 }

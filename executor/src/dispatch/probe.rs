@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use reconciler_core::{
-    desired::{Probe, ProbeCheck, ProbeKind},
+    desired::{BootSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     effect::NodeRequest,
     id::{ProviderName, SessionId},
     observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
@@ -18,7 +18,11 @@ use super::{
     run::Dispatcher,
     shared::Shared,
 };
-use crate::{probe::over_network, seam::ProbeAsk};
+use crate::{
+    probe::{Route, over_network, port_number, secret_names, with_secrets},
+    seam::ProbeAsk,
+    secret::{Missing, Secrets},
+};
 
 /// What a provider has beyond the time of a command to end it and to say so.
 const PROBE_MARGIN: Duration = Duration::from_secs(10);
@@ -47,13 +51,24 @@ pub struct Probing {
 impl Dispatcher {
     /// Asks a workload by one of its probes; answers with `Report::Probed`, also where nobody could be asked.
     pub fn probe(&self, probing: Probing) {
+        self.probe_with(probing, None, &Secrets::default());
+    }
+
+    /// Like [`Self::probe`], with the options of a network probe. Secrets in its headers are read through `secrets`.
+    pub fn probe_with(
+        &self,
+        probing: Probing,
+        options: Option<Arc<ProbeOptions>>,
+        secrets: &Secrets,
+    ) {
+        let options = options.map(|options| (options, secrets.clone()));
         let shared = Arc::clone(&self.shared);
         if shared.is_closed() {
             return;
         }
         tokio::spawn(async move {
             let answer = match shared.grounds.get(&probing.provider).cloned() {
-                Some(ground) => asked(&ground, &probing).await,
+                Some(ground) => asked(&ground, &probing, options).await,
                 None => unknown("there is no such provider"),
             };
             tell(&shared, probing, answer);
@@ -67,25 +82,19 @@ fn tell(shared: &Shared, probing: Probing, answer: ProbeAnswer) {
     (shared.report)(Report::Probed { slot, attempt, session, kind, probe, answer });
 }
 
-async fn asked(ground: &Ground, probing: &Probing) -> ProbeAnswer {
+async fn asked(
+    ground: &Ground,
+    probing: &Probing,
+    options: Option<(Arc<ProbeOptions>, Secrets)>,
+) -> ProbeAnswer {
     // No semaphore is ever closed.
     let Ok(_place) = Arc::clone(&ground.probes).acquire_owned().await else {
         return unknown("the controller is stopping");
     };
     let timeout = Duration::from_millis(probing.probe.timeout.get());
-    let late = || {
-        let text = format!("no answer within {} ms", timeout.as_millis());
-        ProbeAnswer::Failed(Redacted::new(&text))
-    };
     let ProbeCheck::Exec { argv } = &probing.probe.check else {
-        let (check, endpoint) = (probing.probe.check.clone(), probing.endpoint.clone());
-        let stays = ground.provider.relay().map(|time| time.min(timeout / 2));
-        let work = async move { over_network(&check, &endpoint, stays).await };
-        return match finished(within(timeout, work).await) {
-            Some(Ok(answer)) => answer.unwrap_or_else(|| unknown("there is nothing to ask")),
-            Some(Err(why)) => ProbeAnswer::Unknown(why),
-            None => late(),
-        };
+        let answer = network_probe(ground, probing, options, timeout).await;
+        return answer.unwrap_or_else(ProbeAnswer::Unknown);
     };
     let ask = ProbeAsk {
         request: probing.request.clone(),
@@ -102,6 +111,58 @@ async fn asked(ground: &Ground, probing: &Probing) -> ProbeAnswer {
         Some(Err(why)) => ProbeAnswer::Unknown(why),
         None => unknown("the provider did not say in time how it went"),
     }
+}
+
+/// Runs an HTTP or TCP probe. An error says why it could not be run.
+async fn network_probe(
+    ground: &Ground,
+    probing: &Probing,
+    options: Option<(Arc<ProbeOptions>, Secrets)>,
+    timeout: Duration,
+) -> Result<ProbeAnswer, Redacted> {
+    let options = match options {
+        Some((options, secrets)) => filled(options, &probing.request.spec.boot, secrets).await?,
+        None => Arc::default(),
+    };
+    let (check, endpoint) = (probing.probe.check.clone(), probing.endpoint.clone());
+    let mut translated = None;
+    if let Some(port) = port_number(&check) {
+        let (provider, lease) = (Arc::clone(&ground.provider), probing.lease.clone());
+        let endpoint = endpoint.clone();
+        let find = async move { provider.port_address(&lease, &endpoint, port).await };
+        let found = finished(within(PROBE_MARGIN, find).await);
+        let late = || Redacted::new("the provider did not find the port in time");
+        translated = Some(found.ok_or_else(late)???);
+    }
+    let relay = ground.provider.relay().map(|time| time.min(timeout / 2));
+    let work = async move {
+        over_network(&check, &options, Route { endpoint: &endpoint, translated, relay }).await
+    };
+    let Some(answer) = finished(within(timeout, work).await) else {
+        let text = format!("no answer within {} ms", timeout.as_millis());
+        return Ok(ProbeAnswer::Failed(Redacted::new(&text)));
+    };
+    answer?.ok_or_else(|| Redacted::new("there is nothing to ask"))
+}
+
+/// Reads the secrets that the headers of a probe refer to, and fills them in.
+async fn filled(
+    options: Arc<ProbeOptions>,
+    boot: &BootSpec,
+    secrets: Secrets,
+) -> Result<Arc<ProbeOptions>, Redacted> {
+    if secret_names(&options).next().is_none() {
+        return Ok(options);
+    }
+    let mut secret_env = boot.secret_env.clone();
+    secret_env.retain(|name, _| secret_names(&options).any(|used| used == name));
+    let read = tokio::task::spawn_blocking(move || {
+        let boot = BootSpec { secret_env, ..BootSpec::default() };
+        let values = secrets.resolve(&boot).map_err(|missing| Missing::told(&missing))?;
+        with_secrets(&options, |name| Some(values.get(name)?.expose().to_owned()))
+    });
+    let filled = read.await.unwrap_or_else(|error| Err(error.to_string()));
+    filled.map(Arc::new).map_err(|why| Redacted::new(&why))
 }
 
 /// What came of it, or why nothing did; `None` if it took too long, and was left.

@@ -1,132 +1,167 @@
-//! A request to a port: it passes with a status from 200 to 299.
+//! The HTTP probe: a GET request that passes or fails by its status code.
 //!
-//! Only the head of the answer is read. Another place on the same port is followed a few times; one elsewhere is not
-//! asked, since it is not the node.
+//! Only the response head is read, and 1xx responses are skipped. A redirect is followed only within the same server,
+//! since any other is not the node.
 
-use std::io::{Error, ErrorKind, Result};
-
-use reconciler_core::observed::ProbeAnswer;
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
+use std::{
+    io::{Error, ErrorKind, Result},
+    pin::pin,
 };
 
-use super::place::{Place, failed, told};
+use hyper::{
+    Request,
+    client::conn::http1,
+    header::{self, HeaderMap, HeaderName, HeaderValue},
+    http::{response::Parts, uri::Authority},
+};
+use hyper_util::rt::TokioIo;
+use reconciler_core::{desired::ProbeOptions, observed::ProbeAnswer};
+use tokio::io::{AsyncRead, AsyncWrite};
 
-/// Other places that are followed at most.
+use super::{
+    redirect,
+    target::{Target, authority, failed, of_error, unbracketed},
+    tls,
+};
+
+/// Most redirects that are followed.
 const REDIRECTS_MAX: usize = 3;
-/// Longest head of an answer that is read.
-const HEAD_MAX: usize = 16 * 1024;
+/// Largest response head that is read.
+const HEAD_MAX: usize = 64 * 1024;
 
-/// The head of an answer, as far as it matters.
-struct Head {
-    status: u16,
-    location: Option<String>,
+/// One HTTP probe.
+pub(super) struct Probe<'a> {
+    pub(super) target: Target,
+    /// The name for the `Host` header, if it is not the address that is connected to.
+    pub(super) virtual_host: Option<&'a str>,
+    pub(super) options: &'a ProbeOptions,
 }
 
-/// Asks for `path`.
-///
-/// # Cancel safety
-/// Dropped, it closes what it opened.
-pub(super) async fn ask(place: &Place<'_>, path: &str) -> ProbeAnswer {
-    let mut path = path.to_owned();
-    for _ in 0..=REDIRECTS_MAX {
-        let head = match head(place, &path).await {
-            Ok(head) => head,
-            Err(error) => return told(&format!("GET http://{place}{path}"), &error),
-        };
-        match (head.status, head.location) {
-            (200..=299, _) => return ProbeAnswer::Passed,
-            (301 | 302 | 303 | 307 | 308, Some(to)) => match same_place(place, &to) {
-                Some(next) => path = next,
-                None => return failed(&format!("GET http://{place}{path}: sends elsewhere")),
-            },
-            (status, _) => return failed(&format!("GET http://{place}{path}: status {status}")),
-        }
-    }
-    failed(&format!("GET http://{place}{path}: sends on more than {REDIRECTS_MAX} times"))
-}
-
-/// The path of a location on the same port; nothing if it is elsewhere.
-fn same_place(place: &Place<'_>, location: &str) -> Option<String> {
-    let own = format!("http://{place}");
-    let path = location.strip_prefix(&own).unwrap_or(location);
-    let plain = path.starts_with('/') && !path.starts_with("//");
-    (plain && !path.contains(|c: char| c.is_control() || c == ' ')).then(|| path.to_owned())
-}
-
-async fn head(place: &Place<'_>, path: &str) -> Result<Head> {
-    let mut stream = TcpStream::connect((place.host, place.port)).await?;
-    let request = format!(
-        "GET {path} HTTP/1.1\r\nHost: {place}\r\nUser-Agent: levelhead-probe\r\nAccept: */*\r\nConnection: close\r\n\r\n"
-    );
-    stream.write_all(request.as_bytes()).await?;
-    let mut read = Vec::new();
-    let mut piece = [0; 1_024];
-    let end = loop {
-        if let Some(end) = read.windows(4).position(|four| four == b"\r\n\r\n") {
-            break end;
-        }
-        let most = HEAD_MAX.saturating_sub(read.len()).min(piece.len());
-        let n = stream.read(piece.get_mut(..most).unwrap_or_default()).await?;
-        if n == 0 {
-            let why = if most == 0 {
-                "the head of the answer has no end"
-            } else {
-                "the answer breaks off"
+impl Probe<'_> {
+    /// Requests `path`.
+    ///
+    /// # Cancel safety
+    /// Dropping the future closes the connection.
+    pub(super) async fn run(&self, path: &str) -> ProbeAnswer {
+        let what = |path: &str| format!("GET {}://{}{path}", self.scheme(), self.target);
+        let mut path = path.to_owned();
+        for _ in 0..=REDIRECTS_MAX {
+            let head = match self.get(&path).await {
+                Ok(head) => head,
+                Err(error) => return of_error(&what(&path), &error),
             };
-            return Err(Error::new(ErrorKind::InvalidData, why));
+            let status = head.status.as_u16();
+            if self.options.accepts(status) {
+                return ProbeAnswer::Passed;
+            }
+            let location = head.headers.get(header::LOCATION).and_then(|to| to.to_str().ok());
+            let Some(to) = location.filter(|_| matches!(status, 301..=303 | 307 | 308)) else {
+                return failed(&format!("{}: status {status}", what(&path)));
+            };
+            let same =
+                |scheme: Option<&str>, host: &str, port| self.is_same_server(scheme, host, port);
+            let Some(next) = redirect::resolve(&path, to, same) else {
+                return failed(&format!(
+                    "{}: redirect {status} sends elsewhere; to accept it, set statuses = [\"200-399\"]",
+                    what(&path)
+                ));
+            };
+            path = next;
         }
-        read.extend_from_slice(piece.get(..n).unwrap_or_default());
+        failed(&format!("{}: redirected more than {REDIRECTS_MAX} times", what(&path)))
+    }
+
+    const fn scheme(&self) -> &'static str {
+        if self.options.https { "https" } else { "http" }
+    }
+
+    /// The `Host` header that the user set, if any.
+    fn host_header(&self) -> Option<Authority> {
+        let mut headers = self.options.headers.iter();
+        headers.find(|(name, _)| name.eq_ignore_ascii_case("host"))?.1.parse().ok()
+    }
+
+    fn is_same_server(&self, scheme: Option<&str>, host: &str, port: Option<u16>) -> bool {
+        let same_port =
+            port.unwrap_or(if self.options.https { 443 } else { 80 }) == self.target.port;
+        let is_host = |name: &str| name.eq_ignore_ascii_case(host);
+        let by_header = self
+            .host_header()
+            .is_some_and(|sent| is_host(sent.host()) && (same_port || sent.port_u16() == port));
+        let by_address = self.target.is_named(host) || self.virtual_host.is_some_and(is_host);
+        scheme.is_none_or(|scheme| scheme.eq_ignore_ascii_case(self.scheme()))
+            && (by_header || (by_address && same_port))
+    }
+
+    async fn get(&self, path: &str) -> Result<Parts> {
+        let (stream, connected) = self.target.connect().await?;
+        let host = self.virtual_host.unwrap_or(&connected);
+        let mut request = Request::get(escaped(path)).body(String::new()).map_err(Error::other)?;
+        *request.headers_mut() = self.headers(host)?;
+        if !self.options.https {
+            return exchange(stream, request).await;
+        }
+        let sent = self.host_header();
+        let name = sent.as_ref().map_or(host, |sent| unbracketed(sent.host()));
+        exchange(tls::connect(stream, name).await?, request).await
+    }
+
+    fn headers(&self, host: &str) -> Result<HeaderMap> {
+        let host = authority(host, self.target.port);
+        let defaults = [
+            ("host", host.as_str()),
+            ("user-agent", "levelhead-probe"),
+            ("accept", "*/*"),
+            ("connection", "close"),
+        ];
+        let own = self.options.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let mut headers = HeaderMap::new();
+        for (name, value) in defaults.into_iter().chain(own) {
+            let invalid = || Error::other(format!("the header `{name}` cannot be sent"));
+            let value = HeaderValue::from_bytes(value.as_bytes()).ok().ok_or_else(invalid)?;
+            headers.insert(HeaderName::try_from(name).ok().ok_or_else(invalid)?, value);
+        }
+        Ok(headers)
+    }
+}
+
+/// Percent-encodes the characters that a probe's path may contain and a URI may not.
+fn escaped(path: &str) -> String {
+    let escapes = [('<', "%3C"), ('>', "%3E"), ('`', "%60"), ('"', "%22")];
+    escapes.into_iter().fold(path.to_owned(), |path, (raw, escape)| path.replace(raw, escape))
+}
+
+/// Sends `request` and returns the head of the final response.
+async fn exchange<S>(stream: S, request: Request<String>) -> Result<Parts>
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    let handshake = http1::Builder::new()
+        .title_case_headers(true)
+        .ignore_invalid_headers_in_responses(true)
+        .allow_obsolete_multiline_headers_in_responses(true)
+        .max_buf_size(HEAD_MAX)
+        .handshake(TokioIo::new(stream));
+    let (mut sender, connection) = handshake.await.map_err(|error| described(&error))?;
+    let mut response = pin!(sender.send_request(request));
+    let response = tokio::select! {
+        biased;
+        response = &mut response => response,
+        // A connection that ends hands its response or its error to the request.
+        _ended = connection => response.await,
     };
-    parsed(read.get(..end).unwrap_or_default())
-        .ok_or_else(|| Error::new(ErrorKind::InvalidData, "the answer is no HTTP"))
+    response.map(|response| response.into_parts().0).map_err(|error| described(&error))
 }
 
-fn parsed(head: &[u8]) -> Option<Head> {
-    let text = String::from_utf8_lossy(head);
-    let mut lines = text.split("\r\n");
-    let mut first = lines.next()?.split(' ');
-    first.next().filter(|version| version.starts_with("HTTP/1."))?;
-    let status = first.next().filter(|status| status.len() == 3)?.parse().ok()?;
-    let location = lines.find_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        name.trim().eq_ignore_ascii_case("location").then(|| value.trim().to_owned())
-    });
-    Some(Head { status, location })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A place elsewhere is not asked: it is not the node.
-    #[test]
-    fn only_the_same_port_is_followed() {
-        let place = Place { host: "127.0.0.1", port: 80 };
-        let to = |location: &str| same_place(&place, location);
-        assert_eq!(to("/ready").as_deref(), Some("/ready"));
-        assert_eq!(to("http://127.0.0.1:80/ready").as_deref(), Some("/ready"));
-        for elsewhere in [
-            "http://127.0.0.1:81/x",
-            "https://127.0.0.1:80/x",
-            "//other/x",
-            "x",
-            "/a b",
-            "http://127.0.0.1:80",
-        ] {
-            assert_eq!(to(elsewhere), None, "{elsewhere}");
-        }
+fn described(error: &hyper::Error) -> Error {
+    let cause = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Error>());
+    if let Some(cause) = cause {
+        return Error::new(cause.kind(), cause.to_string());
     }
-
-    #[test]
-    fn a_head_is_read_strictly() {
-        let status = |text: &str| parsed(text.as_bytes()).map(|head| (head.status, head.location));
-        assert_eq!(status("HTTP/1.1 204 No Content"), Some((204, None)));
-        let moved = status("HTTP/1.0 302 Found\r\nX: y\r\nLOCATION:  /x ");
-        assert_eq!(moved, Some((302, Some("/x".to_owned()))));
-        for bad in ["", "SSH-2.0-x", "HTTP/2 200", "HTTP/1.1 20 OK", "HTTP/1.1 abc", "HTTP/1.1"] {
-            assert_eq!(status(bad), None, "{bad}");
-        }
-    }
+    let text = if error.is_parse() {
+        format!("the server sent no HTTP response ({error})")
+    } else {
+        "the response breaks off".to_owned()
+    };
+    Error::new(ErrorKind::InvalidData, text)
 }

@@ -1,8 +1,12 @@
-//! Probes that are asked over the network, the same for every provider; commands are asked by the provider.
+//! HTTP and TCP probes, the same for every provider. Command probes are run by the provider.
 
+mod headers;
 mod http;
 mod network;
-mod place;
+mod redirect;
+mod target;
 mod tcp;
+mod tls;
 
-pub(crate) use network::over_network;
+pub(crate) use headers::{secret_names, with_secrets};
+pub(crate) use network::{Route, over_network, port_number};

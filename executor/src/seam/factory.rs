@@ -87,6 +87,13 @@ pub trait ProviderFactory: Send + Sync {
     /// Everything that is wrong with `options`, all at once.
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem>;
 
+    /// True if a service in a crash loop may be retried without limit.
+    ///
+    /// The default is false, which suits a provider that rents a machine for each attempt.
+    fn allows_unlimited_retries(&self, _options: &ProviderOptions) -> bool {
+        false
+    }
+
     /// Why `group` cannot work under `options`, each at a key of the group; `loopback` if agents are sent to that
     /// address of the driver's machine.
     fn misfits(

@@ -267,6 +267,18 @@ pub trait Provider: Send + Sync {
         None
     }
 
+    /// The host and port at which a probe reaches a port that it names by number.
+    ///
+    /// The default is that port on the endpoint's host. A provider that translates ports overrides it.
+    fn port_address<'a>(
+        &'a self,
+        _lease: &'a LeaseFacts,
+        endpoint: &'a Endpoint,
+        port: u16,
+    ) -> Work<'a, Result<(String, u16), Redacted>> {
+        Box::pin(std::future::ready(Ok((endpoint.host.to_string(), port))))
+    }
+
     /// The last lines of what runs on a lease, cleaned; empty where the provider keeps no output.
     fn last_lines<'a>(&'a self, _lease: &'a LeaseFacts) -> Work<'a, Redacted> {
         Box::pin(std::future::ready(Redacted::default()))

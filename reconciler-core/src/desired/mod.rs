@@ -2,6 +2,7 @@
 
 mod gate;
 mod group;
+mod group_settings;
 mod groups;
 mod guardrail;
 mod hooks;
@@ -13,6 +14,7 @@ pub mod revision;
 mod secret;
 mod settings;
 mod shape;
+mod shape_settings;
 mod signal;
 pub(crate) mod terse;
 mod update;
@@ -23,6 +25,7 @@ pub use group::{
     BootSpec, DesiredNodeShape, JoinMode, LogicalNodeSpec, NodeSpec, RunNodeGroupSpec,
     VerifyCommand,
 };
+pub use group_settings::{GroupSettings, ProbeOptions};
 pub(crate) use groups::Brief;
 pub use guardrail::{Deed, Demand, Guardrail};
 pub use hooks::{Hook, HookPoint, Hooks};

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Brief, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Power, Probes,
-    RunNodeGroupSpec, gate, groups::Groups, terse,
+    RunNodeGroupSpec, gate, group_settings::SettingsTable, groups::Groups, terse,
 };
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
@@ -70,11 +70,13 @@ pub struct ClusterShape {
     pub uuid: Uuid,
     /// Rises with every change of content.
     pub generation: Generation,
-    groups: Groups,
+    pub(super) groups: Groups,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     guardrails: Vec<Guardrail>,
     #[serde(default, skip_serializing_if = "terse::is_default")]
     origin: Origin,
+    #[serde(default, skip_serializing_if = "terse::is_default")]
+    pub(super) settings: SettingsTable,
 }
 
 impl ClusterShape {
@@ -107,14 +109,7 @@ impl ClusterShape {
             return Err(ShapeError::TooManyNodes(nodes));
         }
         gate::check(&map)?;
-        Ok(Self {
-            run,
-            uuid,
-            generation,
-            groups: map.into(),
-            guardrails: Vec::new(),
-            origin: Origin::NONE,
-        })
+        Ok(Self { generation, groups: map.into(), ..Self::empty(run, uuid) })
     }
 
     /// The same shape with these guardrails in the place of its own.
@@ -145,7 +140,8 @@ impl ClusterShape {
         groups: impl IntoIterator<Item = RunNodeGroupSpec>,
     ) -> Result<Self, ShapeError> {
         let next = Self::new(self.run.clone(), self.uuid, self.generation.next(), groups)?;
-        Ok(next.guarded(self.guardrails.clone()))
+        let settings = self.settings.edited(&self.groups, &next.groups);
+        Ok(Self { settings, ..next.guarded(self.guardrails.clone()) })
     }
 
     /// Checks a shape that came from elsewhere as `new` checks its own.
@@ -167,6 +163,7 @@ impl ClusterShape {
             groups: Groups::none(),
             guardrails: Vec::new(),
             origin: Origin::NONE,
+            settings: SettingsTable::new(),
         }
     }
 
@@ -225,7 +222,8 @@ impl ClusterShape {
                 }
             }
         });
-        Self { groups, generation: self.generation.next(), ..self.clone() }
+        let settings = self.settings.edited(&self.groups, &groups);
+        Self { groups, settings, generation: self.generation.next(), ..self.clone() }
     }
 
     /// The same generation with other probes and hooks in one group.
@@ -323,7 +321,8 @@ impl ClusterShape {
     pub fn same_content(&self, other: &Self) -> bool {
         let groups = self.groups.len() == other.groups.len()
             && self.groups.values().zip(other.groups.values()).all(|(a, b)| a.same_content(b));
-        let beside = self.guardrails == other.guardrails;
+        let beside = self.guardrails == other.guardrails
+            && self.settings.declared == other.settings.declared;
         groups && beside && self.uuid == other.uuid && self.run == other.run
     }
 

@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 
 use super::{
-    Fact, NoteKind, StepEnd, Verdict, agent, ending,
+    Fact, NoteKind, StepEnd, Verdict, agent, crash_loop, ending,
     ending::fold_exit,
     failure,
     folding::{Folding, ambiguity},
@@ -141,6 +141,7 @@ pub(super) fn fold_dispatched(f: &mut Folding<'_>, pending: &Pending) -> Verdict
     }
     if matches!(f.record.stage, NodeStage::New) {
         f.record.begun = f.record.begun.or(Some(pending.fence));
+        crash_loop::begin_retry(f.record);
         f.enter(NodeStage::LeaseRequested);
     }
     f.record.pending = Some(pending.clone());
@@ -149,7 +150,7 @@ pub(super) fn fold_dispatched(f: &mut Folding<'_>, pending: &Pending) -> Verdict
 
 fn release(f: &mut Folding<'_>) -> Verdict {
     let Some(hold) = f.record.hold.take() else { return Verdict::Unchanged };
-    f.record.backoff = crate::observed::Backoff::default();
+    f.record.forget_failures();
     f.record.retry = None;
     f.record.revived.clear();
     if hold.code == HoldCode::CrashLoop {

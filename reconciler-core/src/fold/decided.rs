@@ -3,7 +3,7 @@
 use alloc::{boxed::Box, string::ToString};
 
 use super::{
-    NoteKind, Returned, StepEnd, Transition, Verdict, failure,
+    NoteKind, Returned, StepEnd, Transition, Verdict, crash_loop, failure,
     folding::{Folding, ambiguity},
     probe, seen,
 };
@@ -184,6 +184,7 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     next.served = record.served && record.revision == next.revision;
     if same {
         next.revived.clone_from(&record.revived);
+        crash_loop::inherit(&mut next, record);
     }
     next
 }
@@ -327,7 +328,7 @@ fn grow(f: &mut Folding<'_>, transition: &Transition) -> Verdict {
         return Verdict::Illegal;
     }
     if matches!(transition, Transition::Rest) {
-        f.record.backoff = Backoff::default();
+        f.record.forget_failures();
     }
     Verdict::Applied
 }

@@ -2,7 +2,7 @@
 //! else is a failure.
 
 use super::{
-    NoteKind, Verdict, failure,
+    NoteKind, Verdict, crash_loop, failure,
     folding::Folding,
     stages::{self, without_workload},
 };
@@ -10,7 +10,7 @@ use crate::{
     desired::GroupKind,
     effect::{ExitStatus, FailureClass},
     hold::HoldCode,
-    observed::{Backoff, FailureFacts, Handle, LeaseFacts, NodeStage, Remains},
+    observed::{FailureFacts, Handle, LeaseFacts, NodeStage, Remains},
     redact::Redacted,
 };
 
@@ -50,7 +50,11 @@ pub(super) fn ended(
         ExitStatus::Unknown if job => hold_unseen(f, &message),
         ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => {
             let facts = FailureFacts { at: f.now, class: FailureClass::Workload, message };
-            failure::fail(f, facts, Remains::Lease { lease });
+            if *status == ExitStatus::Code(0) && crash_loop::forgives_clean_exit(f) {
+                failure::restart(f, facts, Remains::Lease { lease });
+            } else {
+                failure::fail(f, facts, Remains::Lease { lease });
+            }
         }
     }
 }
@@ -105,7 +109,7 @@ fn complete(f: &mut Folding<'_>) {
         | NodeStage::Failed { .. }
         | NodeStage::Destroyed { .. } => return,
     };
-    f.record.backoff = Backoff::default();
+    f.record.forget_failures();
     f.record.retry = None;
     f.record.missing_since = None;
     f.record.suspect_since = None;

@@ -2,7 +2,7 @@
 
 use alloc::{boxed::Box, format, string::String};
 
-use super::{NoteKind, folding::Folding};
+use super::{NoteKind, crash_loop, folding::Folding};
 use crate::{
     desired::{GroupKind, RestartPolicy},
     effect::{ExitStatus, FailureClass},
@@ -16,6 +16,25 @@ use crate::{
 
 /// Fails the attempt: `remains` is cleaned up first, and a fresh attempt waits for the backoff.
 pub(super) fn fail(f: &mut Folding<'_>, failure: FailureFacts, remains: Remains) {
+    let was_dormant = end_attempt(f, &failure);
+    let leased = f.record.stage.lease().is_some() || !matches!(remains, Remains::Nothing);
+    crash_loop::note_failure(f, failure.class, leased);
+    count(f, &failure, was_dormant);
+    f.enter(NodeStage::Failed { failure, remains });
+}
+
+/// Ends the attempt of a service that exited cleanly. It is replaced, and no failure is counted.
+pub(super) fn restart(f: &mut Folding<'_>, failure: FailureFacts, remains: Remains) {
+    let was_dormant = end_attempt(f, &failure);
+    crash_loop::end(f);
+    f.record.forget_failures();
+    let wait = delay(&f.record.policy.restart, 0, f.record.attempt);
+    f.record.backoff.not_before = (!was_dormant).then(|| f.now.after(wait));
+    f.enter(NodeStage::Failed { failure, remains });
+}
+
+/// Reports the end of the attempt and clears what applied only to it. Returns true if the node was stable.
+fn end_attempt(f: &mut Folding<'_>, failure: &FailureFacts) -> bool {
     f.tell(NoteKind::Failure { command: None, message: failure.message.clone() });
     let was_dormant = matches!(f.record.stage, NodeStage::Dormant { .. });
     let verified = was_dormant || (f.record.is_ready() && !f.record.never_lived());
@@ -24,12 +43,17 @@ pub(super) fn fail(f: &mut Folding<'_>, failure: FailureFacts, remains: Remains)
     f.record.retry = None;
     f.record.missing_since = None;
     f.record.suspect_since = None;
-    charge(f, &failure, was_dormant);
-    f.enter(NodeStage::Failed { failure, remains });
+    was_dormant
+}
+
+/// Counts a create request that made no lease. The attempt goes on.
+pub(super) fn charge(f: &mut Folding<'_>, failure: &FailureFacts, was_dormant: bool) {
+    crash_loop::note_failure(f, failure.class, false);
+    count(f, failure, was_dormant);
 }
 
 /// Counts a failure against the slot, sets the next due time, and holds the slot if it was the last one.
-pub(super) fn charge(f: &mut Folding<'_>, failure: &FailureFacts, was_dormant: bool) {
+fn count(f: &mut Folding<'_>, failure: &FailureFacts, was_dormant: bool) {
     let policy = f.record.policy.restart.clone();
     let backoff = &mut f.record.backoff;
     backoff.failures = backoff.failures.saturating_add(1);
@@ -74,6 +98,9 @@ pub(super) fn hold_if_used_up(f: &mut Folding<'_>) {
 
 /// Holds the slot.
 pub(super) fn hold(f: &mut Folding<'_>, code: HoldCode, text: &Redacted) {
+    if code == HoldCode::CrashLoop && crash_loop::renew(f, text) {
+        return;
+    }
     f.record.hold = Some(Box::new(Hold { code, text: text.clone(), since: f.now }));
     f.tell(NoteKind::Held(code, text.clone()));
 }

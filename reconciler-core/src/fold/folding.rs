@@ -4,13 +4,16 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{Note, NoteKind, Settlement, StepEnd, fact::Verdict, saga::Before};
+use super::{Note, NoteKind, Settlement, StepEnd, crash_loop, fact::Verdict, saga::Before};
 use crate::{
     desired::HookPoint,
     effect::{ActionKind, Certainty, FailureClass, FailureKind},
     id::{AttemptId, AttemptOrdinal, LogicalNodeId},
     list::emplace,
-    observed::{Ambiguity, ClusterState, Hooked, NodeRecord, NodeStage, Pending, Side, StageName},
+    observed::{
+        Ambiguity, ClusterState, Hooked, NodeRecord, NodeStage, Pending, RetryProviders, Side,
+        StageName,
+    },
     redact::Redacted,
     time::Timestamp,
 };
@@ -27,6 +30,8 @@ pub(super) struct Folding<'a> {
     pub(super) hooked: Option<HookPoint>,
     /// True where nobody will ask what the change told.
     pub(super) quiet: bool,
+    /// The providers on which crash loops are retried.
+    pub(super) providers: &'a RetryProviders,
 }
 
 impl Folding<'_> {
@@ -209,12 +214,16 @@ impl ClusterState {
         let mut verdict = Verdict::Stale;
         let quiet = self.quiet;
         let (mut hooked, mut failing) = (None, None);
-        self.change(slot, now, |record, (notes, settled)| {
+        self.change(slot, now, |record, (notes, settled), providers| {
             let Some((record, side)) = meant.pick(record) else { return false };
             let beside = (side == Side::Second).then_some(record.attempt.ordinal);
             let (before, revision) = (Before::of(record), record.revision);
-            let mut folding = Folding { record, now, beside, notes, settled, hooked: None, quiet };
+            let mut folding =
+                Folding { record, now, beside, notes, settled, hooked: None, quiet, providers };
             verdict = fold(&mut folding);
+            if folding.record.retries.is_some() && verdict == Verdict::Applied {
+                crash_loop::end_if_recovered(&mut folding);
+            }
             failing = before.turned(folding.record).map(|why| (revision, why));
             hooked = folding.hooked;
             verdict == Verdict::Applied

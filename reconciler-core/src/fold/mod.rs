@@ -8,6 +8,7 @@ mod again;
 mod agent;
 mod apply;
 mod brake;
+mod crash_loop;
 mod decided;
 mod ending;
 mod fact;
@@ -27,6 +28,7 @@ mod stages;
 
 pub(crate) use apply::forbids_everything;
 pub use fact::{Fact, Returned, Transition, Verdict};
+pub(crate) use failure::delay;
 pub(crate) use probe::is_believed;
 
 pub use crate::observed::{About, Note, NoteKind, Settlement, StepEnd};

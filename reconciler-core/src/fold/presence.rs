@@ -140,7 +140,7 @@ impl ClusterState {
             return;
         }
         let _applied = self.with(&lease.slot.clone(), record.attempt, now, |f| {
-            if newer && f.record.hold.is_none() {
+            if newer && f.record.blocking_hold().is_none() {
                 let text =
                     format!("its lease carries fence {}, newer than {}", lease.fence, round.fence);
                 failure::hold(f, HoldCode::NewerFence, &Redacted::new(&text));

@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 use super::{
     NoteKind, StepEnd, Verdict,
     apply::fold_dispatched,
-    ending, failure,
+    crash_loop, ending, failure,
     folding::{Folding, ambiguity},
     hooks, look, seen, stages,
 };
@@ -98,6 +98,7 @@ fn fold_outcome(
 
 fn fold_ambiguous(f: &mut Folding<'_>, class: FailureClass, message: Redacted, seen: Option<Look>) {
     let Some(pending) = f.record.pending.clone() else { return };
+    crash_loop::note_ambiguous(f, class);
     failure::retry_later(f, &message);
     f.settle_failed(StepEnd::Ambiguous, (class, Certainty::Ambiguous), message);
     f.record.pending = None;

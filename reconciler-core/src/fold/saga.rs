@@ -15,6 +15,7 @@ use crate::{
 #[derive(Clone, Copy)]
 pub(super) struct Before {
     failures: u32,
+    was_failed: bool,
     had_workload: bool,
     was_proven: bool,
 }
@@ -23,6 +24,7 @@ impl Before {
     pub(super) fn of(record: &NodeRecord) -> Self {
         Self {
             failures: record.backoff.failures,
+            was_failed: has_failed(record),
             had_workload: record.stage.has_workload(),
             was_proven: record.stage.is_ready() && !record.is_unready() && !record.never_lived(),
         }
@@ -32,7 +34,9 @@ impl Before {
     ///
     /// A node that had passed every probe was verified: that it is lost later is no failure of the update.
     pub(super) fn turned(self, record: &NodeRecord) -> Option<Redacted> {
-        let failed = record.backoff.failures > self.failures && !self.was_proven;
+        // A clean exit counts no failure, but a new revision that exits before it is ready has failed all the same.
+        let exited = self.had_workload && !self.was_failed && has_failed(record);
+        let failed = (record.backoff.failures > self.failures || exited) && !self.was_proven;
         let job = record.policy.kind == GroupKind::Job;
         if !failed || job || record.policy.update.on_failure != OnFailure::Rollback {
             return None;
@@ -55,6 +59,10 @@ impl Before {
         let decision = decide(Answer::failed(class), sight, record.backoff.failures);
         decision.turns_back().then_some(message)
     }
+}
+
+const fn has_failed(record: &NodeRecord) -> bool {
+    matches!(record.stage, NodeStage::Failed { .. })
 }
 
 impl ClusterState {

@@ -20,6 +20,7 @@ use super::{
     note::{About, Note, NoteKind, Settlement},
     pull::pull_in,
     record::NodeRecord,
+    retries::RetryProviders,
     rollout::Rollout,
     shared::Shared,
     slots::{Marks, Slots},
@@ -60,6 +61,10 @@ pub struct ClusterState {
     pub(crate) providers: BTreeMap<ProviderName, ProviderState>,
     /// What each provider says that it mounts into a node that is made now.
     pub(crate) mounts: Arc<BTreeMap<ProviderName, Vec<String>>>,
+    /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
+    pub(super) retry_providers: Arc<RetryProviders>,
+    /// When the driver took over the run.
+    pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) due: Calendar,
     /// The slots that changed.
@@ -73,7 +78,7 @@ pub struct ClusterState {
     /// True for a predicted state: nobody will ask what its folds told.
     pub(crate) quiet: bool,
     /// Restored records that were brought to this version's form; they are to be journaled as they are now.
-    migrated: BTreeSet<LogicalNodeId>,
+    pub(super) migrated: BTreeSet<LogicalNodeId>,
     /// What the digests of those records are now, by what they were.
     pub(super) renamed: BTreeMap<RevisionDigest, RevisionDigest>,
 }
@@ -138,6 +143,8 @@ impl ClusterState {
             groups: self.groups.clone(),
             providers: self.providers.clone(),
             mounts: Arc::clone(&self.mounts),
+            retry_providers: Arc::clone(&self.retry_providers),
+            resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
             due: Calendar::default(),
             dirty: Marks::default(),
@@ -293,12 +300,17 @@ impl ClusterState {
         &mut self,
         slot: &LogicalNodeId,
         now: Timestamp,
-        change: impl FnOnce(&mut NodeRecord, (&mut Vec<Note>, &mut Vec<Settlement>)) -> bool,
+        change: impl FnOnce(
+            &mut NodeRecord,
+            (&mut Vec<Note>, &mut Vec<Settlement>),
+            &RetryProviders,
+        ) -> bool,
     ) -> bool {
         let done = self.groups.change(&slot.group, |GroupState { fleet, tally, .. }| {
             fleet.change(slot.index, |record| {
                 let (due, before) = (record.due, tally.counted(record));
-                let changed = change(record, (&mut self.notes, &mut self.settled));
+                let changed =
+                    change(record, (&mut self.notes, &mut self.settled), &self.retry_providers);
                 tally.change(before, record);
                 record.settled = record.is_settled();
                 if changed {

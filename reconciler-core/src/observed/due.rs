@@ -66,6 +66,9 @@ fn own_times(record: &NodeRecord, due: &mut Earliest) {
     due.or(record.ambiguity.as_ref().map(|open| open.look_at));
     due.or(record.retry.as_ref().map(|retry| retry.at));
     due.or(record.backoff.not_before);
+    if record.retries.is_some() {
+        due.or(record.retry_at());
+    }
 }
 
 impl NodeRecord {

@@ -281,7 +281,7 @@ impl GroupState {
             return false;
         }
         let runs = |record: &Shared<NodeRecord>| {
-            record.hold.is_none() && record.is_live() && record.may_run()
+            record.blocking_hold().is_none() && record.is_live() && record.may_run()
         };
         if wanted.power.is_all_off() {
             // The counts spare a group that rests the walk.

@@ -71,17 +71,13 @@ pub struct Trial {
 impl Trial {
     /// Counts `answer`; true if anything is known now that was not.
     pub(crate) fn count(&mut self, answer: ProbeAnswer, probe: &Probe, now: Timestamp) -> bool {
+        let mut new_reason = false;
         let passed = match answer {
-            ProbeAnswer::Unknown(why) => {
-                let news = self.trouble.is_none();
-                self.trouble.get_or_insert(why);
-                return news;
-            }
+            ProbeAnswer::Unknown(why) => return self.trouble.replace(why.clone()) != Some(why),
             ProbeAnswer::Passed => true,
-            ProbeAnswer::Failed(ref why) => {
-                if self.verdict != ProbeVerdict::Failing {
-                    self.said = why.clone();
-                }
+            ProbeAnswer::Failed(why) => {
+                new_reason = self.said != why;
+                self.said = why;
                 false
             }
         };
@@ -93,7 +89,7 @@ impl Trial {
         };
         let broken = core::mem::take(against) > 0;
         if self.verdict == verdict {
-            return broken || heard;
+            return broken || heard || new_reason;
         }
         *counts = counts.saturating_add(1);
         if *counts >= wanted {
@@ -102,7 +98,7 @@ impl Trial {
         true
     }
 
-    /// True if `answer` would tell nothing that is not known.
+    /// True if `answer` would change no count.
     pub const fn knows(&self, answer: &ProbeAnswer) -> bool {
         match answer {
             ProbeAnswer::Unknown(_) => self.trouble.is_some(),
@@ -117,6 +113,16 @@ impl Trial {
                     && self.trouble.is_none()
             }
         }
+    }
+
+    /// True if `answer` changes neither the counts nor the reason that is shown.
+    pub fn is_unchanged_by(&self, answer: &ProbeAnswer) -> bool {
+        self.knows(answer)
+            && match answer {
+                ProbeAnswer::Passed => true,
+                ProbeAnswer::Failed(why) => self.said == *why,
+                ProbeAnswer::Unknown(why) => self.trouble.as_ref() == Some(why),
+            }
     }
 
     /// What was proven before the probe was another stands until the new one says otherwise.

@@ -27,6 +27,7 @@ pub(super) fn pull_in(record: &mut NodeRecord, now: Timestamp) {
     record.missing_since.iter_mut().for_each(past);
     record.suspect_since.iter_mut().for_each(past);
     record.revived.iter_mut().for_each(past);
+    record.retries.iter_mut().for_each(|retries| past(&mut retries.failed_at));
     if let Some(health) = &mut record.health {
         for trial in [&mut health.startup, &mut health.liveness, &mut health.readiness] {
             past(&mut trial.since);

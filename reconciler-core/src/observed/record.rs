@@ -9,6 +9,7 @@ use super::{
     deletion::Deletion,
     health::Health,
     hooks::{HookFacts, HookMark},
+    retries::Retries,
     stage::NodeStage,
 };
 use crate::{
@@ -203,6 +204,8 @@ pub struct NodeRecord {
     /// When its slot was lately given a new node because the liveness probe failed, the oldest first (R176).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revived: Vec<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) retries: Option<Box<Retries>>,
 }
 
 impl NodeRecord {
@@ -236,6 +239,7 @@ impl NodeRecord {
             agent: None,
             said: None,
             revived: Vec::new(),
+            retries: None,
             due: None,
             settled: false,
             counted: 0,

@@ -13,7 +13,7 @@ impl NodeRecord {
     pub fn idle_before(&self) -> Option<SessionId> {
         let bare =
             matches!(self.stage, NodeStage::LeaseCreated { .. } | NodeStage::EndpointKnown { .. });
-        let free = !self.is_open() && self.deletion.is_none() && self.hold.is_none();
+        let free = !self.is_open() && self.deletion.is_none() && self.blocking_hold().is_none();
         (bare && free).then_some(self.next_session)
     }
 

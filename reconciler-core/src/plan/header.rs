@@ -138,6 +138,11 @@ fn spec_digest(shape: &ClusterShape) -> PlanHash {
     if !shape.guardrails().is_empty() {
         text.push_str(&Canon::list(shape.guardrails().iter().map(Guardrail::canon)).write());
     }
+    for group in shape.groups() {
+        if let Some(settings) = shape.settings(&group.group) {
+            text.push_str(&Canon::object([(group.group.as_str(), settings.canon())]).write());
+        }
+    }
     PlanHash::of(text.as_bytes())
 }
 

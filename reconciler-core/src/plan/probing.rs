@@ -57,7 +57,7 @@ fn joins(record: &NodeRecord) -> Vec<Fact> {
 fn awaited(record: &NodeRecord) -> impl Iterator<Item = (ProbeKind, &Arc<Probe>)> {
     let lacks = |kind: ProbeKind| record.verdict(kind) != ProbeVerdict::Passing;
     let asked = record.probes().filter(move |(kind, ..)| lacks(*kind));
-    let asked = asked.filter(|_| record.gives_up().is_none() && record.hold.is_none());
+    let asked = asked.filter(|_| record.gives_up().is_none() && record.blocking_hold().is_none());
     asked.map(|(kind, probe, _)| (kind, probe))
 }
 

@@ -364,6 +364,6 @@ fn those(state: &ClusterState, slots: &Slots, is: fn(&NodeRecord) -> bool) -> Sl
 
 /// True for the node of a job that serves: a fault-free future ends it well.
 fn ends_well(record: &NodeRecord) -> bool {
-    let free = !record.is_open() && record.hold.is_none();
+    let free = !record.is_open() && record.blocking_hold().is_none();
     free && record.is_working() && record.ends_by_itself()
 }

@@ -150,6 +150,27 @@ pub(super) fn held(hold: &Hold) -> Decision {
     wait(Rung::Held(hold.code, hold.text.clone()), None)
 }
 
+/// Waits on the hold of a record. A crash loop that may be retried waits only until its next try.
+#[inline]
+fn held_unless_retry_is_due(
+    record: &NodeRecord,
+    group: &GroupContext<'_>,
+    now: Timestamp,
+) -> Option<Decision> {
+    record.hold.as_ref()?;
+    let hold = record.blocking_hold()?;
+    let limited = group.shape.settings(&group.name).is_some_and(|settings| settings.limit_attempts);
+    let on = group
+        .wanted(record.slot.index)
+        .is_some_and(|wanted| !wanted.power.is_off(record.slot.index));
+    // A plan shows the slot as held whether or not a retry is due, so that its hash does not depend on the time.
+    let retried = on && !group.observed.quiet && record.may_retry(limited);
+    match record.retry_at().filter(|_| retried) {
+        Some(at) if at <= now => None,
+        until => Some(wait(Rung::Held(hold.code, hold.text.clone()), until)),
+    }
+}
+
 /// A record that is not to be trusted is not touched at all (D13, D11).
 #[inline]
 pub(super) fn forbidden(record: &NodeRecord) -> Option<Decision> {
@@ -199,8 +220,8 @@ fn destroyed(
     // Another revision is a fresh start, and so is an operator's word to begin anew.
     let stays = group.keeps_revisions() || record.revision == wanted.revision;
     if stays && !is_behind(record, wanted) {
-        if let Some(hold) = &record.hold {
-            return Some(held(hold));
+        if let Some(held) = held_unless_retry_is_due(record, group, now) {
+            return Some(held);
         }
         if let Some(until) = record.backoff.not_before.filter(|at| *at > now) {
             return Some(backing_off(record, until));
@@ -302,8 +323,8 @@ pub(super) fn held_back(
         let hold = record.hold.as_deref().filter(refused);
         return hold.or_else(|| hooks::doubt(record)).map(held);
     }
-    if let Some(hold) = &record.hold {
-        return Some(held(hold));
+    if let Some(held) = held_unless_retry_is_due(record, group, now) {
+        return Some(held);
     }
     let new = matches!(record.stage, NodeStage::New);
     let until = record.backoff.not_before.filter(|at| new && *at > now)?;

@@ -135,7 +135,8 @@ impl Group<'_> {
         let quiet = |slot: &LogicalNodeId| of(&plan.reasons, slot).is_none();
         let beside = self.of_group(&plan.second_reasons).filter(|(slot, _)| quiet(slot));
         for (slot, reason) in self.of_group(&plan.reasons).chain(beside) {
-            let kept = self.rests_outdated(slot, &reason.rung);
+            let kept =
+                self.still_crashing(slot).or_else(|| self.rests_outdated(slot, &reason.rung));
             let rung = kept.as_ref().unwrap_or(&reason.rung);
             let second = of(&plan.second_reasons, slot).map(|second| &second.rung);
             let second = second.filter(|second| self.speaks_for(second, rung));
@@ -187,6 +188,18 @@ impl Group<'_> {
                 self.add(rows, &record.slot, &probes::awaited(record, ProbeKind::Liveness));
             }
         }
+    }
+
+    /// The hold of a slot that is being retried, if this driver has seen it fail.
+    ///
+    /// Only the first retry under a driver is waited for. In a large group some retry is always in progress, and a
+    /// command that waited for each would never report the crash loop.
+    fn still_crashing(&self, slot: &LogicalNodeId) -> Option<Rung> {
+        let record = self.seen.filter(|seen| seen.held() > 0)?.record(slot.index)?;
+        let retries = record.retries.as_deref().filter(|retries| retries.running)?;
+        let known = retries.failed_at >= self.observed.resumed_at && record.deletion.is_none();
+        let hold = record.crash_loop().filter(|_| known)?;
+        Some(Rung::Held(hold.code, hold.text.clone()))
     }
 
     /// What keeps a node that rests as it is to at another revision: a pause of its update, or a gate.

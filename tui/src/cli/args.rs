@@ -280,10 +280,14 @@ pub(crate) enum RunVerb {
         #[arg(long, default_value_t = 200)]
         lines: usize,
     },
-    /// Show a hold after a fresh look, and end it if it is confirmed.
+    /// Retry slots or groups that are on hold. Without --yes or --confirm, only show the holds.
     Release {
-        /// The held slot or group.
-        subject: String,
+        /// The held slots or groups.
+        #[arg(required = true, value_name = "SUBJECT")]
+        subjects: Vec<String>,
+        /// Release the holds without a hash.
+        #[arg(short, long, conflicts_with = "confirm")]
+        yes: bool,
         #[command(flatten)]
         file: FileFlag,
         /// The hash that the hold printed.

@@ -199,6 +199,7 @@ fn not_there(context: &Context, view: &RunView) -> Vec<String> {
             hold.code.as_str(),
             context.place.text(&hold.text)
         ));
+        lines.extend(super::status::retry_line(view, &hold.subject));
         lines.push(format!("next: {}", context.command(&hold.way_out)));
     }
     let held = |one: &&OutstandingView| view.holds.iter().any(|hold| hold.subject == one.subject);

@@ -302,8 +302,8 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
         RunVerb::Logs { slot, file, follow, previous, lines } => {
             logs::run(&look(&file.file)?, &slot, follow, previous, lines).await
         }
-        RunVerb::Release { subject, file, confirm } => {
-            release::run(&context(&file.file)?, &subject, confirm).await
+        RunVerb::Release { subjects, file, confirm, yes } => {
+            release::run(&context(&file.file)?, &subjects, confirm, yes).await
         }
         RunVerb::Recovery { file, verb } => recover(global, catalogue, &file.file, verb).await,
         RunVerb::Export { file, write } => export::run(&context(&file.file)?, write).await,

@@ -250,7 +250,8 @@ fn asides(group: &GroupView) -> String {
 }
 
 fn node_line(view: &RunView, node: &NodeView) -> String {
-    let wait = node.due.map(|at| format!(" ({} left)", style::length(at.since(view.at).get())));
+    let due = node.due.filter(|_| next_retry(node).is_none());
+    let wait = due.map(|at| format!(" ({} left)", style::length(at.since(view.at).get())));
     let mark = if node.deleting { "deleting, " } else { "" };
     format!(
         "{:<20} {:<18} {:>4} {:<24} {mark}{}{}",
@@ -261,6 +262,19 @@ fn node_line(view: &RunView, node: &NodeView) -> String {
         node.reason,
         wait.unwrap_or_default()
     )
+}
+
+/// When a slot that is held for a crash loop is next retried.
+fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
+    node.due.filter(|_| node.hold.is_some() && node.reason.starts_with("held"))
+}
+
+/// Says when a held slot is retried, if it is.
+pub(crate) fn retry_line(view: &RunView, subject: &str) -> Option<String> {
+    let mut held = view.nodes.iter().filter(|node| node.hold.is_some());
+    let at = next_retry(held.find(|node| node.slot.to_string() == subject)?)?;
+    let left = style::length(at.since(view.at).get());
+    Some(format!("{subject} is retried in {left} if a driver is running; release it to retry now"))
 }
 
 /// A slot's other attempt in one line.
@@ -315,6 +329,7 @@ fn remarks(view: &RunView) -> Vec<String> {
     lines.extend(gated(view));
     for hold in &view.holds {
         lines.push(format!("hold {}: {}: {}", hold.subject, hold.code.as_str(), hold.text));
+        lines.extend(retry_line(view, &hold.subject));
         lines.push(format!("next: {}", hold.way_out));
     }
     if let Some(file) = &view.file {

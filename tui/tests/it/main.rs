@@ -66,5 +66,7 @@ mod e2e_verbs;
 mod e2e_waiting;
 mod guides;
 mod operator;
+mod probes;
+mod restarts;
 mod ward;
 mod world;

@@ -4,7 +4,7 @@ use std::{io, time::Duration};
 
 use executor::agent::{
     Grants,
-    protocol::{Frames, FromAgent, Hello, ToAgent, VERSION, Welcome, send},
+    protocol::{Frames, FromAgent, Greeting, Hello, ProbeRequest, ToAgent, VERSION, Welcome, send},
 };
 use reconciler_core::id::{AgentSeal, LogicalNodeId, SessionId, Uuid};
 use tokio::{
@@ -58,6 +58,8 @@ pub(crate) struct Knock {
     pub(crate) session: Option<SessionId>,
     /// The number of its connection.
     pub(crate) connection: u64,
+    /// True if it runs probes with options.
+    pub(crate) probe_options: bool,
     /// The way to it.
     pub(crate) to: mpsc::UnboundedSender<Said>,
     /// Whether it is let in.
@@ -78,6 +80,8 @@ pub(crate) struct Turned {
 pub(crate) enum Said {
     /// This.
     Now(ToAgent),
+    /// A request for a probe with options.
+    Probe(ProbeRequest),
     /// That its end is taken, once it is written down.
     Taken(oneshot::Receiver<Result<(), Refusal>>),
 }
@@ -108,10 +112,10 @@ pub(super) async fn talk(
     let stream = timeout(HANDSHAKE_TIME, acceptor.accept(stream)).await??;
     let (read, mut write) = tokio::io::split(stream);
     let mut frames = Frames::new(read);
-    let hello = timeout(HEAD_TIME, frames.next::<Hello>()).await??;
+    let greeting = timeout(HEAD_TIME, frames.next::<Greeting>()).await??;
     let (to, said) = mpsc::unbounded_channel();
-    let attempt = hello.attempt;
-    let turned = match asked(hello, grants, &inbox, (connection, to)).await {
+    let attempt = greeting.hello.attempt;
+    let turned = match asked(greeting, grants, &inbox, (connection, to)).await {
         Ok(welcome) => {
             let ends = Ends { inbox, attempt, connection };
             send(&mut write, &ToAgent::Welcome(welcome)).await?;
@@ -125,11 +129,12 @@ pub(super) async fn talk(
 
 /// Asks the driver whether the agent is let in.
 async fn asked(
-    hello: Hello,
+    greeting: Greeting,
     grants: &Grants,
     inbox: &mpsc::UnboundedSender<Wake>,
     (connection, to): (u64, mpsc::UnboundedSender<Said>),
 ) -> Result<Welcome, Turned> {
+    let Greeting { hello, probe_options, .. } = greeting;
     let never = |why| Turned { why, again: false };
     if hello.version != VERSION {
         return Err(never("it speaks another version of the protocol"));
@@ -141,7 +146,7 @@ async fn asked(
     let (answer, reply) = oneshot::channel();
     let seal = hello.seal();
     let Hello { slot, attempt, session, .. } = hello;
-    let knock = Knock { slot, attempt, seal, session, connection, to, answer };
+    let knock = Knock { slot, attempt, seal, session, connection, probe_options, to, answer };
     let stops = || Turned { why: "the driver stops", again: true };
     inbox.send(Wake::Agent(Heard::Knock(knock))).map_err(|_gone| stops())?;
     reply.await.unwrap_or_else(|_gone| Err(stops()))
@@ -178,6 +183,10 @@ where
             }
             said = said.recv() => match said {
                 Some(Said::Now(frame)) => frame,
+                Some(Said::Probe(request)) => {
+                    timeout(SILENCE, send(write, &request)).await??;
+                    continue;
+                }
                 Some(Said::Taken(written)) => match written.await {
                     Ok(Ok(())) => ToAgent::Taken,
                     Ok(Err(_)) | Err(_) => return Ok(()),

@@ -25,6 +25,10 @@ impl ProviderFactory for DockerFactory {
         "docker"
     }
 
+    fn allows_unlimited_retries(&self, _options: &ProviderOptions) -> bool {
+        true
+    }
+
     fn capabilities(&self, _options: &ProviderOptions) -> Capabilities {
         capabilities()
     }

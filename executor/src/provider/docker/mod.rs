@@ -27,6 +27,7 @@ mod misfit;
 mod mounts;
 mod options;
 mod ours;
+mod port_address;
 mod port_rule;
 mod ports;
 mod probe;

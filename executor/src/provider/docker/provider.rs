@@ -194,6 +194,15 @@ impl Provider for DockerProvider {
         Box::pin(probe::ask(&self.ground, ask))
     }
 
+    fn port_address<'a>(
+        &'a self,
+        lease: &'a LeaseFacts,
+        endpoint: &'a Endpoint,
+        port: u16,
+    ) -> Work<'a, Result<(String, u16), Redacted>> {
+        Box::pin(super::port_address::find(&self.ground, lease, endpoint, port))
+    }
+
     fn relay(&self) -> Option<Duration> {
         (!self.ground.options.is_on_host()).then_some(RELAY)
     }

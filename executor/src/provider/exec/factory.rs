@@ -26,6 +26,10 @@ impl ProviderFactory for ExecFactory {
         capabilities(&options::read(options).0)
     }
 
+    fn allows_unlimited_retries(&self, options: &ProviderOptions) -> bool {
+        options::read(options).0.retry_forever
+    }
+
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
         options::read(options).1
     }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::seam::{OptionProblem, ProviderOptions, Rate};
 
-const KEYS: [&str; 10] = [
+const KEYS: [&str; 11] = [
     "program",
     "timeout_ms",
     "env",
@@ -18,6 +18,7 @@ const KEYS: [&str; 10] = [
     "hooks",
     "secrets",
     "agent",
+    "retry_forever",
 ];
 
 /// Longest time that an option may name: an hour; more is a typing error.
@@ -43,6 +44,8 @@ pub(super) struct Options {
     pub(super) secrets: bool,
     /// Where its nodes have the agent.
     pub(super) agent: Option<String>,
+    /// Whether a service in a crash loop is retried without limit, although each retry may rent a machine.
+    pub(super) retry_forever: bool,
 }
 
 /// A program as it is named in the options.
@@ -66,6 +69,7 @@ impl Default for Options {
             hooks: false,
             secrets: false,
             agent: None,
+            retry_forever: false,
         }
     }
 }
@@ -104,6 +108,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         hooks: reader.flag("hooks", defaults.hooks),
         secrets: reader.flag("secrets", defaults.secrets),
         agent: reader.agent(),
+        retry_forever: reader.flag("retry_forever", defaults.retry_forever),
     };
     if found.agent.is_some() && !found.secrets {
         let hint = "its token is handed to the program with the secrets: add secrets = true";

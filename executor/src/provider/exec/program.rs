@@ -111,7 +111,7 @@ impl Program {
         let (mut answer, mut errors) = (Vec::new(), Vec::new());
         let bounds = [most, self.errors_kept()];
         let talk = running.talk(request, bounds, (&mut answer, &mut errors));
-        let end = tokio::time::timeout(limit, talk).await;
+        let end = crate::pause::timeout(limit, talk).await;
         drop(running);
         let (class, what) = match end {
             Ok(Ok(status)) if status.success() => return Ok(answer),

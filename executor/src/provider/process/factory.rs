@@ -35,6 +35,10 @@ impl ProviderFactory for ProcessFactory {
         "process"
     }
 
+    fn allows_unlimited_retries(&self, _options: &ProviderOptions) -> bool {
+        true
+    }
+
     fn capabilities(&self, _options: &ProviderOptions) -> Capabilities {
         capabilities()
     }

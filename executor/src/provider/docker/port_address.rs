@@ -1,0 +1,42 @@
+//! Finds the address at which a probe reaches a container port that it names by number.
+
+use bollard::models::NetworkSettings;
+use reconciler_core::{
+    observed::{Endpoint, LeaseFacts},
+    redact::Redacted,
+};
+
+use super::{ground::Ground, problem::Problem};
+
+/// The published port if there is one, and otherwise the container's own address if the engine is on this machine.
+pub(super) async fn find(
+    ground: &Ground,
+    lease: &LeaseFacts,
+    endpoint: &Endpoint,
+    port: u16,
+) -> Result<(String, u16), Redacted> {
+    if ground.options.is_on_host() {
+        return Ok((endpoint.host.to_string(), port));
+    }
+    let id = lease.id.to_string();
+    let inspect =
+        |client: bollard::Docker| async move { client.inspect_container(&id, None).await };
+    let container = ground.engine.ask(Ground::soon(), inspect).await;
+    let container = container.map_err(|error| Problem::from(error).told())?;
+    let network = container.network_settings.unwrap_or_default();
+    if let Some(published) = published(&network, port) {
+        return Ok((endpoint.host.to_string(), published));
+    }
+    let networks = network.networks.unwrap_or_default().into_values();
+    let own = networks.filter_map(|network| network.ip_address).filter(|ip| !ip.is_empty()).min();
+    own.filter(|_| ground.engine.host.is_here()).map(|ip| (ip, port)).ok_or_else(|| {
+        Redacted::new(&format!(
+            "container port {port} is not published; add a name to `boot.ports` and map it to {port} in the provider's `ports`"
+        ))
+    })
+}
+
+fn published(network: &NetworkSettings, port: u16) -> Option<u16> {
+    let bindings = network.ports.as_ref()?.get(&format!("{port}/tcp"))?.as_ref()?;
+    bindings.iter().find_map(|binding| binding.host_port.as_ref()?.parse().ok())
+}

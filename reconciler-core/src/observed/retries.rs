@@ -1,0 +1,156 @@
+//! Retries of a slot that is in a crash loop.
+//!
+//! A slot that fails `restart.attempts` times in a row gets a `restart.crash-loop` hold. If it may be retried, the hold
+//! stays on the record during each retry, so that status and the release hash are stable, and ends once a node is ready.
+
+use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec::Vec};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Backoff, ClusterState, NodeRecord, NodeStage};
+use crate::{
+    desired::{GroupKind, LivenessBudget, ProbeKind, terse::is_default},
+    effect::FailureClass,
+    fold::delay,
+    hold::{Hold, HoldCode},
+    id::ProviderName,
+    limits,
+    time::Timestamp,
+};
+
+/// Providers by name, each with whether it allows unlimited retries.
+pub(crate) type RetryProviders = BTreeMap<ProviderName, bool>;
+
+/// Facts about the consecutive failures of a slot that decide whether and when it is retried.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Retries {
+    /// When the slot last failed.
+    pub(crate) failed_at: Timestamp,
+    /// How many of the failures were provider outages that cost nothing. They do not count towards the limit.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) outages: u32,
+    /// True if the provider allows unlimited retries.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) unlimited: bool,
+    /// True while a retry is in progress: the hold is reported, but blocks no step.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) running: bool,
+    /// True if the create request with an unknown outcome reported an outage.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) outage_reported: bool,
+}
+
+/// True for a failure that says that the provider cannot serve the request at the moment.
+pub(crate) const fn is_outage(class: FailureClass) -> bool {
+    matches!(class, FailureClass::Capacity | FailureClass::Quota | FailureClass::Unavailable)
+}
+
+impl NodeRecord {
+    /// The crash-loop hold, if the record has one.
+    pub(crate) fn crash_loop(&self) -> Option<&Hold> {
+        self.hold.as_deref().filter(|hold| hold.code == HoldCode::CrashLoop)
+    }
+
+    /// True while a slot in a crash loop is being retried.
+    pub(crate) fn is_retrying(&self) -> bool {
+        self.retries.as_ref().is_some_and(|retries| retries.running) && self.crash_loop().is_some()
+    }
+
+    /// The hold that blocks the steps of this attempt.
+    pub(crate) fn blocking_hold(&self) -> Option<&Hold> {
+        self.hold.as_deref().filter(|_| !self.is_retrying())
+    }
+
+    /// When a slot in a crash loop is next retried, provided that [`Self::may_retry`] allows it.
+    pub(crate) fn retry_at(&self) -> Option<Timestamp> {
+        let retries = self.retries.as_deref().filter(|retries| !retries.running)?;
+        self.crash_loop()?;
+        let capped = retries.failed_at.after(delay(&self.policy.restart, u32::MAX, self.attempt));
+        if self.gives_up() != Some(ProbeKind::Liveness) {
+            return Some(capped);
+        }
+        // The liveness budget is a rate: it allows another restart once the oldest one that counts leaves the window.
+        let budget = &self.policy.probes.budget;
+        let nth = usize::try_from(budget.restarts).ok()?.checked_sub(1)?;
+        let oldest = self.revived.iter().rev().nth(nth);
+        Some(oldest.map_or(capped, |at| capped.max(at.after(budget.window))))
+    }
+
+    /// True if the crash loop is retried. `limited` is the group's `limit_attempts` setting.
+    pub(crate) fn may_retry(&self, limited: bool) -> bool {
+        let Some(retries) = self.retries.as_deref() else { return false };
+        let attempts = self.policy.restart.attempts;
+        let forever = retries.unlimited
+            && self.policy.kind == GroupKind::Service
+            && !limited
+            && attempts == limits::RESTART_ATTEMPTS_DEFAULT;
+        if self.stage.has_workload() {
+            return forever && self.has_default_liveness_budget();
+        }
+        let counted = self.backoff.failures.saturating_sub(retries.outages);
+        forever || (retries.outages > 0 && counted < attempts)
+    }
+
+    /// True if the node of a slot in a crash loop is healthy again, which ends the hold.
+    pub(crate) fn has_recovered(&self) -> bool {
+        let Some(retries) = self.retries.as_deref() else { return false };
+        let automatic = || retries.unlimited && self.has_default_liveness_budget();
+        self.crash_loop().is_some()
+            && self.is_ready()
+            && self.gives_up().is_none()
+            && (retries.running || automatic())
+    }
+
+    /// Resets the count of consecutive failures.
+    pub(crate) fn forget_failures(&mut self) {
+        self.backoff = Backoff::default();
+        if self.crash_loop().is_none() {
+            self.retries = None;
+        }
+    }
+
+    fn has_default_liveness_budget(&self) -> bool {
+        self.policy.probes.budget == LivenessBudget::default()
+    }
+
+    /// The retry facts of a record from the journal. Release 0.1 stored none, so they are derived from its hold.
+    fn restored_retries(&self, unlimited: bool) -> Option<Retries> {
+        if let Some(known) = self.retries.as_deref() {
+            return Some(Retries { unlimited, ..known.clone() });
+        }
+        let failed_at = self.crash_loop()?.since;
+        let outage = matches!(
+            &self.stage,
+            NodeStage::Failed { failure, .. } | NodeStage::Destroyed { failure: Some(failure), .. }
+                if is_outage(failure.class) && self.next_session.get() == 1
+        );
+        Some(Retries { failed_at, outages: outage.into(), unlimited, ..Retries::default() })
+    }
+}
+
+impl ClusterState {
+    /// Enables retries of crash loops on `providers`, each with whether it allows unlimited retries.
+    ///
+    /// A provider that rents a machine for each attempt should not allow them: only its outages are retried then.
+    /// A crash loop on a provider that is not listed stays held until it is released.
+    #[must_use]
+    pub fn with_retries(mut self, providers: BTreeMap<ProviderName, bool>, now: Timestamp) -> Self {
+        let records = self.groups().flat_map(|(_, group)| group.records());
+        let changed = records.filter_map(|record| {
+            let retries = record.restored_retries(*providers.get(&record.spec.provider)?)?;
+            (record.retries.as_deref() != Some(&retries)).then(|| {
+                let mut record = NodeRecord::clone(record);
+                record.retries = Some(Box::new(retries));
+                record
+            })
+        });
+        for record in changed.collect::<Vec<_>>() {
+            self.migrated.insert(record.slot.clone());
+            self.put(record, now);
+        }
+        self.retry_providers = Arc::new(providers);
+        self.resumed_at = now;
+        self
+    }
+}
