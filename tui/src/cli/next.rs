@@ -68,7 +68,7 @@ fn next(context: &Context, view: &RunView) -> String {
         RunState::Held => {
             let way = view.outstanding.iter().find_map(|one| one.way_out.clone());
             let way = way.unwrap_or_else(|| command("status"));
-            format!("nothing moves before a person acts: `{way}`")
+            format!("it is held: `{way}`")
         }
         RunState::Unattended if view.nodes.is_empty() && view.want == 0 => {
             format!("`{}` shows what would be done", command("plan"))

@@ -121,14 +121,16 @@ fn tell(context: &Context, view: &RunView) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// That nothing moves before a person acts, with the command that leads on.
+/// The failure for a held run, with the command that ends the hold.
 fn held(view: &RunView) -> Failure {
     let person = |one: &&OutstandingView| one.waits_for == WaitsForView::Person;
     let waiting: Vec<&OutstandingView> = view.outstanding.iter().filter(person).collect();
-    let details = waiting.iter().map(|one| one.line()).collect();
+    let retries =
+        view.holds.iter().filter_map(|hold| super::status::retry_line(view, &hold.subject));
+    let details = waiting.iter().map(|one| one.line()).chain(retries).collect();
     let way_out = waiting.iter().find_map(|one| one.way_out.as_deref());
     let hint = way_out.unwrap_or("levelhead status").to_owned();
-    let failure = Failure::new(Exit::Partial, "nothing moves before a person acts");
+    let failure = Failure::new(Exit::Partial, "the run is held");
     Failure { details, ..failure }.hint(hint)
 }
 

@@ -137,3 +137,23 @@ fn a_connection_passes_only_where_the_node_listens() {
     fleet.run_in(&fleet.node("web-0").id, &["httpd", "-f", "-p", "80"]);
     fleet.world.until_state("converged");
 }
+
+/// A port number is the container's own port, whether it is published under another number or not at all.
+#[test]
+fn a_probe_names_a_container_port_by_number() {
+    let test = "a_probe_names_a_container_port_by_number";
+    let server = |name: &str, ports: &str| {
+        let serve = r#"["httpd", "-f", "-p", "8087", "-h", "/etc"]"#;
+        group(name, 1, serve, "").replace("settle", &format!("ports = [{ports}]\nsettle"))
+            + &format!(
+                "[group.{name}.policy.probes]\n\
+                 readiness = {{ http = \"/image\", port = 8087, interval = \"200ms\" }}\n"
+            )
+    };
+    let file =
+        provider("ports.http = 8087") + &server("published", "\"http\"") + &server("private", "");
+    let Some(fleet) = Fleet::new(test, &file) else { return };
+    fleet.world.expect(0, &["up", "FILE", "--yes", "--timeout", "60s"]);
+    fleet.world.expect(0, &["down", "FILE", "--yes"]);
+    fleet.is_bare();
+}

@@ -99,7 +99,8 @@ impl Engine {
         let session = session.unwrap_or_else(|_late| {
             Err(EngineError::Unreachable(format!("{} does not respond", self.host)))
         })?;
-        let error = match tokio::time::timeout_at(limit, call(session)).await {
+        let left = limit.saturating_duration_since(tokio::time::Instant::now());
+        let error = match crate::pause::timeout(left, call(session)).await {
             Ok(Ok(response)) => return Ok(response),
             Ok(Err(error)) => EngineError::from(error),
             Err(_late) => return Err(EngineError::Late),
