@@ -18,10 +18,7 @@ pub(super) async fn find(
     if ground.options.is_on_host() {
         return Ok((endpoint.host.to_string(), port));
     }
-    let id = lease.id.to_string();
-    let inspect =
-        |client: bollard::Docker| async move { client.inspect_container(&id, None).await };
-    let container = ground.engine.ask(Ground::soon(), inspect).await;
+    let container = ground.engine.inspect_container(lease.id.as_str(), Ground::soon()).await;
     let container = container.map_err(|error| Problem::from(error).told())?;
     let network = container.network_settings.unwrap_or_default();
     if let Some(published) = published(&network, port) {
