@@ -7,6 +7,7 @@
 
 pub mod agent;
 pub mod conformance;
+mod descendants;
 pub mod dispatch;
 pub mod output;
 mod pause;

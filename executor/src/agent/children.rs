@@ -10,7 +10,9 @@ use std::{
 use reconciler_core::effect::ExitStatus;
 use rustix::{
     io::Errno,
-    process::{Pid, Signal, WaitOptions, WaitStatus, kill_process_group, wait},
+    process::{
+        Pid, Signal, WaitOptions, WaitStatus, getpgid, kill_process, kill_process_group, wait,
+    },
 };
 use tokio::sync::oneshot;
 
@@ -44,6 +46,11 @@ impl Children {
         Ok(Started { child, group: Group(pid), end })
     }
 
+    /// True if everything that was started here has been reaped.
+    pub(super) fn is_idle(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
     /// Lets go whatever ended, and says how to whoever waits for it.
     pub(super) fn reap(&mut self) {
         loop {
@@ -62,6 +69,19 @@ impl Children {
 }
 
 impl Group {
+    /// Sends `signal` to its leader alone, or to all of it.
+    pub(super) fn signal_to(self, main_only: bool, signal: Signal) {
+        if main_only {
+            kill_process(self.0, signal).unwrap_or_default();
+        } else {
+            self.signal(signal);
+        }
+    }
+
+    pub(super) fn contains(self, pid: Pid) -> bool {
+        getpgid(Some(pid)) == Ok(self.0)
+    }
+
     /// Sends `signal` to all of it; one that is gone needs none.
     pub(super) fn signal(self, signal: Signal) {
         match kill_process_group(self.0, signal) {

@@ -7,6 +7,7 @@
 mod children;
 mod grant;
 mod link;
+mod options;
 mod output;
 pub mod protocol;
 mod run;
@@ -14,6 +15,7 @@ mod settings;
 mod workload;
 
 pub use grant::Grants;
+pub(crate) use options::settings_env;
 pub use run::{AgentError, Ended, run};
 pub use settings::{Settings, SettingsError};
 pub use workload::become_below;

@@ -6,7 +6,7 @@
 use std::{ffi::OsString, io, time::Duration};
 
 use reconciler_core::{desired::ProbeOptions, effect::ExitStatus, observed::SessionStage};
-use rustix::process::{Signal, set_child_subreaper};
+use rustix::process::{Signal, getpid, kill_process, set_child_subreaper};
 use tokio::{
     signal::unix::{Signal as Signals, SignalKind, signal},
     sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
@@ -15,12 +15,14 @@ use tokio::{
 };
 
 use super::{
-    children::Children,
+    children::{Children, Group},
     link::{Link, News},
+    options::Options,
     protocol::{FromAgent, ProbeRequest, ToAgent, Welcome},
     settings::{Place, Settings},
     workload::{Questions, Workload},
 };
+use crate::{descendants::descendants, provider::process::DAEMONIZED};
 
 /// How often it is told what the workload wrote, if that is anything new.
 const TAIL_PERIOD: Duration = Duration::from_secs(2);
@@ -32,6 +34,12 @@ const GRACE_MAX: Duration = Duration::from_hours(24);
 const EXIT_WAIT: Duration = Duration::from_hours(72);
 /// The same for an agent that was told to stop: who told it is waiting.
 const EXIT_WAIT_STOPPED: Duration = Duration::from_secs(1);
+
+/// The grace period for the processes that outlive a workload that exited by itself.
+const LEFTOVER_GRACE: Duration = Duration::from_secs(1);
+/// How often they are checked, and how long they may take to exit after SIGKILL.
+const LEFTOVER_POLL: Duration = Duration::from_millis(10);
+const KILL_WAIT: Duration = Duration::from_secs(5);
 
 /// How an agent ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,17 +68,17 @@ pub enum AgentError {
 /// # Errors
 /// Fails before anything was started.
 pub async fn run(settings: Settings, argv: &[OsString]) -> Result<Ended, AgentError> {
-    set_child_subreaper(Some(rustix::process::getpid()))
-        .map_err(|error| AgentError::Subreaper(error.into()))?;
+    set_child_subreaper(Some(getpid())).map_err(|error| AgentError::Subreaper(error.into()))?;
     let told = Told::listen().map_err(AgentError::Signals)?;
     let (sender, news) = unbounded_channel();
-    let place = settings.place.clone();
+    let (place, options) = (settings.place.clone(), settings.options);
     let mut link = JoinSet::new();
     link.spawn(Link::new(settings, sender).keep());
     let agent = Agent {
         told,
         news,
         place,
+        options,
         children: Children::default(),
         questions: Questions::default(),
         driver: None,
@@ -154,6 +162,7 @@ struct Agent {
     told: Told,
     news: UnboundedReceiver<News>,
     place: Place,
+    options: Options,
     children: Children,
     questions: Questions,
     /// The way to the driver, while there is one.
@@ -170,19 +179,26 @@ impl Agent {
             return ended;
         }
         self.report(SessionStage::SwactorStarting);
-        let (status, tail) = match Workload::start(&mut self.children, argv) {
-            Ok(mut workload) => {
-                self.report(SessionStage::Converged);
-                let status = self.stand_by(&mut workload).await;
-                (status, workload.last_words().await)
-            }
-            Err(error) => {
-                let program = argv.first().map_or_else(String::new, |p| p.display().to_string());
-                let text = format!("cannot start {program}: {error}");
-                tracing::error!("{text}");
-                (ExitStatus::Code(127), text)
-            }
-        };
+        let (status, tail) =
+            match Workload::start(&mut self.children, argv, self.options.open_stdin) {
+                Ok(mut workload) => {
+                    self.report(SessionStage::Converged);
+                    let status = self.stand_by(&mut workload).await;
+                    let had_leftovers = self.stop_leftovers(workload.group).await;
+                    let mut tail = workload.last_words().await;
+                    if had_leftovers && status == ExitStatus::Code(0) {
+                        tail = format!("{tail}\n{DAEMONIZED}");
+                    }
+                    (status, tail)
+                }
+                Err(error) => {
+                    let program =
+                        argv.first().map_or_else(String::new, |p| p.display().to_string());
+                    let text = format!("cannot start {program}: {error}");
+                    tracing::error!("{text}");
+                    (ExitStatus::Code(127), text)
+                }
+            };
         let seq = self.reports.next();
         self.reports.exit = Some(FromAgent::Exit { seq, status: status.clone(), tail });
         self.take_leave().await;
@@ -224,7 +240,8 @@ impl Agent {
                     Tell::Child => self.children.reap(),
                     Tell::Stop(signal) => {
                         self.stop.get_or_insert_with(Instant::now);
-                        workload.group.signal(signal);
+                        let signal = if signal == Signal::TERM { self.options.stop_signal } else { signal };
+                        workload.group.signal_to(self.options.main_only, signal);
                         // One that was stopped would not notice.
                         workload.group.signal(Signal::CONT);
                     }
@@ -243,6 +260,36 @@ impl Agent {
                 },
             }
         }
+    }
+
+    /// Stops the processes that outlived the workload; returns true if there were any.
+    ///
+    /// The agent is their subreaper, so all of them are below it.
+    async fn stop_leftovers(&mut self, group: Group) -> bool {
+        // Running probes are below it too, and would pass for leftovers.
+        let is_certain = self.children.is_idle();
+        self.children.reap();
+        let found = descendants(getpid());
+        let deadline =
+            self.stop.map_or_else(|| Instant::now() + LEFTOVER_GRACE, |at| at + self.grace);
+        let got_sigterm = self.stop.is_some()
+            && !self.options.main_only
+            && self.options.stop_signal == Signal::TERM;
+        for pid in found.iter().filter(|pid| !(got_sigterm && group.contains(**pid))) {
+            kill_process(*pid, Signal::TERM).unwrap_or_default();
+        }
+        let mut left = found.clone();
+        while !left.is_empty() && Instant::now() < deadline + KILL_WAIT {
+            if Instant::now() >= deadline {
+                for pid in left {
+                    kill_process(pid, Signal::KILL).unwrap_or_default();
+                }
+            }
+            sleep_until(Instant::now() + LEFTOVER_POLL).await;
+            self.children.reap();
+            left = descendants(getpid());
+        }
+        is_certain && !found.is_empty()
     }
 
     /// Reports the end until a driver wrote it down, or it is not worth waiting for.

@@ -20,6 +20,7 @@ use tokio_rustls::rustls::{
 
 use super::{
     grant::{bytes, hex},
+    options::Options,
     protocol::{
         ATTEMPT_VAR, CERT_VAR, DRIVER_NAME, DRIVER_VAR, FENCE_VAR, Hello, PORTS_VAR, RUN_VAR,
         SLOT_VAR, TOKEN_VAR, VERSION,
@@ -55,6 +56,7 @@ pub struct Settings {
     pub(super) hello: Hello,
     pub(super) fence: Fence,
     pub(super) place: Place,
+    pub(super) options: Options,
 }
 
 /// Where the workload is asked: on the node itself.
@@ -122,6 +124,7 @@ impl Settings {
                 session: None,
             },
             fence: Fence::new(fence),
+            options: Options::read(&variable),
             place: Place {
                 slot,
                 attempt,

@@ -4,7 +4,7 @@ use std::{
     ffi::OsString,
     io,
     os::fd::OwnedFd,
-    process::{Command, Stdio},
+    process::{ChildStdin, Command, Stdio},
     time::Duration,
 };
 
@@ -35,17 +35,24 @@ pub(super) struct Workload {
     pumps: JoinSet<io::Result<()>>,
     out: Tail,
     err: Tail,
+    /// Keeps its standard input open.
+    _stdin: Option<ChildStdin>,
 }
 
 impl Workload {
     /// Starts `argv` with the agent's environment, without what is the agent's own in it.
-    pub(super) fn start(children: &mut Children, argv: &[OsString]) -> io::Result<Self> {
+    pub(super) fn start(
+        children: &mut Children,
+        argv: &[OsString],
+        open_stdin: bool,
+    ) -> io::Result<Self> {
         // Started through this program, which sees to it that the workload ends with its agent.
         let below = ["/proc/self/exe", "agent", "--below", &std::process::id().to_string(), "--"];
         let argv: Vec<OsString> =
             below.into_iter().map(OsString::from).chain(argv.iter().cloned()).collect();
         let mut command = command(&argv)?;
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdin(if open_stdin { Stdio::piped() } else { Stdio::null() });
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut started = children.start(&mut command)?;
         let (mut pumps, out, err) = (JoinSet::new(), Tail::default(), Tail::default());
         if let Some(pipe) = started.child.stdout.take() {
@@ -54,7 +61,14 @@ impl Workload {
         if let Some(pipe) = started.child.stderr.take() {
             pumps.spawn(pass_on(OwnedFd::from(pipe), tokio::io::stderr(), err.clone()));
         }
-        Ok(Self { group: started.group, end: started.end, pumps, out, err })
+        Ok(Self {
+            group: started.group,
+            end: started.end,
+            pumps,
+            out,
+            err,
+            _stdin: started.child.stdin,
+        })
     }
 
     /// What it wrote last if that is other than it was told.
@@ -185,6 +199,9 @@ fn command(argv: &[OsString]) -> io::Result<Command> {
     let mut command = Command::new(program);
     command.args(rest);
     for own in [DRIVER_VAR, CERT_VAR, TOKEN_VAR, FENCE_VAR, PORTS_VAR, DIRS_VAR] {
+        command.env_remove(own);
+    }
+    for own in super::options::VARS {
         command.env_remove(own);
     }
     Ok(command)

@@ -1,9 +1,11 @@
 //! Reads an output file and what its rotation kept as one text, each line once, and cleaned.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use super::turn::{Turn, line_from, locked, older, open, part};
@@ -11,6 +13,8 @@ use crate::secret::{Lines, Secrets};
 
 /// How much of what was written before the first look is read, in bytes.
 const FIRST_MAX: u64 = 1 << 20;
+/// How often a read is tried while the file is being rotated.
+const TRIES_MAX: u32 = 50;
 
 /// One output file, as far as it was read.
 #[derive(Debug)]
@@ -56,8 +60,7 @@ impl OutputReader {
     /// Fails if the file is there and cannot be read.
     pub fn more(&mut self) -> io::Result<More> {
         let mut more = More::default();
-        let Some(file) = if_there(open(&self.path))? else { return Ok(more) };
-        for piece in locked(&file, || self.pieces(&file))? {
+        for piece in self.consistent_pieces()? {
             match piece {
                 Piece::Bytes(bytes) => more.text.push_str(&self.lines.push(&bytes)),
                 Piece::Cut => self.lines.cut(),
@@ -74,6 +77,25 @@ impl OutputReader {
     /// The last line, if it has no end.
     pub fn finish(&mut self) -> String {
         self.lines.finish()
+    }
+
+    /// Reads the new pieces, and starts again if the file was renamed meanwhile.
+    fn consistent_pieces(&mut self) -> io::Result<Vec<Piece>> {
+        let seen = self.seen;
+        for _ in 0..TRIES_MAX {
+            if let Some(file) = if_there(open(&self.path))? {
+                let pieces = locked(&file, || self.pieces(&file))?;
+                let inode = file.metadata()?.ino();
+                if fs::symlink_metadata(&self.path).is_ok_and(|now| now.ino() == inode) {
+                    return Ok(pieces);
+                }
+                self.seen = seen;
+            } else if !older(&self.path).exists() {
+                break;
+            }
+            std::thread::park_timeout(Duration::from_millis(1));
+        }
+        Ok(Vec::new())
     }
 
     fn pieces(&mut self, file: &File) -> io::Result<Vec<Piece>> {

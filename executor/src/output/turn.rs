@@ -104,7 +104,7 @@ pub(super) fn part(mut file: &File, start: u64, end: u64) -> io::Result<Vec<u8>>
 }
 
 /// The directory is the workload's, which may put a link or a pipe under any name.
-const WARY: i32 = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+pub(super) const WARY: i32 = libc::O_NOFOLLOW | libc::O_NONBLOCK;
 
 pub(super) fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).custom_flags(WARY).open(path)
@@ -120,7 +120,7 @@ fn create(path: &Path) -> io::Result<File> {
         .open(path)
 }
 
-fn suffixed(path: &Path, suffix: &str) -> PathBuf {
+pub(super) fn suffixed(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()

@@ -17,4 +17,5 @@ mod process;
 mod process_gaps;
 mod process_hooks;
 mod process_sessions;
+mod trees;
 mod ward;

@@ -8,7 +8,7 @@ use executor::{
     seam::{Provider, ProviderFactory},
 };
 use reconciler_core::{
-    effect::{Certainty, ExitStatus, FailureClass, Listing, Look, MadeOf, WorkloadState},
+    effect::{Certainty, ExitStatus, FailureClass, Listing, Look, MadeOf},
     id::Fence,
     observed::Handle,
 };
@@ -260,10 +260,12 @@ async fn output_is_rotated_by_size() {
     let node = ward.node(0, script(text));
     ward.up(&node).await;
     ward.wrote(&node, "up").await;
-    assert!(matches!(ward.workload(&node).await, WorkloadState::Running { .. }));
-    let old = fs::read_to_string(ward.dir(&node).join("stdout.log.1")).unwrap();
-    assert!(old.len() <= 4096 && old.ends_with("line 999\n"), "{} bytes", old.len());
-    assert_eq!(fs::metadata(ward.dir(&node).join("stdout.log")).unwrap().len(), 0);
+    let read = |name| fs::read_to_string(ward.dir(&node).join(name)).unwrap_or_default();
+    until("the last line is logged", || read("stdout.log").ends_with("line 999\n")).await;
+    let (old, new) = (read("stdout.log.1"), read("stdout.log"));
+    assert!(old.len() <= 4096 && new.len() <= 4096, "{} and {} bytes", old.len(), new.len());
+    let lines: Vec<_> = old.lines().chain(new.lines()).map(str::to_owned).collect();
+    assert_eq!(lines, (1000 - lines.len()..1000).map(|i| format!("line {i}")).collect::<Vec<_>>());
     let paths = ProcessProvider::log_paths(&ward.place.state_dir, &node.slot);
     let names: Vec<_> = paths.iter().map(|path| path.file_name().unwrap()).collect();
     assert_eq!(names, ["stdout.log.1", "stdout.log", "stderr.log"]);

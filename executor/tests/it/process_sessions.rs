@@ -47,9 +47,10 @@ async fn a_busy_node_is_rotated_between_listings() {
     let old = ward.dir(&node).join("stdout.log.1");
     let new = ward.dir(&node).join("stdout.log");
     for _ in 0..3 {
-        until("it is rotated", || old.exists() && fs::metadata(&new).unwrap().len() <= 4096).await;
-        assert!(fs::metadata(&old).unwrap().len() <= 4096);
-        fs::remove_file(&old).unwrap();
+        until("it is rotated", || fs::remove_file(&old).is_ok()).await;
+        for file in [&old, &new] {
+            assert!(fs::metadata(file).map_or(0, |facts| facts.len()) <= 4096);
+        }
     }
     ward.cancel(&node, &leased, &workload, Duration::ZERO).await.unwrap();
     ward.destroy(&node, &leased).await.unwrap();

@@ -33,7 +33,7 @@ pub struct NodeSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StopTarget {
-    /// Every process of the node.
+    /// The main process and the rest of its process group.
     Group,
     /// The main process only, which then stops its own children.
     Main,

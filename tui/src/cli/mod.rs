@@ -47,6 +47,7 @@ mod notify;
 mod out;
 mod ownership;
 mod patience;
+mod pid1;
 mod plan;
 mod plan_text;
 mod power;

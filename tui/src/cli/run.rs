@@ -106,6 +106,9 @@ fn run(verb: Verb, global: &Global, catalogue: &Catalogue) -> Result<ExitCode, F
         Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),
         Verb::Agent { below: None, command } => agent::run(&command),
         Verb::Alone(verb) => alone(verb, global, catalogue).map(out::code),
+        Verb::Run(_) if super::pid1::is_init() => {
+            super::pid1::run().map_err(|error| Failure::internal("cannot run as process 1", &error))
+        }
         Verb::Run(verb) => on_run(verb, global, catalogue).map(out::code),
     }
 }

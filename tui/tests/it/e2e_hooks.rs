@@ -79,9 +79,8 @@ fn hooks_run_in_their_order_through_a_life() {
     assert!(world.leases().is_empty());
 }
 
-/// A driver that is killed while a hook runs: the next one waits for it, holds the node, and never repeats it.
-#[test]
-fn a_hook_whose_driver_is_killed_is_held_and_not_repeated() {
+/// Kills the driver while a hook runs, and the shim too if asked. The next driver waits until the hook has ended.
+fn hook_that_outlives_its_driver(kill_shim: bool) -> World {
     let mut world = World::new("");
     let gate = world.dir().join("gate");
     let path = world.dir().join("said").display().to_string();
@@ -98,6 +97,9 @@ fn a_hook_whose_driver_is_killed_is_held_and_not_repeated() {
     });
     assert_eq!(shown["ready"], 0, "{shown}");
     world.end_driver(Signal::KILL);
+    if kill_shim {
+        crate::world::kill(crate::supervision::parent_of(world.pids()["web-0"]).unwrap());
+    }
     world.drive();
     until_true("the next driver looks", || {
         world.expect(0, &["explain", "web-0", "--file", "FILE"]).out.contains("hook-post-start")
@@ -105,6 +107,19 @@ fn a_hook_whose_driver_is_killed_is_held_and_not_repeated() {
     assert_eq!(said(&world), ["begun"]);
     fs::write(&gate, "").unwrap();
     until_true("the hook ends by itself", || said(&world) == ["begun", "ended"]);
+    world
+}
+
+#[test]
+fn a_hook_that_succeeds_after_its_driver_was_killed_counts() {
+    let world = hook_that_outlives_its_driver(false);
+    world.until_state("converged");
+    assert_eq!(said(&world), ["begun", "ended"]);
+}
+
+#[test]
+fn a_hook_whose_exit_status_is_lost_is_held_and_not_repeated() {
+    let world = hook_that_outlives_its_driver(true);
     until_true("its end is in doubt", || node(&world.status(), "web-0")["hold"] == "hook.unknown");
     let why = world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
     for part in ["post-start", "nobody saw how it ended", "levelhead release web-0"] {

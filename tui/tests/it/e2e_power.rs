@@ -214,6 +214,8 @@ fn a_job_whose_end_nobody_saw_is_held() {
     until_true("it is ready", || node(&world.status(), "setup-0")["ready"] == true);
     let lease = world.leases();
     world.end_driver(Signal::KILL);
+    // The shim would record the exit status.
+    crate::world::kill(crate::supervision::parent_of(world.pids()["setup-0"]).unwrap());
     fs::write(world.dir().join("go"), "").unwrap();
     until_true("the job is over", || world.alive().is_empty());
     world.drive();

@@ -68,5 +68,6 @@ mod guides;
 mod operator;
 mod probes;
 mod restarts;
+mod supervision;
 mod ward;
 mod world;

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 const RULE: &str = "law";
 
-/// The only file that may hold unsafe code.
-pub(crate) const UNSAFE_HOME: &str = "executor/src/provider/process/spawn.rs";
+/// The only folder that may hold unsafe code.
+pub(crate) const UNSAFE_HOME: &str = "executor/src/provider/process/sys/";
 
 /// Patterns that are banned below some folders.
 struct Ban {
@@ -68,7 +68,7 @@ const BANS: [Ban; 8] = [
         except: &[UNSAFE_HOME],
         tests_too: true,
         patterns: &["unsafe", "expect(unsafe_code", "allow(unsafe_code"],
-        why: "unsafe code stands in executor/src/provider/process/spawn.rs and nowhere else",
+        why: "unsafe code is allowed only in executor/src/provider/process/sys/",
     },
     Ban {
         within: &["driver/src/"],
@@ -141,6 +141,7 @@ mod tests {
     #[test]
     fn a_thing_is_banned_in_one_place_and_lawful_in_another() {
         let core = "reconciler-core/src/fold/apply.rs";
+        let sys = &*format!("{UNSAFE_HOME}fork.rs");
         let rows = [
             ("extern crate std;", core, "driver/src/lib.rs"),
             ("static N: u8 = 0;", core, "tui/src/main.rs"),
@@ -150,8 +151,8 @@ mod tests {
             ("use core::sync::atomic::AtomicU64;", core, "executor/src/dispatch/run.rs"),
             ("type M = spin::Mutex<u8>;", core, "executor/src/dispatch/run.rs"),
             ("async fn decide_all() {}", core, "driver/src/run.rs"),
-            ("fn f() { unsafe { g() } }", "executor/src/provider/process/mod.rs", UNSAFE_HOME),
-            ("#[expect(unsafe_code, reason = \"x\")] fn f() {}", core, UNSAFE_HOME),
+            ("fn f() { unsafe { g() } }", "executor/src/provider/process/mod.rs", sys),
+            ("#[expect(unsafe_code, reason = \"x\")] fn f() {}", core, sys),
             ("fn f() { tokio::spawn(g()); }", "driver/src/pass.rs", "driver/src/run.rs"),
             ("use tokio::{time, spawn};", "driver/src/pass.rs", "driver/src/sim/world.rs"),
             ("use tokio::select;", "driver/src/pass.rs", "driver/src/run.rs"),

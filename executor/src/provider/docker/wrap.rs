@@ -20,7 +20,8 @@ pub(super) fn by_agent(
     let grants = blueprint.ground.place.secrets.grants().ok_or(Problem::NoAgents)?;
     let inside = blueprint.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
     let boot = (&request.spec.boot, &inside);
-    let told = grants.env(&request.slot, request.attempt.uuid, blueprint.fence, boot);
+    let mut told = grants.env(&request.slot, request.attempt.uuid, blueprint.fence, boot);
+    told.extend(crate::agent::settings_env(&request.spec));
     let env = body.env.get_or_insert_default();
     env.retain(|line| line.split('=').next().is_none_or(|name| !told.contains_key(name)));
     env.extend(told.iter().map(|(name, value)| format!("{name}={value}")));

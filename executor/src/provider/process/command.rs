@@ -1,57 +1,101 @@
-//! Commands that run to their end on a lease: verify commands and hooks.
+//! Runs verify commands, hooks and probes to their end.
 //!
-//! Each leads a session of its own, is ended with its whole group when it is over or its time is up, and is noted in
-//! the lane of its attempt meanwhile, so that whoever ends the attempt ends it too.
+//! When a command exits or times out, every process that it started is killed too.
 
-use std::{
-    io,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{path::Path, sync::Arc, time::Instant};
 
-use reconciler_core::effect::ExitStatus;
-use rustix::process::Pid;
+use reconciler_core::{effect::ExitStatus, id::Uuid};
+use rustix::process::Signal;
 
 use super::{
-    ending::{peek, reap, wait},
-    files::Process,
-    ground::{Ground, Lane, kill_group},
-    identity::{boot_id, open, stat},
+    ending::{KILL_TIMEOUT, deadline_in, send, wait},
+    files::{LeaseDir, Process},
+    ground::{Ground, Lane},
+    identity::{Standing, standing},
+    launch::Launch,
     logs,
     problem::Problem,
-    spawn::Launch,
-    spawners::Spawners,
+    shim::Spawned,
+    tree::{Role, Tree},
 };
 use crate::secret::Secrets;
 
-/// How long a killed command may take to be gone.
-pub(super) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+/// A command on a lease.
+pub(super) struct Run<'a> {
+    pub(super) ground: &'a Ground,
+    pub(super) dir: &'a LeaseDir,
+    pub(super) attempt: Uuid,
+    pub(super) role: Role,
+    /// The lane through which a cancel kills the command.
+    pub(super) lane: Option<&'a Lane>,
+    pub(super) deadline: Instant,
+}
 
-/// Runs one command to its end; `None` if it was killed because its time was over.
-///
-/// `begun` hears of the process before it is waited for; if it fails, the command is ended and fails with it.
-pub(super) fn run_to_end(
-    ground: &Ground,
-    lane: &Lane,
-    launch: Launch,
-    deadline: Instant,
-    begun: impl FnOnce(Pid) -> Result<(), Problem>,
-) -> Result<Option<ExitStatus>, Problem> {
-    let pid = spawned(&ground.spawners, launch)?;
-    ground.restore_open_files(pid);
-    let Some(fd) = open(pid)? else { return Ok(Some(ExitStatus::Unknown)) };
-    lane.note_verifying(Some(pid));
-    let in_time = begun(pid).and_then(|()| wait(&fd, deadline));
-    // Also what it left in the background; its id is its own until it is reaped.
-    kill_group(pid);
-    let ended = wait(&fd, deadline_in(KILL_TIMEOUT));
-    lane.note_verifying(None);
-    let status = peek(&fd).unwrap_or(ExitStatus::Unknown);
-    reap(&fd);
-    if !ended? {
-        return Err(Problem::Unkillable { pid: pid.as_raw_nonzero().get() });
+impl Run<'_> {
+    /// Runs a verify command or a probe; `None` if it timed out.
+    pub(super) fn command(&self, launch: Launch) -> Result<Option<ExitStatus>, Problem> {
+        self.run(launch, false, |_| Ok(()))
     }
-    Ok(in_time?.then_some(status))
+
+    /// Runs a hook; `None` if it timed out. If `started` fails, the hook is killed and fails with the same error.
+    pub(super) fn hook(
+        &self,
+        launch: Launch,
+        started: impl FnOnce(&Process) -> Result<(), Problem>,
+    ) -> Result<Option<ExitStatus>, Problem> {
+        self.run(launch, true, started)
+    }
+
+    fn run(
+        &self,
+        launch: Launch,
+        is_hook: bool,
+        started: impl FnOnce(&Process) -> Result<(), Problem>,
+    ) -> Result<Option<ExitStatus>, Problem> {
+        let mut tree = Tree::new(&self.ground.census, self.dir, self.attempt, Some(self.role));
+        let spawned =
+            self.ground.shim.start_command((self.dir, self.attempt), self.role, launch, is_hook);
+        let outcome = match spawned {
+            Ok(spawned) => {
+                spawned.process.pid().into_iter().for_each(|pid| tree.add_session(pid, true));
+                started(&spawned.process).and_then(|()| self.wait(spawned))
+            }
+            Err(lost @ Problem::ShimLost(_)) => Err(lost),
+            Err(problem) => return Err(problem),
+        };
+        self.lane.inspect(|lane| lane.note_command(None));
+        if !matches!(outcome, Ok((_, Some(false)))) {
+            tree.stop(Instant::now(), None)?;
+        }
+        outcome.map(|(status, _)| status)
+    }
+
+    /// Returns the exit status, unless the command timed out, and whether it left processes behind.
+    fn wait(&self, mut spawned: Spawned) -> Result<(Option<ExitStatus>, Option<bool>), Problem> {
+        let running = match standing(&spawned.process, self.attempt)? {
+            Standing::Running(fd) => spawned.process.pid().map(|pid| (pid, Arc::new(fd))),
+            Standing::Gone => None,
+        };
+        self.lane.inspect(|lane| lane.note_command(running.clone()));
+        match (spawned.wait(self.deadline), running) {
+            (Ok(Some(ended)), _) => Ok((Some(ended.status), ended.leftovers)),
+            (Ok(None), Some((pid, fd))) if !wait(&fd, Instant::now())? => {
+                send(pid, &fd, Signal::KILL)?;
+                let ended = spawned.wait(deadline_in(KILL_TIMEOUT)).ok().flatten();
+                Ok((None, ended.and_then(|ended| ended.leftovers)))
+            }
+            // It exited in time, but the shim has not reported that yet.
+            (Ok(None), _) => {
+                let ended = spawned.wait(deadline_in(KILL_TIMEOUT))?;
+                Ok(ended.map_or((None, None), |ended| (Some(ended.status), ended.leftovers)))
+            }
+            // The shim was killed. The command may still finish its work, although its status is lost.
+            (Err(lost), running) => {
+                running.map(|(_, fd)| wait(&fd, self.deadline)).transpose()?;
+                Err(lost)
+            }
+        }
+    }
 }
 
 /// What is wrong with a command that ended so, its last lines included; nothing if it succeeded.
@@ -70,36 +114,4 @@ pub(super) fn failure(
     };
     let text = format!("{what} {how}: {}", logs::tail_of(log, secrets));
     Some(Problem::Workload(text.trim_end_matches([':', ' ']).to_owned()))
-}
-
-/// What tells the child `pid` from every other process.
-pub(super) fn identify(pid: Pid) -> Result<Process, Problem> {
-    let raw = pid.as_raw_nonzero().get();
-    let gone = || Problem::Workload("the process vanished as it was started".to_owned());
-    let stat = stat(pid)?.ok_or_else(gone)?;
-    Ok(Process { pid: raw, start: stat.start, boot: boot_id()?.to_owned() })
-}
-
-/// Spawns, and says what is wrong with the program where it is the program's fault.
-pub(super) fn spawned(spawners: &Spawners, launch: Launch) -> Result<Pid, Problem> {
-    let program = launch.program.clone();
-    spawners.spawn(launch).map_err(|source: io::Error| {
-        let program = program.to_string_lossy();
-        let why = match source.raw_os_error() {
-            Some(libc::ENOEXEC) => "is neither a program nor a script with a `#!` line",
-            Some(libc::ENOENT | libc::ENOTDIR) => {
-                "or the interpreter in its first line was not found"
-            }
-            Some(libc::EACCES | libc::EPERM) => "may not be executed",
-            Some(libc::E2BIG) => "gets more arguments and environment than the system allows",
-            Some(_) | None => return Problem::io("start", program.as_ref())(source),
-        };
-        Problem::Workload(format!("program {program} {why}"))
-    })
-}
-
-/// The instant after `length` from now.
-pub(super) fn deadline_in(length: Duration) -> Instant {
-    // A day is longer than any timeout that makes sense, and an instant can always hold it.
-    Instant::now() + length.min(Duration::from_hours(24))
 }

@@ -34,18 +34,12 @@ pub(super) fn make_room(newest: &Arc<OwnedFd>) {
 /// Watching a node takes a descriptor, and the usual soft limit is 1 024. Gives the limit before the change.
 pub(super) fn raise_limit() -> Option<Rlimit> {
     static BEFORE: OnceLock<Option<Rlimit>> = OnceLock::new();
-    *BEFORE.get_or_init(|| {
-        let before = getrlimit(Resource::Nofile);
-        if before.current == before.maximum {
-            return None;
-        }
-        let raised = Rlimit { current: before.maximum, maximum: before.maximum };
-        match setrlimit(Resource::Nofile, raised) {
-            Ok(()) => Some(before),
-            Err(error) => {
-                tracing::warn!(%error, "cannot raise the limit of open files");
-                None
-            }
-        }
-    })
+    *BEFORE.get_or_init(raise_own_limit)
+}
+
+/// Raises the soft limit to the hard limit. Returns the limit before, if it was changed.
+pub(super) fn raise_own_limit() -> Option<Rlimit> {
+    let before = getrlimit(Resource::Nofile);
+    let raised = Rlimit { current: before.maximum, maximum: before.maximum };
+    (before != raised && setrlimit(Resource::Nofile, raised).is_ok()).then_some(before)
 }

@@ -1,94 +1,96 @@
-//! How a process ended: asked of the kernel once, kept on disk for the next driver.
+//! Signalling a process, waiting for its exit, and reading how it ended.
 
-use std::io;
-use std::os::fd::{AsFd, OwnedFd};
-use std::time::{Duration, Instant};
+use std::{
+    os::fd::OwnedFd,
+    time::{Duration, Instant},
+};
 
-use reconciler_core::effect::ExitStatus;
+use reconciler_core::{effect::ExitStatus, redact::Redacted};
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
     io::Errno,
-    process::{WaitId, WaitIdOptions, WaitIdStatus, waitid},
+    process::{Pid, Signal, kill_process_group, pidfd_send_signal},
 };
 
 use super::{
     files::{Ended, LeaseDir, Process},
+    logs::tail,
     problem::Problem,
+    shim::Shim,
 };
+use crate::{seam::Exit, secret::Secrets};
 
-/// A process that ended, and how.
-///
-/// The kernel is asked without reaping first, and the process is reaped only after its status is on disk: of
-/// two who notice the same end, one finds the process and the other finds the record. A process that is not our
-/// child (its driver died) tells us nothing; then the record counts, or nobody knows.
-#[derive(Debug)]
-pub(super) struct Ending<'a> {
-    pub(super) status: ExitStatus,
-    /// The process, if it is still there to be reaped.
-    unreaped: Option<&'a OwnedFd>,
-}
+/// How long a killed process may take to exit.
+pub(super) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl<'a> Ending<'a> {
-    /// How `process` ended.
-    pub(super) fn of(dir: &LeaseDir, process: &Process, fd: Option<&'a OwnedFd>) -> Self {
-        match fd.and_then(|fd| Some((peek(fd)?, fd))) {
-            Some((status, fd)) => Self { status, unreaped: Some(fd) },
-            None => Self { status: recorded(dir, process), unreaped: None },
-        }
+/// Follows the last lines of a program that daemonized.
+pub(crate) const DAEMONIZED: &str = "[levelhead] The program exited but left processes in the background. Run it in the \
+    foreground (for example `nginx -g 'daemon off;'` or `redis-server --daemonize no`).";
+
+/// The record of a workload that has exited. There is none if its shim was killed, or if release 0.1 started it and
+/// that driver is gone.
+pub(super) fn recorded(
+    shim: &Shim,
+    dir: &LeaseDir,
+    process: &Process,
+) -> Result<Option<Ended>, Problem> {
+    if let Some(ended) = dir.ended(process)? {
+        return Ok(Some(ended));
     }
-
-    /// Keeps the status in the lease, and lets the process go.
-    pub(super) fn keep(&self, dir: &LeaseDir, process: &Process) {
-        let Some(fd) = self.unreaped else { return };
-        let ended = Ended { status: self.status.clone(), process: process.clone() };
-        match dir.record_ended(&ended) {
-            // The lease was given back meanwhile: nobody will ask.
-            Err(Problem::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {}
-            Err(problem) => {
-                tracing::warn!(problem = %problem.told(), "cannot record how a node ended");
-            }
-            Ok(()) => {}
-        }
-        reap(fd);
-    }
+    shim.sync(dir)?;
+    dir.ended(process)
 }
 
-/// The status of a process that ended, kept in its lease.
-pub(super) fn conclude(dir: &LeaseDir, process: &Process, fd: Option<&OwnedFd>) -> ExitStatus {
-    let ending = Ending::of(dir, process, fd);
-    ending.keep(dir, process);
-    ending.status
-}
-
-fn recorded(dir: &LeaseDir, process: &Process) -> ExitStatus {
-    match dir.ended(process) {
-        Ok(status) => status.unwrap_or(ExitStatus::Unknown),
+/// The exit status and last lines of a workload that has exited, and true if it surely left no process behind.
+pub(super) fn exit_of(
+    shim: &Shim,
+    dir: &LeaseDir,
+    process: &Process,
+    secrets: &Secrets,
+) -> Result<(Exit, bool), Problem> {
+    let ended = match recorded(shim, dir, process) {
+        Err(problem @ Problem::ShimLost(_)) => return Err(problem),
         Err(problem) => {
             tracing::warn!(problem = %problem.told(), "cannot read how a node ended");
-            ExitStatus::Unknown
+            None
+        }
+        Ok(ended) => ended,
+    };
+    let (status, leftovers) =
+        ended.map_or((ExitStatus::Unknown, None), |it| (it.status, it.leftovers));
+    let mut tail = tail(dir, secrets);
+    if status == ExitStatus::Code(0) && leftovers == Some(true) {
+        // Messages are cut at their end, so the hint needs room.
+        let start = tail.as_str().ceil_char_boundary(tail.as_str().len().saturating_sub(400));
+        let last = tail.as_str().get(start..).unwrap_or_default();
+        tail = Redacted::new(format!("{last} {DAEMONIZED}").trim_start());
+    }
+    Ok((Exit { status, tail }, leftovers == Some(false)))
+}
+
+/// Sends a signal to the process behind `fd`; succeeds if it is gone.
+pub(super) fn send(pid: Pid, fd: &OwnedFd, signal: Signal) -> Result<(), Problem> {
+    gone_is_fine(pid, pidfd_send_signal(fd, signal))
+}
+
+/// Sends a signal to the group of a leader that was just seen running; succeeds if the group is gone.
+pub(super) fn send_to_group(leader: Pid, signal: Signal) -> Result<(), Problem> {
+    gone_is_fine(leader, kill_process_group(leader, signal))
+}
+
+fn gone_is_fine(pid: Pid, result: Result<(), Errno>) -> Result<(), Problem> {
+    match result {
+        Ok(()) | Err(Errno::SRCH) => Ok(()),
+        Err(error) => {
+            Err(Problem::io("signal process", pid.as_raw_nonzero().to_string())(error.into()))
         }
     }
 }
 
-/// The status of an ended child that was not reaped yet.
-pub(super) fn peek(fd: &OwnedFd) -> Option<ExitStatus> {
-    let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-    waitid(WaitId::PidFd(fd.as_fd()), options).ok().flatten().map(|status| status_of(&status))
-}
-
-/// Lets the kernel forget an ended child.
-pub(super) fn reap(fd: &OwnedFd) {
-    let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG;
-    match waitid(WaitId::PidFd(fd.as_fd()), options) {
-        Ok(_) | Err(Errno::CHILD) => {}
-        Err(error) => tracing::warn!(%error, "cannot reap a process"),
-    }
-}
-
-fn status_of(status: &WaitIdStatus) -> ExitStatus {
-    let code = status.exit_status().map(ExitStatus::Code);
-    code.or_else(|| status.terminating_signal().map(ExitStatus::Signal))
-        .unwrap_or(ExitStatus::Unknown)
+/// The instant after `length` from now.
+pub(super) fn deadline_in(length: Duration) -> Instant {
+    // A day is longer than any timeout that makes sense, and an instant can always hold it.
+    Instant::now() + length.min(Duration::from_hours(24))
 }
 
 /// Waits until the process of `fd` ended or `deadline` passed; true if it ended.

@@ -6,8 +6,9 @@
 //! |---|---|
 //! | `owner.json` | whose lease it is; never changes, and a lease never stands without it |
 //! | `starting` | a start is under way, or was when the driver died |
-//! | `process.json` | which process was started, and in a second line how it ended, if the driver saw it |
+//! | `process.json` | which process was started, and in a second line how it ended; written by the shim |
 //! | `hook.json` | which hook was begun last, and how it ended, if the driver saw it |
+//! | `hook.exit` | how that hook ended, from the shim, until the driver has put it into `hook.json` |
 //! | `stdout.log`, `stderr.log`, `verify.log`, `hook-….log` | output; see `logs` |
 //!
 //! Every file appears by a rename, so that it is whole or absent; a second line counts once its end is there: an end
@@ -29,20 +30,22 @@ use std::{
 
 use reconciler_core::{
     desired::HookPoint,
-    effect::{ExitStatus, HandleFacts, MadeOf},
-    id::{AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, SessionId, Uuid},
+    effect::MadeOf,
+    id::{AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, Handle, LeaseFacts, LeaseId},
-    time::Timestamp,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::problem::Problem;
+pub(super) use super::records::{Begun, Ended, Process, ShimFacts, Started, StopSettings};
 use crate::provider::ledger::DataSet;
 
-/// The files that a node writes itself.
+/// The log files of a workload's standard output and standard error.
 pub(super) const STREAMS: [&str; 2] = ["stdout.log", "stderr.log"];
 /// Which process was started, and how it ended.
 const PROCESS: &str = "process.json";
+/// The exit status of the last hook.
+const HOOK_EXIT: &str = "hook.exit";
 
 /// The form of these files; another one is refused, never guessed at.
 const FORM: u32 = 1;
@@ -67,47 +70,6 @@ pub(super) struct Owner {
     pub(super) data: Option<DataSet>,
 }
 
-/// What tells one process from every other, past and future.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Process {
-    pub(super) pid: i32,
-    /// Clock ticks between boot and the start of the process.
-    pub(super) start: u64,
-    pub(super) boot: String,
-}
-
-/// Which process was started on a lease.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Started {
-    pub(super) process: Process,
-    pub(super) at: Timestamp,
-    pub(super) session: SessionId,
-    pub(super) fence: Fence,
-    pub(super) key: IdempotencyKey,
-    /// True if it is an agent, whose workload leads a group of its own.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) agent: bool,
-}
-
-/// How that process ended.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Ended {
-    pub(super) status: ExitStatus,
-    /// Whose end it was; a status must never be taken for that of another process.
-    pub(super) process: Process,
-}
-
-/// The hook that was begun last on a lease.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Begun {
-    pub(super) key: IdempotencyKey,
-    pub(super) point: HookPoint,
-    /// Which process it is; none until that was recorded.
-    pub(super) process: Option<Process>,
-    /// How it ended, if that was seen.
-    pub(super) status: Option<ExitStatus>,
-}
-
 impl Owner {
     /// The form of the files that this version writes.
     pub(super) const FORM: u32 = FORM;
@@ -123,37 +85,6 @@ impl Owner {
 
     pub(super) fn endpoint(&self) -> Endpoint {
         Endpoint { host: HOST.into(), ports: self.ports.clone().into() }
-    }
-}
-
-impl Started {
-    /// What the rest of the system keeps of this workload.
-    pub(super) fn handle(&self) -> Handle {
-        let mut facts = self.process.facts();
-        facts.insert("session".to_owned(), self.session.to_string());
-        Handle::new(facts)
-    }
-}
-
-impl Process {
-    fn facts(&self) -> HandleFacts {
-        BTreeMap::from([
-            ("pid".to_owned(), self.pid.to_string()),
-            ("start".to_owned(), self.start.to_string()),
-            ("boot".to_owned(), self.boot.clone()),
-        ])
-    }
-
-    /// What the rest of the system keeps of a workload whose session was not recorded.
-    pub(super) fn handle(&self) -> Handle {
-        Handle::new(self.facts())
-    }
-
-    /// Reads a handle of this provider back.
-    pub(super) fn from_handle(handle: &Handle) -> Option<Self> {
-        let pid = handle.get("pid")?.parse().ok()?;
-        let start = handle.get("start")?.parse().ok()?;
-        Some(Self { pid, start, boot: handle.get("boot")?.to_owned() })
     }
 }
 
@@ -186,6 +117,11 @@ impl LeaseDir {
 
     pub(super) fn path(&self) -> &Path {
         &self.0
+    }
+
+    /// The name of the directory, which is the lease's id.
+    pub(super) fn name(&self) -> &str {
+        self.0.file_name().and_then(|name| name.to_str()).unwrap_or_default()
     }
 
     /// The place as its processes carry it.
@@ -234,12 +170,12 @@ impl LeaseDir {
     }
 
     /// How `process` ended, if that was seen.
-    pub(super) fn ended(&self, process: &Process) -> Result<Option<ExitStatus>, Problem> {
+    pub(super) fn ended(&self, process: &Process) -> Result<Option<Ended>, Problem> {
         let path = self.file(PROCESS);
         let Some(bytes) = read_bytes(&path)? else { return Ok(None) };
         let Some(line) = lines(&bytes).1 else { return Ok(None) };
         let ended: Ended = parse(&path, line)?;
-        Ok((ended.process == *process).then_some(ended.status))
+        Ok((ended.process == *process).then_some(ended))
     }
 
     /// True if a start is under way or was broken off.
@@ -248,22 +184,42 @@ impl LeaseDir {
     }
 
     /// Marks that a start is under way.
-    pub(super) fn mark_starting(&self) -> Result<File, Problem> {
-        let path = self.file("starting");
-        let mut options = OpenOptions::new();
-        options.write(true).create(true).truncate(true).mode(0o600);
-        options.open(&path).map_err(Problem::io("create", path))
+    pub(super) fn mark_starting(&self) -> Result<(), Problem> {
+        write_private(&self.file("starting"), &[])
     }
 
     pub(super) fn unmark_starting(&self) -> Result<(), Problem> {
         remove(&self.file("starting"))
     }
 
-    /// Turns the mark of a start into the record of what it started.
-    pub(super) fn record_started(&self, mut mark: File, started: &Started) -> Result<(), Problem> {
+    /// Writes the record of a workload into the empty mark of its start.
+    pub(super) fn write_starting(&self, started: &impl Serialize) -> Result<(), Problem> {
+        append_line(&self.file("starting"), started)
+    }
+
+    /// The record in the mark of a start that was never confirmed.
+    pub(super) fn unconfirmed(&self) -> Option<Started> {
+        read(&self.file("starting")).ok()?
+    }
+
+    /// Turns the mark of a start into `process.json`.
+    pub(super) fn confirm_started(&self) -> Result<(), Problem> {
         let path = self.file("starting");
-        mark.write_all(&to_line(started, &path)?).map_err(Problem::io("write", &path))?;
         fs::rename(&path, self.file(PROCESS)).map_err(Problem::io("rename", path))
+    }
+
+    /// How the last hook ended, if the shim recorded it and the driver has not taken it yet.
+    pub(super) fn hook_exit(&self) -> Option<Ended> {
+        read(&self.file(HOOK_EXIT)).ok()?
+    }
+
+    pub(super) fn record_hook_exit(&self, ended: &Ended) -> Result<(), Problem> {
+        let path = self.file(HOOK_EXIT);
+        write_private(&path, &to_json(ended, &path)?)
+    }
+
+    pub(super) fn forget_hook_exit(&self) -> Result<(), Problem> {
+        remove(&self.file(HOOK_EXIT))
     }
 
     /// The hook that was begun last.
@@ -281,16 +237,13 @@ impl LeaseDir {
     }
 
     pub(super) fn forget_hook_log(&self, point: HookPoint) -> Result<(), Problem> {
-        remove(&self.hook_log(point))
+        let log = self.hook_log(point);
+        remove(&crate::output::older(&log)).and_then(|()| remove(&log))
     }
 
-    /// Notes how the recorded process ended; of two who saw the same end, the first one's line counts.
+    /// Records how the workload ended.
     pub(super) fn record_ended(&self, ended: &Ended) -> Result<(), Problem> {
-        let path = self.file(PROCESS);
-        let mut options = OpenOptions::new();
-        let file = options.append(true).custom_flags(libc::O_NOFOLLOW).open(&path);
-        let mut file = file.map_err(Problem::io("open", &path))?;
-        file.write_all(&to_line(ended, &path)?).map_err(Problem::io("write", path))
+        append_line(&self.file(PROCESS), ended)
     }
 
     fn replace(&self, name: &str, value: &impl Serialize) -> Result<(), Problem> {
@@ -349,11 +302,13 @@ fn to_json(value: &impl Serialize, path: &Path) -> Result<Vec<u8>, Problem> {
     serde_json::to_vec(value).map_err(|source| Problem::io("write", path)(source.into()))
 }
 
-/// One line of a file that has more than one value.
-fn to_line(value: &impl Serialize, path: &Path) -> Result<Vec<u8>, Problem> {
+/// Appends one line to a file that exists.
+fn append_line(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
     let mut line = to_json(value, path)?;
     line.push(b'\n');
-    Ok(line)
+    let file =
+        File::options().append(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
+    file.and_then(|mut file| file.write_all(&line)).map_err(Problem::io("write", path))
 }
 
 /// The first line, and the second one if it was written to its end.

@@ -9,34 +9,29 @@ use std::{
         Arc, Mutex, MutexGuard, TryLockError,
         atomic::{AtomicBool, Ordering},
     },
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use reconciler_core::{
     id::{AttemptId, LogicalNodeId, Uuid},
     observed::Handle,
 };
-use rustix::{
-    io::Errno,
-    process::{
-        Pid, Resource, Rlimit, Signal, kill_process_group, prlimit, test_kill_process_group,
-    },
-};
+use rustix::process::{Pid, Signal};
 
 use super::{
-    census::Census,
     data::Claims,
     descriptors,
-    ending::wait,
+    ending::{send, wait},
     errands::Errands,
     fence::FenceFile,
-    files::{LeaseDir, Owner, Process, lease_name, parse_lease_name},
+    files::{LeaseDir, Owner, lease_name, parse_lease_name},
     ports::Ports,
     prepare::Inherited,
     problem::Problem,
     rotation::Rotation,
-    spawners::Spawners,
+    shim::Shim,
     sweep::Sweeper,
+    tree::Census,
 };
 use crate::{
     provider::lock::locked,
@@ -59,10 +54,9 @@ pub(super) struct Ground {
     pub(super) data: Claims,
     /// Ends that are to be told.
     pub(super) errands: Errands,
-    pub(super) spawners: Spawners,
+    pub(super) shim: Arc<Shim>,
     /// Effects that only work and never wait.
     pub(super) briefs: Errands,
-    open_files: Option<Rlimit>,
     /// True once no probe of an earlier driver is left.
     pub(super) asks_alone: Mutex<bool>,
     begun: AtomicBool,
@@ -85,9 +79,8 @@ impl Ground {
             census: Census::default(),
             data: Claims::new(&place.state_dir),
             errands: Errands::new(1),
-            spawners: Spawners::default(),
+            shim: Shim::new(place.state_dir.clone(), log_max_bytes),
             briefs: Errands::new(turns()),
-            open_files: descriptors::raise_limit(),
             asks_alone: Mutex::default(),
             begun: AtomicBool::new(false),
             lanes: Mutex::default(),
@@ -167,27 +160,18 @@ impl Ground {
         matches!(wait(&fd, Instant::now()), Ok(false)).then_some(workload)
     }
 
-    /// True if the workload of an attempt was watched, and nothing is left of its group: no end has to be waited for.
-    pub(super) fn is_over(&self, attempt: Uuid) -> bool {
-        let watched = locked(&self.watched);
-        let process = watched.get(&attempt).and_then(|(known, _)| Process::from_handle(known));
-        let leader = process.and_then(|process| Pid::from_raw(process.pid.max(0)));
-        leader.is_some_and(|leader| test_kill_process_group(leader) == Err(Errno::SRCH))
+    /// True if a start is in progress on a lease or was interrupted, once the shim has finished what it was asked for.
+    pub(super) fn is_starting(&self, dir: &LeaseDir) -> Result<bool, Problem> {
+        if !dir.is_starting()? {
+            return Ok(false);
+        }
+        self.shim.sync(dir)?;
+        dir.is_starting()
     }
 
     /// True if this process itself saw the attempt's processes and directory go.
     pub(super) fn has_released(&self, attempt: Uuid) -> bool {
         locked(&self.released).contains(&attempt)
-    }
-
-    /// Gives a new process the limit of open files that the driver had before it raised its own: programs that
-    /// use `select` do not survive a high one.
-    pub(super) fn restore_open_files(&self, pid: Pid) {
-        if let Some(limit) = &self.open_files
-            && let Err(error) = prlimit(Some(pid), Resource::Nofile, *limit)
-        {
-            tracing::warn!(%error, "cannot restore a node's limit of open files");
-        }
     }
 }
 
@@ -225,7 +209,9 @@ pub(super) fn owned_by(
 pub(super) struct Lane {
     busy: Mutex<()>,
     cancelled: AtomicBool,
-    verifying: Mutex<Option<Pid>>,
+    command: Mutex<Option<(Pid, Arc<OwnedFd>)>>,
+    /// When a watch saw the workload exit, and whether it is known to have left no process behind.
+    exit: Mutex<Option<(Instant, bool)>>,
 }
 
 impl Lane {
@@ -237,26 +223,15 @@ impl Lane {
     /// Breaks a verify command or a hook off that still runs, then waits for the lane.
     pub(super) fn overtake(&self) -> MutexGuard<'_, ()> {
         self.cancelled.store(true, Ordering::SeqCst);
-        if let Some(pid) = *locked(&self.verifying) {
-            kill_group(pid);
-        }
+        self.kill_command();
         let guard = locked(&self.busy);
         self.cancelled.store(false, Ordering::SeqCst);
         guard
     }
 
-    /// Enters if no effect of this attempt is under way.
-    pub(super) fn try_enter(&self) -> Option<MutexGuard<'_, ()>> {
-        match self.busy.try_lock() {
-            Ok(guard) => Some(guard),
-            Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
-            Err(TryLockError::WouldBlock) => None,
-        }
-    }
-
     /// True if an effect of this attempt is under way.
     pub(super) fn is_busy(&self) -> bool {
-        self.try_enter().is_none()
+        matches!(self.busy.try_lock(), Err(TryLockError::WouldBlock))
     }
 
     /// True if a cancel waits for the lane.
@@ -264,22 +239,40 @@ impl Lane {
         self.cancelled.load(Ordering::SeqCst)
     }
 
-    /// Notes the verify command or hook that runs; a cancel ends it. It must not be reaped while it is noted.
-    pub(super) fn note_verifying(&self, pid: Option<Pid>) {
-        *locked(&self.verifying) = pid;
-        if let Some(pid) = pid.filter(|_| self.is_cancelled()) {
-            kill_group(pid);
+    /// Registers the running verify command or hook, so that a cancel can kill it.
+    pub(super) fn note_command(&self, command: Option<(Pid, Arc<OwnedFd>)>) {
+        *locked(&self.command) = command;
+        if self.is_cancelled() {
+            self.kill_command();
         }
     }
-}
 
-/// Kills the group of a child that was not reaped yet, so that its id cannot be another's.
-pub(super) fn kill_group(pid: Pid) {
-    match kill_process_group(pid, Signal::KILL) {
-        Ok(()) | Err(Errno::SRCH) => {}
-        Err(error) => {
-            tracing::warn!(pid = pid.as_raw_nonzero().get(), %error, "cannot kill a process group");
+    fn kill_command(&self) {
+        if let Some((pid, fd)) = locked(&self.command).as_ref()
+            && let Err(problem) = send(*pid, fd, Signal::KILL)
+        {
+            tracing::warn!(problem = %problem.told(), "cannot kill a command");
         }
+    }
+
+    /// Records that the workload exited just now.
+    pub(super) fn note_exit(&self, is_clean: bool) {
+        *locked(&self.exit) = Some((Instant::now(), is_clean));
+    }
+
+    /// Forgets the exit of an earlier workload.
+    pub(super) fn note_start(&self) {
+        *locked(&self.exit) = None;
+    }
+
+    /// True if the workload exited so recently that its process id cannot have led another session since.
+    pub(super) fn has_just_exited(&self) -> bool {
+        locked(&self.exit).is_some_and(|(at, _)| at.elapsed() < Duration::from_secs(30))
+    }
+
+    /// True if no process of the workload is left, so that a stop has nothing to wait for.
+    pub(super) fn is_over(&self) -> bool {
+        locked(&self.exit).is_some_and(|(_, is_clean)| is_clean)
     }
 }
 

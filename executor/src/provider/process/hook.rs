@@ -1,8 +1,8 @@
 //! Hooks: run once for each key, and recognised afterwards.
 //!
-//! What was begun stands in the lease before it runs, which process it is as soon as there is one, and how it ended
-//! before that is told. Whoever comes after a driver that died in between sees a hook that was not begun, one that
-//! runs, one whose end is on record, or one that is gone unseen: only its parent hears how a process ended.
+//! A hook is recorded in the lease before it runs, and its process as soon as there is one. The shim records its exit
+//! status, so a driver that takes over finds a hook that never started, one that runs, or one that has ended. The status
+//! is unknown only if the shim was killed.
 
 use std::time::Duration;
 
@@ -12,13 +12,15 @@ use reconciler_core::{
 };
 
 use super::{
-    command::{KILL_TIMEOUT, deadline_in, failure, identify, run_to_end},
-    files::{Begun, LeaseDir, Owner, Process, exists},
+    command::{Run, failure},
+    ending::{KILL_TIMEOUT, deadline_in},
+    files::{Begun, Ended, LeaseDir, Owner, Process, exists},
     ground::{Ground, Lane},
-    identity::{Role, Standing, scan, standing},
+    identity::{Standing, standing},
     logs::tail_of,
     prepare::Preparation,
     problem::Problem,
+    tree::{Role, Tree},
 };
 use crate::seam::EffectContext;
 
@@ -72,21 +74,24 @@ impl Attempt<'_> {
             .and_then(|preparation| preparation.hook(&hook.argv, point))
             .map_err(definite)?;
         self.dir.forget_hook_log(point).map_err(definite)?;
+        self.dir.forget_hook_exit().map_err(definite)?;
         self.record(None, None).map_err(definite)?;
         let own = deadline_in(Duration::from_millis(hook.timeout.get()));
         let deadline = own.min(self.ctx.deadline.checked_sub(KILL_TIMEOUT).unwrap_or(own));
-        let (mut spawned, mut process) = (false, None);
-        let begun = |pid| {
-            spawned = true;
-            let found = process.insert(identify(pid)?);
-            self.record(Some(found), None)
-        };
-        let ended = run_to_end(self.ground, self.lane, launch, deadline, begun);
+        let (ground, dir, attempt) = (self.ground, self.dir, self.owner.attempt);
+        let run =
+            Run { ground, dir, attempt, role: Role::Command, lane: Some(self.lane), deadline };
+        let mut process = None;
+        let ended = run.hook(launch, |started| {
+            process = Some(started.clone());
+            self.record(Some(started), None)
+        });
         let cancelled = self.lane.is_cancelled();
         match ended {
             Ok(ended) => {
                 let status = ended.clone().unwrap_or(ExitStatus::Signal(libc::SIGKILL));
                 self.record(process.as_ref(), Some(&status)).map_err(|p| p.ambiguous())?;
+                drop(self.dir.forget_hook_exit());
                 let what = format!("the {} hook", point.as_str());
                 let log = self.dir.hook_log(point);
                 match failure(&what, ended.as_ref(), &log, &place.secrets) {
@@ -98,7 +103,7 @@ impl Attempt<'_> {
                 }
             }
             // A spawn that fails has executed nothing: as if it had never been begun.
-            Err(problem) if !spawned => {
+            Err(problem) if process.is_none() && !matches!(problem, Problem::ShimLost(_)) => {
                 let undone = self.dir.forget_hook_log(point);
                 undone.map_err(|p| p.ambiguous())?;
                 Err(problem.definite())
@@ -128,22 +133,31 @@ pub(super) fn seen(ground: &Ground, dir: &LeaseDir, owner: &Owner) -> Result<Hoo
         let tail = tail_of(&dir.hook_log(begun.point), &ground.place.secrets);
         HookSight::Begun { key: begun.key, state: HookState::Ended { status, tail } }
     };
-    let running = HookSight::Begun { key: begun.key, state: HookState::Running };
-    Ok(match (&begun.status, &begun.process) {
-        (Some(status), _) => ended(status.clone()),
-        (None, Some(process)) => match standing(process, owner.attempt)? {
-            Standing::Running(_) => running,
-            Standing::Zombie(_) | Standing::Gone => ended(ExitStatus::Unknown),
-        },
-        // The driver died between the mark and the record of the process.
-        (None, None) if unrecorded(dir, owner)? => running,
-        (None, None) if was_spawned(dir, begun.point)? => ended(ExitStatus::Unknown),
-        (None, None) => HookSight::Nothing,
+    if let Some(status) = &begun.status {
+        return Ok(ended(status.clone()));
+    }
+    let is_running = if let Some(process) = &begun.process {
+        matches!(standing(process, owner.attempt)?, Standing::Running(_))
+    } else {
+        // The driver died before it recorded the process.
+        ground.shim.sync(dir)?;
+        !Tree::new(&ground.census, dir, owner.attempt, Some(Role::Command)).members()?.is_empty()
+    };
+    if is_running {
+        return Ok(HookSight::Begun { key: begun.key, state: HookState::Running });
+    }
+    ground.shim.sync(dir)?;
+    let is_ours =
+        |exit: &Ended| begun.process.as_ref().is_none_or(|process| *process == exit.process);
+    Ok(match dir.hook_exit().filter(is_ours) {
+        Some(exit) => ended(exit.status),
+        None if begun.process.is_some() || was_spawned(dir, begun.point)? => {
+            // The driver that runs the hook may have taken the status since the record was read.
+            let taken = dir.hook()?.filter(|now| now.key == begun.key).and_then(|now| now.status);
+            ended(taken.unwrap_or(ExitStatus::Unknown))
+        }
+        None => HookSight::Nothing,
     })
-}
-
-fn unrecorded(dir: &LeaseDir, owner: &Owner) -> Result<bool, Problem> {
-    Ok(scan(&dir.mark(), owner.attempt)?.iter().any(|carrier| carrier.role == Role::Errand))
 }
 
 /// Whether a hook that was marked came as far as its process: that is what makes its output file.

@@ -3,26 +3,25 @@
 //! A process is known by its id, its start time and the boot that both belong to, never by its id alone: ids
 //! come again. The attempt's UUID in its environment is asked as well, but only to contradict: programs may
 //! overwrite their environment, and one that did is still the process that was started. Where nothing was
-//! recorded (the driver died between spawn and record) that UUID is all there is, and `scan` looks for it.
+//! recorded (the driver died between spawn and record) `tree` looks for the marks that the process carries.
 
 use std::{
-    ffi::OsStr,
     fs,
     io::{self, Read as _},
-    os::{fd::OwnedFd, unix::ffi::OsStrExt as _},
+    os::fd::OwnedFd,
     path::Path,
     sync::OnceLock,
     thread,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use reconciler_core::id::Uuid;
 use rustix::{
     io::Errno,
-    process::{Pid, PidfdFlags, getpid, pidfd_open},
+    process::{Pid, PidfdFlags, Signal, pidfd_open},
 };
 
-use super::{files::Process, problem::Problem};
+use super::{files::Process, problem::Problem, tree::Role};
 
 /// The variable that carries the attempt's UUID.
 pub(super) const ATTEMPT_VAR: &str = "LEVELHEAD_ATTEMPT";
@@ -40,17 +39,12 @@ const STAT_LEN: usize = 512;
 /// Bytes of an environment that is not large.
 const ENVIRON_LEN: usize = 4_096;
 
-/// How long a scan waits in all for processes that are only forming.
-const FORMING_MAX: Duration = Duration::from_secs(1);
-
 /// What became of a process that was started.
 #[derive(Debug)]
 pub(super) enum Standing {
     /// It runs; the descriptor refers to it and nothing else, whatever its id is used for later.
     Running(OwnedFd),
-    /// It ended and waits to be reaped.
-    Zombie(OwnedFd),
-    /// It is gone; its id is free or belongs to another.
+    /// It has exited. Its id may belong to another process by now.
     Gone,
 }
 
@@ -58,28 +52,22 @@ pub(super) enum Standing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stat {
     pub(super) dead: bool,
+    pub(super) parent: i32,
+    pub(super) group: i32,
     pub(super) session: i32,
     pub(super) start: u64,
+    /// One bit for each signal that it ignores.
+    ignored: u64,
     /// It just executed its program and has no environment yet.
     forming: bool,
 }
 
-/// What a process of an attempt is there for; what it starts is there for the same.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Role {
-    #[default]
-    Workload,
-    /// A verify command or a hook.
-    Errand,
-    Probe,
-}
-
-/// A process whose environment carries an attempt's UUID.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Carrier {
-    pub(super) pid: Pid,
-    pub(super) stat: Stat,
-    pub(super) role: Role,
+impl Stat {
+    pub(super) fn ignores(&self, signal: Signal) -> bool {
+        self.ignored
+            .checked_shr(signal.as_raw().unsigned_abs() - 1)
+            .is_some_and(|bits| bits & 1 == 1)
+    }
 }
 
 /// The id of this boot.
@@ -95,27 +83,31 @@ pub(super) fn boot_id() -> Result<&'static str, Problem> {
 
 /// Finds out what became of `process`.
 pub(super) fn standing(process: &Process, attempt: Uuid) -> Result<Standing, Problem> {
-    let Some(pid) = Some(process.pid).filter(|pid| *pid > 0).and_then(Pid::from_raw) else {
-        return Ok(Standing::Gone);
-    };
+    let Some(pid) = process.pid() else { return Ok(Standing::Gone) };
     if process.boot != boot_id()? {
         return Ok(Standing::Gone);
     }
-    let Some(fd) = open(pid)? else { return Ok(Standing::Gone) };
-    // Only what is read after the descriptor was opened is about the process that it refers to, and only if
-    // the process is still there then: its id cannot pass on while the start time is the same.
-    let Some(stat) = stat(pid)?.filter(|stat| stat.start == process.start) else {
-        return Ok(Standing::Gone);
-    };
-    if stat.dead {
-        return Ok(Standing::Zombie(fd));
-    }
+    let Some(fd) = hold(pid, process.start)? else { return Ok(Standing::Gone) };
     let contradicted = environment(pid).is_some_and(|env| Marks::of(&env).contradicts(attempt));
     Ok(if contradicted { Standing::Gone } else { Standing::Running(fd) })
 }
 
+/// Opens a pidfd of the process with this id and start time; `None` if it has exited.
+pub(super) fn hold(pid: Pid, start: u64) -> Result<Option<OwnedFd>, Problem> {
+    let Some(fd) = open(pid)? else { return Ok(None) };
+    // The start time is read after the descriptor was opened, so a match proves that it refers to the same process.
+    Ok(stat(pid)?.filter(|stat| stat.start == start && !stat.dead).map(|_| fd))
+}
+
+/// The identity of the process that has this id now.
+pub(super) fn identify(pid: Pid) -> Result<Process, Problem> {
+    let gone = || Problem::Workload("the process vanished as it was started".to_owned());
+    let start = stat(pid)?.ok_or_else(gone)?.start;
+    Ok(Process { pid: pid.as_raw_nonzero().get(), start, boot: boot_id()?.to_owned() })
+}
+
 /// Opens a descriptor of a process; `None` if there is no such process.
-pub(super) fn open(pid: Pid) -> Result<Option<OwnedFd>, Problem> {
+fn open(pid: Pid) -> Result<Option<OwnedFd>, Problem> {
     match pidfd_open(pid, PidfdFlags::empty()) {
         Ok(fd) => Ok(Some(fd)),
         // A thread that leads no process is no process.
@@ -147,45 +139,9 @@ pub(super) fn processes() -> Result<impl Iterator<Item = Result<Pid, Problem>>, 
     }))
 }
 
-/// Finds every live process whose environment carries `attempt` and no other place than `lease`. Reads all of
-/// `/proc`: only for gaps.
-pub(super) fn scan(lease: &[u8], attempt: Uuid) -> Result<Vec<Carrier>, Problem> {
-    let all = processes()?.collect::<Result<Vec<_>, _>>()?;
-    carriers(&all, lease, attempt)
-}
-
-/// Those of `pids` that live and whose environment carries `attempt` and no other place than `lease`.
-pub(super) fn carriers(pids: &[Pid], lease: &[u8], attempt: Uuid) -> Result<Vec<Carrier>, Problem> {
-    marked(pids, |marks| marks.carries(attempt) && marks.lease.is_none_or(|place| place == lease))
-}
-
-/// Finds every live probe of the leases in `place`. Reads all of `/proc`.
-pub(super) fn probes_in(place: &Path) -> Result<Vec<Carrier>, Problem> {
-    let all = processes()?.collect::<Result<Vec<_>, _>>()?;
-    let within = |lease: &[u8]| Path::new(OsStr::from_bytes(lease)).parent() == Some(place);
-    marked(&all, |marks| marks.role == Role::Probe && marks.lease.is_some_and(within))
-}
-
-fn marked(pids: &[Pid], wanted: impl Fn(&Marks<'_>) -> bool) -> Result<Vec<Carrier>, Problem> {
-    let patience = Instant::now() + FORMING_MAX;
-    let mut found = Vec::new();
-    // A driver that runs within a node carries that node's identity and is none of its workload.
-    for pid in pids.iter().copied().filter(|pid| *pid != getpid()) {
-        let Some(env) = formed_environment(pid, patience)? else { continue };
-        let marks = Marks::of(&env);
-        if !wanted(&marks) {
-            continue;
-        }
-        if let Some(stat) = stat(pid)?.filter(|stat| !stat.dead) {
-            found.push(Carrier { pid, stat, role: marks.role });
-        }
-    }
-    Ok(found)
-}
-
 /// The environment of a process, once it has one: between the execution of its program and the moment in which
 /// the kernel lays its environment out, a process on a busy machine may stand for long.
-fn formed_environment(pid: Pid, patience: Instant) -> Result<Option<Vec<u8>>, Problem> {
+pub(super) fn formed_environment(pid: Pid, patience: Instant) -> Result<Option<Vec<u8>>, Problem> {
     loop {
         let env = environment(pid);
         if env.as_ref().is_none_or(|env| !env.is_empty()) {
@@ -229,40 +185,39 @@ fn read_whole(path: &str, usual: usize) -> io::Result<Vec<u8>> {
 }
 
 /// What the environment of a process says of it.
-#[derive(Default)]
-struct Marks<'a> {
+#[derive(Debug, Default)]
+pub(super) struct Marks {
     /// Mostly one: a program may set a variable twice.
-    attempts: Vec<&'a [u8]>,
-    role: Role,
-    lease: Option<&'a [u8]>,
+    attempts: Vec<Vec<u8>>,
+    pub(super) role: Role,
+    pub(super) lease: Option<Vec<u8>>,
 }
 
-impl<'a> Marks<'a> {
-    fn of(env: &'a [u8]) -> Self {
+impl Marks {
+    pub(super) fn of(env: &[u8]) -> Self {
         let mut marks = Self::default();
         for entry in env.split(|byte| *byte == 0) {
             let mut halves = entry.splitn(2, |byte| *byte == b'=');
             let (Some(name), Some(value)) = (halves.next(), halves.next()) else { continue };
             if name == ATTEMPT_VAR.as_bytes() {
-                marks.attempts.push(value);
+                marks.attempts.push(value.to_vec());
             } else if name == VERIFY_VAR.as_bytes() {
                 let probes = value == PROBES.as_bytes();
-                marks.role = if probes { Role::Probe } else { Role::Errand };
+                marks.role = if probes { Role::ANY_PROBE } else { Role::Command };
             } else if name == LEASE_VAR.as_bytes() {
-                marks.lease = Some(value);
+                marks.lease = Some(value.to_vec());
             }
         }
         marks
     }
 
-    fn carries(&self, attempt: Uuid) -> bool {
-        let attempt = attempt.to_string();
-        self.attempts.contains(&attempt.as_bytes())
+    pub(super) fn carries(&self, attempt: Uuid) -> bool {
+        self.attempts.iter().any(|known| known == attempt.to_string().as_bytes())
     }
 
     fn contradicts(&self, attempt: Uuid) -> bool {
         let attempt = attempt.to_string();
-        self.attempts.iter().any(|known| *known != attempt.as_bytes())
+        self.attempts.iter().any(|known| known != attempt.as_bytes())
     }
 }
 
@@ -280,12 +235,17 @@ fn parse_stat(bytes: &[u8]) -> Option<Stat> {
     let rest = std::str::from_utf8(bytes.get(end.checked_add(1)?..)?).ok()?;
     let mut fields = rest.split_ascii_whitespace();
     let state = fields.next()?;
-    let session = fields.nth(2)?.parse().ok()?;
-    let start = fields.nth(15)?.parse().ok()?;
+    let mut id = || fields.next()?.parse::<i32>().ok();
+    let (parent, group, session) = (id()?, id()?, id()?);
+    let threads: u64 = fields.nth(13)?.parse().ok()?;
+    let start = fields.nth(1)?.parse().ok()?;
     // No memory: a kernel thread. Memory, and an environment that ends nowhere: not laid out yet.
     let memory: u64 = fields.next()?.parse().ok()?;
-    let forming = memory > 0 && fields.nth(27) == Some("0");
-    Some(Stat { dead: matches!(state, "Z" | "X" | "x"), session, start, forming })
+    let ignored = fields.nth(9).and_then(|mask| mask.parse().ok()).unwrap_or(0);
+    let forming = memory > 0 && fields.nth(17) == Some("0");
+    // The state is that of the first thread, which may exit before the others.
+    let dead = matches!(state, "Z" | "X" | "x") && threads <= 1;
+    Some(Stat { dead, parent, group, session, start, ignored, forming })
 }
 
 #[cfg(test)]
@@ -297,7 +257,15 @@ mod tests {
         let line = b"7 (a) Z 9 (b)) S 1 7 7 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 4242 1 1\n";
         assert_eq!(
             parse_stat(line),
-            Some(Stat { dead: false, session: 7, start: 4242, forming: false })
+            Some(Stat {
+                dead: false,
+                parent: 1,
+                group: 7,
+                session: 7,
+                start: 4242,
+                ignored: 0,
+                forming: false
+            })
         );
     }
 

@@ -9,20 +9,21 @@ use std::{
     io,
     os::unix::fs::DirBuilderExt,
     path::Path,
-    time::Duration,
 };
 
 use reconciler_core::effect::{EffectFailure, MadeOf, NodeRequest};
 
 use super::{
     data,
+    ending::deadline_in,
     files::{LeaseDir, Owner, lease_name},
     ground::Ground,
     kept,
     problem::Problem,
     rests::clear_of_older,
-    stop::{end_carriers, stop_all},
+    stop::{LEFTOVER_GRACE, stop_all},
     sweep::remove_tree,
+    tree::Tree,
 };
 use crate::provider::template::{self, Values};
 use crate::seam::{EffectContext, Leased};
@@ -142,13 +143,13 @@ fn destroy_or_finish(ground: &Ground, ctx: &EffectContext) -> Result<(), Problem
     let Some(owner) = owner else {
         // Somebody else may have removed the directory of a node that still runs.
         if !ground.has_released(ctx.attempt.uuid) {
-            end_carriers(&dir, ctx.attempt.uuid, Duration::ZERO)?;
+            Tree::new(&ground.census, &dir, ctx.attempt.uuid, None)
+                .stop(deadline_in(LEFTOVER_GRACE), None)?;
             ground.release(ctx.attempt.uuid);
         }
         return remove_tree(&gone);
     };
-    let started = dir.started()?;
-    stop_all(ground, &dir, (&owner, started.as_ref()), Duration::ZERO)?;
+    stop_all(ground, &dir, &owner, LEFTOVER_GRACE)?;
     if let Err(problem) = kept::keep(ground, &dir, &owner) {
         // Output is for people: a lease goes whether or not there is room for it.
         tracing::warn!(problem = %problem.told(), "cannot keep the output of an attempt");

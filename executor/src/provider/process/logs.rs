@@ -1,7 +1,6 @@
 //! The output of nodes: where it is, and its last lines.
 //!
-//! A node appends to its files by itself, so output is not lost while no driver runs. How the files are kept from
-//! filling the disk stands in `rotation`.
+//! The shim writes and rotates the files, also while no driver runs.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -15,7 +14,7 @@ use reconciler_core::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
 use super::files::{LeaseDir, STREAMS, hook_log_name, parse_lease_name};
 use crate::{
     output::{Archive, begins_within_a_line, older},
-    provider::last_lines::clean,
+    provider::last_lines::{clean, lines},
     secret::{Needles, Secrets},
 };
 
@@ -55,8 +54,17 @@ pub(super) fn tail(dir: &LeaseDir, secrets: &Secrets) -> Redacted {
 
 /// The last lines of one file, cleaned; empty if it cannot be read.
 pub(super) fn tail_of(path: &Path, secrets: &Secrets) -> Redacted {
-    match last_part(path, &secrets.needles()) {
-        Ok((text, whole)) => clean(&text, whole),
+    let needles = secrets.needles();
+    match last_part(path, &needles) {
+        // The file may have been rotated just before the last line.
+        Ok((text, true)) => match last_part(&older(path), &needles) {
+            Ok((before, whole)) => {
+                let before = lines(&before, whole).into_iter().map(|line| format!("{line}\n"));
+                clean(&(before.collect::<String>() + &text), true)
+            }
+            Err(_none) => clean(&text, true),
+        },
+        Ok((text, false)) => clean(&text, false),
         Err(error) => {
             if error.kind() != io::ErrorKind::NotFound {
                 tracing::warn!(path = %path.display(), %error, "cannot read the last lines of an output file");
@@ -79,7 +87,9 @@ fn last_part(path: &Path, needles: &Needles) -> io::Result<(String, bool)> {
     file.take(most).read_to_end(&mut bytes)?;
     let mut text = String::from_utf8_lossy(&bytes).into_owned();
     let rotated = if start == 0 { begins_within_a_line(path) } else { None };
-    if rotated.is_some() {
+    // A rotated part may itself begin within a line.
+    let is_part = start == 0 && path.extension().is_some_and(|extension| extension == "1");
+    if rotated.is_some() || is_part {
         needles.hide_rest(&mut text);
     }
     let mut text = needles.cleaned(&text);
@@ -89,5 +99,5 @@ fn last_part(path: &Path, needles: &Needles) -> io::Result<(String, bool)> {
         cut = cut.saturating_add(1);
     }
     text.drain(..cut);
-    Ok((text, start == 0 && cut == 0 && rotated != Some(true)))
+    Ok((text, start == 0 && cut == 0 && !is_part && rotated != Some(true)))
 }

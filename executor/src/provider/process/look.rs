@@ -11,16 +11,17 @@ use reconciler_core::{
 };
 
 use super::{
-    ending::conclude,
+    ending::exit_of,
     files::{LeaseDir, Owner},
     ground::{Ground, owned_by},
     hook,
-    identity::{Standing, scan, standing},
+    identity::{Standing, standing},
     logs::tail,
     owners::owners,
     problem::Problem,
     rests,
     session::{find_unrecorded, was_spawned},
+    tree::Tree,
 };
 
 /// Looks at one attempt.
@@ -44,7 +45,7 @@ fn absent(ground: &Ground, dir: &LeaseDir, attempt: Uuid, leased: bool) -> Resul
     if !leased || ground.has_released(attempt) {
         return Ok(Look::Absent);
     }
-    match scan(&dir.mark(), attempt)?.first() {
+    match Tree::new(&ground.census, dir, attempt, None).members()?.first() {
         None => Ok(Look::Absent),
         Some(carrier) => Ok(Look::Unknown {
             why: Redacted::from(format!(
@@ -69,30 +70,27 @@ fn workload(ground: &Ground, dir: &LeaseDir, owner: &Owner) -> Result<WorkloadSt
     if let Some(workload) = ground.running(owner.attempt) {
         return Ok(WorkloadState::Running { workload });
     }
-    if dir.is_starting()? {
+    if ground.is_starting(dir)? {
         return unrecorded(ground, dir, owner);
     }
     let Some(started) = dir.started()? else {
         // The record of a workload may have been lost; what it wrote into says that there may be one.
-        let lost = if was_spawned(dir)? { find_unrecorded(dir, owner.attempt)? } else { None };
+        let lost =
+            if was_spawned(dir)? { find_unrecorded(ground, dir, owner.attempt)? } else { None };
         return Ok(lost.map_or(WorkloadState::Absent, |process| WorkloadState::Running {
             workload: process.handle(),
         }));
     };
-    let fd = match standing(&started.process, owner.attempt)? {
-        Standing::Running(_) => {
-            return Ok(WorkloadState::Running { workload: started.handle() });
-        }
-        Standing::Zombie(fd) => Some(fd),
-        Standing::Gone => None,
-    };
-    let status = conclude(dir, &started.process, fd.as_ref());
-    Ok(WorkloadState::Exited { status, tail: tail(dir, &ground.place.secrets) })
+    if let Standing::Running(_) = standing(&started.process, owner.attempt)? {
+        return Ok(WorkloadState::Running { workload: started.handle() });
+    }
+    let (exit, _) = exit_of(&ground.shim, dir, &started.process, &ground.place.secrets)?;
+    Ok(WorkloadState::Exited { status: exit.status, tail: exit.tail })
 }
 
 /// A start is under way or was broken off: only the processes themselves can tell.
 fn unrecorded(ground: &Ground, dir: &LeaseDir, owner: &Owner) -> Result<WorkloadState, Problem> {
-    Ok(match find_unrecorded(dir, owner.attempt)? {
+    Ok(match find_unrecorded(ground, dir, owner.attempt)? {
         Some(process) => WorkloadState::Running { workload: process.handle() },
         None if ground.lane(owner.attempt).is_busy() => WorkloadState::Unknown,
         None if was_spawned(dir)? => {

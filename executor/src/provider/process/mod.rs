@@ -1,12 +1,11 @@
 //! Nodes as processes of this machine.
 //!
-//! A lease is a directory with an owner file (`lease`, `files`; all of them: `owners`) and ports (`ports`). A
-//! workload is a process in a session of its own (`spawn`, `spawners`, `prepare`, `session`), which survives the driver, is
-//! recognised by more than its id (`identity`), watched without polling (`watch`), and ended politely (`stop`,
-//! `ending`, `census`). Verify commands and hooks run to their end first or beside (`command`, `hook`). Its output stays in files (`logs`); `look` says what is there, and `fence` refuses a stale
-//! controller.
+//! A lease is a directory with an owner file (`lease`, `files`, `records`, `owners`), its `ports` and the slot's `data`.
+//! Every process is described by `prepare` and started by the `shim`, which outlives the driver, writes the `logs` and
+//! records exit statuses. A workload (`session`) is recognised by more than its process id (`identity`), watched without
+//! polling (`watch`), and stopped with all its descendants (`stop`, `tree`). Verify commands, hooks and probes run to
+//! their end (`command`). `look` inspects leases, and `fence` refuses a stale driver.
 
-mod census;
 mod command;
 mod data;
 mod descriptors;
@@ -19,6 +18,7 @@ mod ground;
 mod hook;
 mod identity;
 mod kept;
+mod launch;
 mod lease;
 mod logs;
 mod look;
@@ -28,14 +28,18 @@ mod prepare;
 mod probe;
 mod problem;
 mod provider;
+mod records;
 mod rests;
 mod rotation;
 mod session;
-mod spawn;
-mod spawners;
+mod shim;
 mod stop;
 mod sweep;
+mod sys;
+mod tree;
+mod user;
 mod watch;
 
 pub use factory::ProcessFactory;
 pub use provider::ProcessProvider;
+pub(crate) use {ending::DAEMONIZED, sys::signal_from};

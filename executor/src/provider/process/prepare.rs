@@ -1,6 +1,6 @@
 //! Turns a boot spec into something that can be executed: arguments, environment, program, directory.
 //!
-//! A node gets a small clean environment, whatever the driver's own is: a few inherited names, its identity
+//! A node gets a small clean environment, whatever the driver's own is: a few inherited names, its user, its identity
 //! (`LEVELHEAD_RUN`, `_SLOT`, `_ATTEMPT`, `_ORDINAL`), `PORT` if it has exactly one, and what its spec sets. The
 //! spec and its secrets may replace all but the identity, by which the node is recognised later. No shell is involved.
 //! A node that joins by an agent is run by this program as its agent, which is told how it is let in.
@@ -21,10 +21,11 @@ use reconciler_core::{
 
 use super::{
     data,
-    files::{LeaseDir, Owner},
+    files::{LeaseDir, Owner, STREAMS, hook_log_name},
     identity::{ATTEMPT_VAR, HOOK_VAR, LEASE_VAR, PROBES, VERIFY_VAR},
+    launch::Launch,
     problem::Problem,
-    spawn::Launch,
+    user::{self, Credentials, User},
 };
 use crate::{
     provider::{
@@ -37,6 +38,8 @@ use crate::{
 
 /// Names that a node inherits from the driver.
 const INHERITED: [&str; 5] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"];
+/// The variables that hold the name of the node's user.
+const USER_VARS: [&str; 2] = ["USER", "LOGNAME"];
 /// Where programs are searched if nobody says so.
 const PATH_DEFAULT: &str = "/usr/local/bin:/usr/bin:/bin";
 
@@ -54,6 +57,10 @@ impl Inherited {
                 env.insert(name.to_owned(), value.as_bytes().to_vec());
             }
         }
+        let name = user::own_name().or_else(|| Some(env::var_os("USER")?.as_bytes().to_vec()));
+        env.extend(
+            name.iter().flat_map(|name| USER_VARS.map(|var| (var.to_owned(), name.clone()))),
+        );
         Self(env)
     }
 }
@@ -65,7 +72,7 @@ pub(super) struct Preparation<'a> {
     workdir: PathBuf,
     program_dirs: Vec<PathBuf>,
     place: &'a ProviderPlace,
-    dir: &'a LeaseDir,
+    user: Option<Credentials>,
     owner: &'a Owner,
 }
 
@@ -78,10 +85,16 @@ impl<'a> Preparation<'a> {
         spec: &NodeSpec,
     ) -> Result<Self, Problem> {
         let boot = &spec.boot;
+        let user = spec.settings().user.as_deref().map(User::resolve).transpose()?;
         let data = data::prepare(&place.state_dir, dir, owner, spec)?;
         let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);
         let values = values.with_data(data.to_str());
         let mut env = inherited.0.clone();
+        if let Some(user) = &user {
+            env.extend(USER_VARS.map(|var| (var.to_owned(), user.name.clone())));
+            let home = user.home.clone().unwrap_or_else(|| data.as_os_str().as_bytes().to_vec());
+            env.insert("HOME".to_owned(), home);
+        }
         let mut ports = owner.ports.values();
         if let (Some(port), None) = (ports.next(), ports.next()) {
             env.insert("PORT".to_owned(), port.to_string().into_bytes());
@@ -107,14 +120,19 @@ impl<'a> Preparation<'a> {
         env.extend(identity.map(|(name, value)| (name.to_owned(), value.into_bytes())));
         env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
         let (workdir, program_dirs) = directories(&place.base_dir, &data, boot, &values)?;
-        Ok(Self { values, env, workdir, program_dirs, place, dir, owner })
+        let user = user.and_then(|user| user.credentials);
+        user.iter().try_for_each(|user| user.take_over(&data, &workdir))?;
+        Ok(Self { values, env, workdir, program_dirs, place, user, owner })
     }
 
     /// The workload itself, by its agent if it joins by one.
     pub(super) fn workload(&self, spec: &NodeSpec, fence: Fence) -> Result<Launch, Problem> {
-        let logs = [self.dir.file("stdout.log"), self.dir.file("stderr.log")];
+        let logs = STREAMS.map(str::to_owned).to_vec();
         match spec.join {
-            JoinMode::None | JoinMode::Probe => self.launch(&spec.boot.command, logs, &[]),
+            JoinMode::None | JoinMode::Probe => {
+                let launch = self.launch(&spec.boot.command, logs, &[])?;
+                Ok(Launch { open_stdin: spec.settings().open_stdin, ..launch })
+            }
             JoinMode::Agent => {
                 let grants = self.place.secrets.grants().ok_or(Problem::NoAgents)?;
                 let owner = self.owner;
@@ -122,6 +140,7 @@ impl<'a> Preparation<'a> {
                     grants.env(&owner.slot, owner.attempt, fence, (&spec.boot, &owner.ports));
                 let dirs = serde_json::to_string(&self.program_dirs).ok();
                 told.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
+                told.extend(crate::agent::settings_env(spec));
                 let told: Vec<_> =
                     told.iter().map(|(name, value)| (*name, value.as_str())).collect();
                 let (program, argv) = self.found(&spec.boot.command)?;
@@ -138,30 +157,28 @@ impl<'a> Preparation<'a> {
 
     /// A command that must succeed first.
     pub(super) fn verify(&self, argv: &[String]) -> Result<Launch, Problem> {
-        let log = self.dir.file("verify.log");
-        self.launch(argv, [log.clone(), log], &[(VERIFY_VAR, "1")])
+        self.launch(argv, vec!["verify.log".to_owned()], &[(VERIFY_VAR, "1")])
     }
 
     /// A hook; marked like a verify command, so that it is never taken for a workload.
     pub(super) fn hook(&self, argv: &[String], point: HookPoint) -> Result<Launch, Problem> {
-        let log = self.dir.hook_log(point);
         let marks = [(VERIFY_VAR, "1"), (HOOK_VAR, point.as_str())];
-        self.launch(argv, [log.clone(), log], &marks)
+        self.launch(argv, vec![hook_log_name(point)], &marks)
     }
 
     /// A question to the workload, which writes to `log`; marked as what it is.
-    pub(super) fn probe(&self, argv: &[String], log: &Path) -> Result<Launch, Problem> {
-        self.launch(argv, [log.to_owned(), log.to_owned()], &[(VERIFY_VAR, PROBES)])
+    pub(super) fn probe(&self, argv: &[String], log: String) -> Result<Launch, Problem> {
+        self.launch(argv, vec![log], &[(VERIFY_VAR, PROBES)])
     }
 
     fn launch(
         &self,
         argv: &[String],
-        [stdout, stderr]: [PathBuf; 2],
+        logs: Vec<String>,
         marks: &[(&str, &str)],
     ) -> Result<Launch, Problem> {
         let (program, argv) = self.found(argv)?;
-        self.made(&program, &argv, [stdout, stderr], marks)
+        self.made(&program, &argv, logs, marks)
     }
 
     /// The program and the arguments of a command, with every placeholder filled.
@@ -178,7 +195,7 @@ impl<'a> Preparation<'a> {
         &self,
         program: &Path,
         argv: &[String],
-        [stdout, stderr]: [PathBuf; 2],
+        logs: Vec<String>,
         marks: &[(&str, &str)],
     ) -> Result<Launch, Problem> {
         let marks = marks.iter().map(|(name, value)| (*name, value.as_bytes()));
@@ -194,8 +211,9 @@ impl<'a> Preparation<'a> {
                 .map(|text| c_string(text.as_bytes(), "an argument"))
                 .collect::<Result<_, _>>()?,
             workdir: c_string(self.workdir.as_os_str().as_bytes(), "the workdir")?,
-            stdout: c_string(stdout.as_os_str().as_bytes(), "a log")?,
-            stderr: c_string(stderr.as_os_str().as_bytes(), "a log")?,
+            logs,
+            open_stdin: false,
+            user: self.user.clone(),
         })
     }
 

@@ -1,22 +1,20 @@
 //! Asks a workload by a command of its own: a child with the node's environment, directory and ports, which is ended
 //! with all that it started when its time is up.
 //!
-//! It is marked, so that nobody takes it for a workload, and whoever gives the lease back ends it as well. What an
-//! earlier driver asked and died over is ended before this one asks for the first time.
+//! It is marked, so that nobody takes it for a workload, and the shim kills it if the driver dies. Probes that a
+//! driver of release 0.1 left running are killed before the first new one starts.
 
 use std::fs;
 
-use reconciler_core::{effect::ExitStatus, observed::ProbeAnswer};
+use reconciler_core::{desired::ProbeKind, observed::ProbeAnswer};
 
 use super::{
-    command::{KILL_TIMEOUT, deadline_in, failure, spawned},
-    ending::{peek, reap, wait},
-    ground::{Ground, kill_group, owned_by},
-    identity::open,
+    command::{Run, failure},
+    ending::deadline_in,
+    ground::{Ground, owned_by},
     prepare::Preparation,
     problem::Problem,
-    spawn::Launch,
-    stop::end_probes,
+    tree::{Role, kill_probes_in},
 };
 use crate::{provider::lock::locked, seam::ProbeAsk};
 
@@ -39,17 +37,23 @@ fn asked(ground: &Ground, ask: &ProbeAsk) -> Result<Option<Problem>, Problem> {
     let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
     let Some(owner) = owner else { return Err(Problem::NoLease(dir.path().to_owned())) };
     let spec = &request.spec;
-    let log = dir.file(&format!("probe-{}.log", ask.kind.as_str()));
+    let name = format!("probe-{}.log", ask.kind.as_str());
+    let log = dir.file(&name);
     end_older(ground)?;
     let preparation = Preparation::new(&ground.inherited, &ground.place, &dir, &owner, spec)?;
-    let launch = preparation.probe(&ask.argv, &log)?;
+    let launch = preparation.probe(&ask.argv, name)?;
     // Its last words are those of this time.
+    drop(fs::remove_file(crate::output::older(&log)));
     if let Err(error) = fs::remove_file(&log)
         && error.kind() != std::io::ErrorKind::NotFound
     {
         return Err(Problem::io("remove", &log)(error));
     }
-    let ended = run(ground, launch, ask)?;
+    let kind = (0..).zip(ProbeKind::ALL).find(|(_, kind)| *kind == ask.kind);
+    let role = kind.map_or(Role::ANY_PROBE, |(number, _)| Role::Probe(number));
+    let deadline = deadline_in(ask.timeout);
+    let run = Run { ground, dir: &dir, attempt: owner.attempt, role, lane: None, deadline };
+    let ended = run.command(launch)?;
     Ok(failure("the command", ended.as_ref(), &log, &ground.place.secrets))
 }
 
@@ -57,26 +61,8 @@ fn asked(ground: &Ground, ask: &ProbeAsk) -> Result<Option<Problem>, Problem> {
 fn end_older(ground: &Ground) -> Result<(), Problem> {
     let mut alone = locked(&ground.asks_alone);
     if !*alone {
-        end_probes(&ground.place.state_dir)?;
+        kill_probes_in(&ground.census, &ground.place.state_dir)?;
         *alone = true;
     }
     Ok(())
-}
-
-/// Runs it; `None` if it was ended because its time was over.
-fn run(ground: &Ground, launch: Launch, ask: &ProbeAsk) -> Result<Option<ExitStatus>, Problem> {
-    let deadline = deadline_in(ask.timeout);
-    let pid = spawned(&ground.spawners, launch)?;
-    ground.restore_open_files(pid);
-    let Some(fd) = open(pid)? else { return Ok(Some(ExitStatus::Unknown)) };
-    let in_time = wait(&fd, deadline);
-    // Also what it left in the background; its id is its own until it is reaped.
-    kill_group(pid);
-    let ended = wait(&fd, deadline_in(KILL_TIMEOUT));
-    let status = peek(&fd).unwrap_or(ExitStatus::Unknown);
-    reap(&fd);
-    if !ended? {
-        return Err(Problem::Unkillable { pid: pid.as_raw_nonzero().get() });
-    }
-    Ok(in_time?.then_some(status))
 }

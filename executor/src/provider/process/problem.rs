@@ -44,6 +44,8 @@ pub(super) enum Problem {
     NoLease(PathBuf),
     #[error("process {pid} did not end although it was killed")]
     Unkillable { pid: i32 },
+    #[error("levelhead-shim, the parent process of all nodes, was killed or does not answer")]
+    ShimLost(#[source] io::Error),
     #[error("the provider's own code failed")]
     Crashed,
 }
@@ -57,6 +59,11 @@ impl Problem {
         move |source| Self::Io { doing, path, source }
     }
 
+    /// True for a failure of the system to grant access.
+    pub(super) fn is_denied(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
+    }
+
     fn class(&self) -> FailureClass {
         match self {
             Self::Fenced { .. } => FailureClass::Fenced,
@@ -66,7 +73,7 @@ impl Problem {
             Self::Io { source, .. } => class_of(source),
             Self::Secrets(_) => FailureClass::Auth,
             Self::Workload(_) => FailureClass::Workload,
-            Self::NoAgents => FailureClass::Unavailable,
+            Self::NoAgents | Self::ShimLost(_) => FailureClass::Unavailable,
             Self::NoLease(_) => FailureClass::NotFound,
             Self::Unkillable { .. } => FailureClass::TimedOut,
             Self::Crashed => FailureClass::Crashed,
@@ -107,6 +114,13 @@ impl Problem {
             cause = error.source();
         }
         Redacted::from(text)
+    }
+}
+
+/// Keeps the error number, which is all that the shim reports.
+impl From<Problem> for io::Error {
+    fn from(problem: Problem) -> Self {
+        if let Problem::Io { source, .. } = problem { source } else { Self::other(problem) }
     }
 }
 

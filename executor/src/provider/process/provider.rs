@@ -25,7 +25,7 @@ use super::{
 };
 use crate::seam::{
     Capabilities, EffectContext, Exit, Fencing, Leased, ProbeAsk, Provider, ProviderPlace,
-    SessionSink, StartRequest, Work,
+    SessionSink, StartRequest, Stopped, Work,
 };
 
 /// Exits come by themselves; a listing only finds what nobody told.
@@ -169,7 +169,7 @@ impl Provider for ProcessProvider {
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
     ) -> Work<'a, Result<(), EffectFailure>> {
-        let (is_over, ctx) = (self.ground.is_over(ctx.attempt.uuid), ctx.clone());
+        let (is_over, ctx) = (self.ground.lane(ctx.attempt.uuid).is_over(), ctx.clone());
         let job = move |ground: &Ground| lease::destroy(ground, &ctx);
         if is_over { self.brief(job) } else { self.effect(job) }
     }
@@ -189,10 +189,21 @@ impl Provider for ProcessProvider {
     fn cancel_bootstrap<'a>(
         &'a self,
         ctx: &'a EffectContext,
-        _lease: &'a LeaseFacts,
+        lease: &'a LeaseFacts,
         workload: &'a Handle,
         grace: Duration,
     ) -> Work<'a, Result<(), EffectFailure>> {
+        let stopped = self.stop_workload(ctx, lease, workload, grace);
+        Box::pin(async move { stopped.await.map(drop) })
+    }
+
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        _lease: &'a LeaseFacts,
+        workload: &'a Handle,
+        grace: Duration,
+    ) -> Work<'a, Result<Stopped, EffectFailure>> {
         let (ctx, known) = (ctx.clone(), Process::from_handle(workload));
         self.effect(move |ground| stop::cancel(ground, &ctx, known.as_ref(), grace))
     }

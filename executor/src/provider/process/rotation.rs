@@ -1,4 +1,5 @@
-//! How output is kept from filling the disk, by copy and truncate: the only way that needs nothing of the node.
+//! Rotates, by copy and truncate, the logs of nodes that release 0.1 started, which write to their files directly. The
+//! shim keeps all other logs within the limit, so this touches them only after the limit was lowered.
 //!
 //! The last lines of a file over its cap, up to the cap, move to `NAME.1`, and the file begins anew. What a node wrote
 //! before them since the last rotation is lost, and so is what it writes between copy and truncation.
@@ -65,12 +66,6 @@ impl Rotation {
         }
         self.watch(over);
         Ok(())
-    }
-
-    /// Looks at the files of a workload that begins more often, until it is known how much it writes. Must be called
-    /// within the runtime.
-    pub(super) fn begin(self: &Arc<Self>, dir: &LeaseDir) {
-        self.watch(STREAMS.iter().map(|name| dir.file(name)).collect());
     }
 
     fn watch(self: &Arc<Self>, files: Vec<PathBuf>) {

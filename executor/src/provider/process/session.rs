@@ -2,10 +2,9 @@
 //!
 //! A mark stands in the lease from before the first verify command until the workload is recorded, so that a
 //! driver that dies in between leaves the question open instead of a wrong answer. Who comes later looks for the
-//! attempt's UUID among all processes, once, and adopts or clears away what it finds.
+//! attempt's marks among all processes, once, and adopts or clears away what it finds.
 
 use std::{
-    fs::File,
     sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -18,18 +17,18 @@ use reconciler_core::{
     redact::Redacted,
     time::Timestamp,
 };
-use rustix::process::Pid;
 
 use super::{
-    command::{KILL_TIMEOUT, deadline_in, failure, identify, run_to_end, spawned},
-    ending::{reap, wait},
-    files::{LeaseDir, Owner, Process, Started, exists},
-    ground::{Ground, Lane, kill_group},
-    identity::{Role, Standing, open, scan, standing},
+    command::{Run, failure},
+    ending::deadline_in,
+    files::{LeaseDir, Owner, Process, Started, StopSettings, exists},
+    ground::{Ground, Lane},
+    identity::{Standing, hold, identify, standing},
+    launch::Launch,
     prepare::Preparation,
     problem::Problem,
-    spawn::Launch,
-    stop::end_verifying,
+    stop::{LEFTOVER_GRACE, kill_commands, stop_all},
+    tree::{Role, Tree},
 };
 use crate::seam::{EffectContext, SessionObservation, SessionSink, StartRequest};
 
@@ -104,7 +103,9 @@ pub(super) fn start(
         }
         Err(Failed { stage, problem }) => {
             session.reports.say(stage, Some(problem.told()));
-            Err(problem.definite())
+            let is_lost =
+                stage == SessionStage::StartFailed && matches!(problem, Problem::ShimLost(_));
+            Err(if is_lost { problem.ambiguous() } else { problem.definite() })
         }
     }
 }
@@ -115,7 +116,7 @@ pub(super) fn complete(ground: &Ground, ctx: &EffectContext) -> Result<(), Effec
     ground.fence.admit(ctx.fence, false).map_err(definite)?;
     if ground.running(ctx.attempt.uuid).is_none() {
         let (dir, Some(owner)) = ground.owned(ctx).map_err(definite)? else { return Ok(()) };
-        if !runs(&dir, owner.attempt).map_err(definite)? {
+        if !runs(ground, &dir, owner.attempt).map_err(definite)? {
             let text = "the workload ended before its session was closed";
             return Err(Problem::Workload(text.to_owned()).definite());
         }
@@ -124,10 +125,10 @@ pub(super) fn complete(ground: &Ground, ctx: &EffectContext) -> Result<(), Effec
 }
 
 /// True if the workload of a lease runs.
-fn runs(dir: &LeaseDir, attempt: Uuid) -> Result<bool, Problem> {
-    let process = if dir.is_starting()? {
+fn runs(ground: &Ground, dir: &LeaseDir, attempt: Uuid) -> Result<bool, Problem> {
+    let process = if ground.is_starting(dir)? {
         // The driver that started it died before it wrote so down; a look found it, and it was believed.
-        find_unrecorded(dir, attempt)?
+        find_unrecorded(ground, dir, attempt)?
     } else {
         dir.started()?.map(|started| started.process)
     };
@@ -140,18 +141,27 @@ impl Session<'_> {
         if let Some(started) = self.adopt()? {
             return Ok(started.handle());
         }
+        if self.dir.started()?.is_some() {
+            // What an earlier workload on this lease left behind must not run beside the new one.
+            stop_all(self.ground, self.dir, self.owner, LEFTOVER_GRACE)?;
+        }
         self.reports.pass(SessionStage::StdoutStreaming);
         let spec = &self.start.request.spec;
         let (inherited, place) = (&self.ground.inherited, &self.ground.place);
         let preparation = Preparation::new(inherited, place, self.dir, self.owner, spec)?;
         // Prepared before anything runs, so that a missing program costs no verify command.
         let launch = preparation.workload(&self.start.request.spec, self.ctx.fence)?;
-        let mark = self.dir.mark_starting()?;
+        self.dir.mark_starting()?;
         let result = self.verify(&preparation).and_then(|()| {
             self.reports.pass(SessionStage::SwactorStarting);
-            self.launch(launch, mark)
+            self.launch(launch)
         });
-        if result.is_err() {
+        // If the shim was lost the workload may be running, and the mark makes the next inspection search for it.
+        let is_in_doubt = |failed: &Failed| {
+            failed.stage == SessionStage::StartFailed
+                && matches!(failed.problem, Problem::ShimLost(_))
+        };
+        if result.as_ref().is_err_and(|failed| !is_in_doubt(failed)) {
             self.dir.unmark_starting()?;
         }
         result
@@ -159,7 +169,7 @@ impl Session<'_> {
 
     /// What an earlier request for this attempt started, if it did.
     fn adopt(&self) -> Result<Option<Started>, Problem> {
-        if self.dir.is_starting()? {
+        if self.ground.is_starting(self.dir)? {
             return self.adopt_from_gap();
         }
         let Some(started) = self.dir.started()? else { return Ok(None) };
@@ -172,10 +182,13 @@ impl Session<'_> {
     }
 
     fn adopt_from_gap(&self) -> Result<Option<Started>, Problem> {
-        end_verifying(self.dir, self.owner.attempt)?;
-        if let Some(process) = find_unrecorded(self.dir, self.owner.attempt)? {
-            let started = self.started(process);
-            self.dir.record_started(self.dir.mark_starting()?, &started)?;
+        kill_commands(self.ground, self.dir, self.owner.attempt)?;
+        if let Some(process) = find_unrecorded(self.ground, self.dir, self.owner.attempt)? {
+            let shim = self.dir.unconfirmed().and_then(|started| started.shim);
+            let started = Started { shim, ..self.started(process) };
+            self.dir.mark_starting()?;
+            self.dir.write_starting(&started)?;
+            self.dir.confirm_started()?;
             return Ok(Some(started));
         }
         if was_spawned(self.dir)? {
@@ -195,9 +208,10 @@ impl Session<'_> {
             let failed = |problem| Failed { stage: SessionStage::BootCheckFailed, problem };
             let launch = preparation.verify(&command.argv).map_err(failed)?;
             let own = deadline_in(Duration::from_millis(command.timeout.get()));
-            let begun = |_pid| Ok(());
-            let ended = run_to_end(self.ground, self.lane, launch, own.min(end), begun);
-            let ended = ended.map_err(failed)?;
+            let (ground, dir, attempt) = (self.ground, self.dir, self.owner.attempt);
+            let (lane, deadline) = (Some(self.lane), own.min(end));
+            let run = Run { ground, dir, attempt, role: Role::Command, lane, deadline };
+            let ended = run.command(launch).map_err(failed)?;
             if self.lane.is_cancelled() {
                 let problem = Problem::Workload("the session was cancelled".to_owned());
                 return Err(Failed { stage: SessionStage::Cancelled, problem });
@@ -210,33 +224,23 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn launch(&self, launch: Launch, mark: File) -> Result<Handle, Failed> {
-        let pid = spawned(&self.ground.spawners, launch)?;
-        self.ground.restore_open_files(pid);
-        let recorded = identify(pid).and_then(|process| {
-            // Nobody reaps a child before it is recorded, so its id is its own. A watch asks anew for what fails here.
-            let (fd, started) = (open(pid), self.started(process));
-            self.dir.record_started(mark, &started)?;
-            let workload = started.handle();
-            if let Ok(Some(fd)) = fd {
-                self.ground.note_watched(self.owner.attempt, &workload, &Arc::new(fd));
-            }
-            Ok(workload)
-        });
-        self.ground.rotation.begin(self.dir);
-        recorded.map_err(|problem| {
-            // A workload that cannot be recorded could not be found again.
-            kill_group(pid);
-            match open(pid) {
-                Ok(Some(fd)) => match wait(&fd, deadline_in(KILL_TIMEOUT)) {
-                    Ok(_) => reap(&fd),
-                    Err(problem) => return problem.into(),
-                },
-                Ok(None) => {}
-                Err(problem) => return problem.into(),
-            }
-            problem.into()
-        })
+    fn launch(&self, launch: Launch) -> Result<Handle, Failed> {
+        // The shim fills in the process.
+        let mut started = self.started(Process::default());
+        let Ok(serde_json::Value::Object(fields)) = serde_json::to_value(&started) else {
+            return Err(Problem::Crashed.into());
+        };
+        self.lane.note_start();
+        started.process =
+            self.ground.shim.start_workload((self.dir, self.owner), launch, fields)?;
+        let workload = started.handle();
+        // A watch opens the descriptor again if this fails.
+        if let Some(Ok(Some(fd))) =
+            started.process.pid().map(|pid| hold(pid, started.process.start))
+        {
+            self.ground.note_watched(self.owner.attempt, &workload, &Arc::new(fd));
+        }
+        Ok(workload)
     }
 
     fn started(&self, process: Process) -> Started {
@@ -247,16 +251,21 @@ impl Session<'_> {
             fence: self.ctx.fence,
             key: self.ctx.key,
             agent: self.start.request.spec.join == JoinMode::Agent,
+            stop: StopSettings::of(&self.start.request.spec),
+            shim: None,
         }
     }
 }
 
 /// The workload of a start that was broken off before it was recorded.
-pub(super) fn find_unrecorded(dir: &LeaseDir, attempt: Uuid) -> Result<Option<Process>, Problem> {
-    let leads = |pid: Pid, session: i32| pid.as_raw_nonzero().get() == session;
-    let found = scan(&dir.mark(), attempt)?;
-    let leader = found.iter().find(|c| c.role == Role::Workload && leads(c.pid, c.stat.session));
-    leader.map(|carrier| identify(carrier.pid)).transpose()
+pub(super) fn find_unrecorded(
+    ground: &Ground,
+    dir: &LeaseDir,
+    attempt: Uuid,
+) -> Result<Option<Process>, Problem> {
+    let members = Tree::new(&ground.census, dir, attempt, Some(Role::Workload)).members()?;
+    let leader = members.iter().find(|it| it.pid.as_raw_nonzero().get() == it.stat.session);
+    leader.map(|member| identify(member.pid)).transpose()
 }
 
 /// Whether a start that was broken off came as far as its workload: that is what makes its output files.

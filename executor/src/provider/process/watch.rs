@@ -19,13 +19,12 @@ use reconciler_core::{
 use tokio::sync::oneshot;
 
 use super::{
-    ending::{Ending, conclude, wait},
+    ending::{exit_of, wait},
     files::Process,
     ground::Ground,
     identity::{Standing, standing},
-    logs::tail,
     problem::Problem,
-    spawn::watchable,
+    sys::watchable,
 };
 use crate::seam::Exit;
 
@@ -49,26 +48,29 @@ pub(super) fn watch(
         }
     };
     let (lane, errands) = (ground.lane(attempt), ground.errands.clone());
-    let secrets = ground.place.secrets.clone();
+    let (secrets, shim) = (ground.place.secrets.clone(), Arc::clone(&ground.shim));
+    shim.monitor();
     Some(async move {
-        let fd = match fd {
-            Some(fd) => until_end(fd).await,
-            None => None,
-        };
+        let was_running = fd.is_some();
+        if let Some(fd) = fd {
+            until_end(fd).await;
+        }
         let (sender, answer) = oneshot::channel();
         errands.run(move || {
-            let ending = Ending::of(&dir, &process, fd.as_deref());
-            // Told before it is kept: the next step need not wait for the disk. Whoever is gone needs no answer.
-            let (status, tail) = (ending.status.clone(), tail(&dir, &secrets));
-            drop(sender.send(Exit { status, tail }));
-            if let Some(_busy) = lane.try_enter() {
-                return ending.keep(&dir, &process);
+            // A shim that is only slow or stopped still has the status, which is worth waiting for.
+            let (exit, is_clean) = loop {
+                match exit_of(&shim, &dir, &process, &secrets) {
+                    Ok(exit) => break exit,
+                    Err(_) if sender.is_closed() => return,
+                    Err(problem) => {
+                        tracing::warn!(problem = %problem.told(), "waiting for an exit status");
+                    }
+                }
+            };
+            if was_running {
+                lane.note_exit(is_clean);
             }
-            // An effect of this attempt may take long; other errands do not wait for it.
-            drop(tokio::task::spawn_blocking(move || {
-                let _busy = lane.enter();
-                conclude(&dir, &process, fd.as_deref());
-            }));
+            drop(sender.send(exit));
         });
         answer.await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot tell how a node ended");
@@ -87,7 +89,7 @@ fn descriptor(
     if let Some(known) = ground.watched(attempt, workload) {
         return Ok(Some(known));
     }
-    let (Standing::Running(fd) | Standing::Zombie(fd)) = standing(process, attempt)? else {
+    let Standing::Running(fd) = standing(process, attempt)? else {
         return Ok(None);
     };
     let fd = Arc::new(fd);
@@ -95,25 +97,18 @@ fn descriptor(
     Ok(Some(fd))
 }
 
-/// Waits for the end; gives the descriptor back for the status.
-async fn until_end(fd: Arc<OwnedFd>) -> Option<Arc<OwnedFd>> {
-    let watched = match watchable(fd) {
-        Ok(watched) => watched,
-        Err(fd) => return on_a_thread(fd).await,
+/// Waits until the process exits.
+async fn until_end(fd: Arc<OwnedFd>) {
+    let fd = match watchable(fd) {
+        Ok(watched) => {
+            if watched.readable().await.is_ok() {
+                return;
+            }
+            watched.into_inner()
+        }
+        Err(fd) => fd,
     };
-    let ended = watched.readable().await.map(drop);
-    let fd = watched.into_inner();
-    match ended {
-        Ok(()) => Some(fd),
-        Err(_) => on_a_thread(fd).await,
-    }
-}
-
-/// The slow way: costs a thread, and so is used only where the reactor refused.
-async fn on_a_thread(fd: Arc<OwnedFd>) -> Option<Arc<OwnedFd>> {
-    let waiting = tokio::task::spawn_blocking(move || {
-        while !matches!(wait(&fd, Instant::now() + SLICE), Ok(true) | Err(_)) {}
-        fd
-    });
-    waiting.await.ok()
+    // This costs a thread, so it is used only if the reactor refused the descriptor.
+    let waiting = move || while !matches!(wait(&fd, Instant::now() + SLICE), Ok(true) | Err(_)) {};
+    drop(tokio::task::spawn_blocking(waiting).await);
 }

@@ -1,0 +1,99 @@
+//! A snapshot of all processes with the marks that tie them to a lease.
+//!
+//! Reading `/proc` costs time in proportion to the processes of the machine. When a fleet stops, one snapshot therefore
+//! serves every caller that asked before it was started.
+
+use std::{
+    fs,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use rustix::process::{Pid, getpid};
+
+use super::tag::Tag;
+use crate::provider::{
+    lock::locked,
+    process::{
+        identity::{Marks, Stat, formed_environment, processes, stat},
+        problem::Problem,
+    },
+};
+
+/// How long a snapshot waits in all for processes that are in the middle of `execve`.
+const FORMING_MAX: Duration = Duration::from_secs(1);
+
+/// One live process.
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) pid: Pid,
+    pub(super) stat: Stat,
+    pub(super) tag: Option<Tag>,
+    pub(super) marks: Marks,
+    /// The log files that are its standard output or error. Only nodes of release 0.1 write to them directly.
+    pub(super) logs: Vec<PathBuf>,
+}
+
+/// The live processes at one moment, without this one.
+#[derive(Debug)]
+pub(super) struct Snapshot {
+    begun: Instant,
+    pub(super) entries: Vec<Entry>,
+}
+
+/// Caches the last snapshot.
+#[derive(Debug, Default)]
+pub(crate) struct Census(Mutex<Option<Arc<Snapshot>>>);
+
+impl Census {
+    /// A snapshot that was started at `moment` or later.
+    pub(super) fn since(&self, moment: Instant) -> Result<Arc<Snapshot>, Problem> {
+        let mut last = locked(&self.0);
+        if let Some(known) = last.as_ref().filter(|known| known.begun >= moment) {
+            return Ok(Arc::clone(known));
+        }
+        let taken = Arc::new(Snapshot::read()?);
+        *last = Some(Arc::clone(&taken));
+        Ok(taken)
+    }
+}
+
+impl Snapshot {
+    fn read() -> Result<Self, Problem> {
+        let begun = Instant::now();
+        let mut entries = Vec::new();
+        for pid in processes()? {
+            let pid = pid?;
+            // A process that cannot be inspected (`hidepid`) belongs to another user.
+            let stat = match stat(pid) {
+                Err(problem) if problem.is_denied() => None,
+                stat => stat?,
+            };
+            let Some(stat) = stat.filter(|stat| !stat.dead && pid != getpid()) else { continue };
+            let env = formed_environment(pid, begun + FORMING_MAX)?;
+            let marks = Marks::of(&env.unwrap_or_default());
+            let file = |fd| fs::read_link(format!("/proc/{}/fd/{fd}", pid.as_raw_nonzero())).ok();
+            let is_log =
+                |path: &PathBuf| path.ends_with("stdout.log") || path.ends_with("stderr.log");
+            let logs = [1, 2].into_iter().filter_map(file).filter(is_log).collect();
+            entries.push(Entry { pid, stat, tag: Tag::of(pid), marks, logs });
+        }
+        Ok(Self { begun, entries })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_is_shared_only_with_earlier_callers() {
+        let census = Census::default();
+        let early = Instant::now();
+        let first = census.since(early).unwrap();
+        assert!(Arc::ptr_eq(&first, &census.since(early).unwrap()));
+        let later = Instant::now();
+        assert!(!Arc::ptr_eq(&first, &census.since(later).unwrap()));
+    }
+}
