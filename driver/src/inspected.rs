@@ -1,6 +1,10 @@
 //! The state of a run without a driver, checked against the providers that are cheap to ask.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use reconciler_core::{effect::Look, fold::Fact, id::LogicalNodeId};
 
@@ -36,6 +40,7 @@ impl Offline {
         });
         let providers = providers.collect();
         let mut state = self.stand_in(options, &providers, false);
+        let mut warnings = BTreeMap::new();
         for (name, provider) in &providers {
             let inspect = async {
                 let (open, listed) = self.look(&mut state, options, name, provider.as_ref()).await;
@@ -52,9 +57,15 @@ impl Offline {
                     }
                     state.fold(fact, (options.clock)());
                 }
+                warnings
+                    .extend(provider.warnings(options.uuid).await.map(|all| (name.clone(), all)));
             };
             tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
         }
-        Inspected { published: self.publish(state, (options.clock)()), stale: unchecked }
+        let published = self.publish(state, (options.clock)());
+        Inspected {
+            published: Published { warnings: Arc::new(warnings), ..published },
+            stale: unchecked,
+        }
     }
 }

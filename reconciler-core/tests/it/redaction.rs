@@ -71,6 +71,7 @@ fn what_is_no_secret_stays() {
         ),
         ("https://me:x@host/p?q=1", "https://[redacted]@host/p?q=1"),
         ("a=1 token=x b=2", "a=1 token=[redacted] b=2"),
+        ("no basic auth credentials", "no basic auth credentials"),
         ("monkey=1 keyboard:2", "monkey=1 keyboard:2"),
         // What comes first in a word goes first, and what follows it goes as well.
         ("token=https://me:x@host/p", "token=[redacted]"),

@@ -104,6 +104,9 @@ fn a_moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
         plan.split('`').nth(1).unwrap().to_owned()
     };
     let without_driver = advice(&fleet);
+    until_true("status shows it without a driver", || {
+        fleet.world.run(&["status"]).out.contains("now names")
+    });
     fleet.world.drive();
     assert_eq!(advice(&fleet), without_driver);
     until_true("status shows it", || fleet.world.status()["drift"][0]["kind"] == "image");

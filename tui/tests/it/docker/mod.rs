@@ -10,6 +10,7 @@ mod connection;
 mod engine;
 mod engines;
 mod fleet;
+mod foreign;
 mod guide;
 mod images;
 mod interval;
