@@ -12,13 +12,24 @@ use crate::{
     looping::Loop,
     planning::{Confirmed, Confirming},
     source::Source,
-    state::Mode,
+    state::{Mode, State},
     view::{AcceptedView, Edit, PlanView, ReleaseView},
 };
 
 impl Loop {
     /// Answers one ask, now or when it can be.
     pub(crate) fn answer(&mut self, ask: Ask) {
+        let plans = matches!(ask, Ask::Plan(..) | Ask::Apply { .. });
+        // A driver that waits has only just listed its providers.
+        let State { mode, backends, cluster, .. } = &self.state;
+        if plans && *mode == Mode::Driving && backends.can_refresh(cluster) {
+            return self.refresh_backends(ask);
+        }
+        self.answer_refreshed(ask);
+    }
+
+    /// Continues with an ask once it is known where the providers point.
+    pub(crate) fn answer_refreshed(&mut self, ask: Ask) {
         let looks = match &ask {
             Ask::Plan(edit, _) | Ask::Apply { edit, .. } => self.state.recovery_looks(edit),
             Ask::Release { .. } | Ask::Output(..) | Ask::Ping(_) => return self.answer_now(ask),
@@ -62,7 +73,8 @@ impl Loop {
     /// Plans beside the loop: a large plan takes its time, and a pass must not.
     fn plan(&mut self, edit: &Edit, answer: Answer<PlanView>) {
         self.fold_waiting();
-        match self.state.planner(edit, self.now()) {
+        let checked = self.state.backends.check(&self.state.cluster);
+        match checked.and_then(|()| self.state.planner(edit, self.now())) {
             Err(refusal) => drop(answer.send(Err(refusal))),
             Ok(mut planner) => {
                 // The answer goes to who asked; nobody here waits for it.
@@ -154,8 +166,7 @@ impl Loop {
         self.pass_all();
         self.state.mode = mode;
         // What was folded here is still to be decided: the next pass follows at once.
-        let waits = self.state.queued.values().any(|slots| !slots.is_empty());
-        let left = waits || !self.state.work.is_empty();
+        let left = !self.state.queued.is_empty() || !self.state.work.is_empty();
         self.news.next_step = mode == Mode::Driving && left;
     }
 

@@ -19,8 +19,16 @@ impl Loop {
         let Some(follow) = &self.follow else { return };
         let content = match (follow.load)() {
             Ok(content) if content.providers != follow.providers => {
-                Err("its providers changed; a driver takes over providers only when it starts"
-                    .to_owned())
+                let old = &follow.providers;
+                let changed =
+                    content.providers.iter().filter(|(name, new)| old.get(*name) != Some(new));
+                let hint = self
+                    .state
+                    .backends
+                    .reload_hint(changed.map(|(name, _)| name), &self.state.cluster);
+                Err(format!(
+                    "its providers changed; a driver takes over providers only when it starts{hint}"
+                ))
             }
             loaded => loaded,
         };

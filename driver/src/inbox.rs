@@ -36,6 +36,8 @@ pub(crate) enum Wake {
     FileChanged,
     /// A face asks for something.
     Ask(Ask),
+    /// The backends were identified for this ask.
+    Refreshed(Ask),
     /// Images or secrets of what is to be confirmed were asked for.
     Checked(Box<Checked>),
     /// The warnings of a provider changed.

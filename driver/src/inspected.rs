@@ -9,7 +9,9 @@ use std::{
 use reconciler_core::{effect::Look, fold::Fact, id::LogicalNodeId};
 
 use crate::{
-    offline::{Offline, look_by_id},
+    backend::Backends,
+    offline::Offline,
+    offline_observing,
     publish::Published,
     start::{Options, build_provider},
 };
@@ -38,22 +40,27 @@ impl Offline {
             let provider = build_provider(options, name, options.providers.get(name)?).ok()?;
             provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
         });
-        let providers = providers.collect();
+        let mut providers = providers.collect();
+        Backends::guard(options, &mut providers, self.records(), false);
         let mut state = self.stand_in(options, &providers, false);
         let mut warnings = BTreeMap::new();
         for (name, provider) in &providers {
             let inspect = async {
-                let (open, listed) = self.look(&mut state, options, name, provider.as_ref()).await;
+                let only = [(name.clone(), Arc::clone(provider))].into();
+                let (open, listed) = offline_observing::list(&mut state, options, &only).await;
                 let is_open: BTreeSet<_> = open.iter().map(|(slot, _)| slot).collect();
                 for slot in listed.iter().filter(|slot| !is_open.contains(slot)) {
                     unchecked.remove(slot);
                 }
-                for one in &open {
-                    let Some(fact) = look_by_id(&state, options, &providers, one).await else {
-                        continue;
-                    };
+                for (slot, attempt) in &open {
+                    let record = state.cluster.record(slot).and_then(|it| it.of_attempt(*attempt));
+                    let Some(record) = record.cloned() else { continue };
+                    let visibility = state.visibility(slot, *attempt);
+                    let fact =
+                        offline_observing::inspect(provider.as_ref(), options, record, visibility)
+                            .await;
                     if !matches!(fact, Fact::Looked { look: Look::Unknown { .. }, .. }) {
-                        unchecked.remove(&one.0);
+                        unchecked.remove(slot);
                     }
                     state.fold(fact, (options.clock)());
                 }

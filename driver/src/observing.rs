@@ -72,6 +72,7 @@ impl Loop {
     fn list(&mut self, name: &ProviderName) {
         let now = self.now();
         if self.listings.begin(name, now) {
+            self.state.backends.sync(name, &self.state.cluster);
             self.dispatcher.observe_listing(name);
         }
     }
@@ -173,21 +174,32 @@ impl Loop {
             }
         }
         let Some(asked_at) = self.listings.end(&provider) else { return };
-        self.look_for_unsaid(&listing);
+        self.look_for_unsaid(&provider, &listing);
         for pending in &mut self.answers.plans {
             pending.listings.remove(&provider);
         }
         let grace = limits::ABSENCE_GRACE.max(visibility);
         let fence = self.state.fence;
         self.news.listed = true;
+        self.news.file |= self.state.backends.reload_is_due();
         self.news.file |= self.follow.as_mut().is_some_and(|file| std::mem::take(&mut file.lacks));
         self.trigger = "listing";
         self.facts.push(Fact::Listed { provider, listing, asked_at, grace, fence });
     }
 
-    /// Looks by id at the workloads of which a listing says nothing: it may show what there is and not how it fares.
-    fn look_for_unsaid(&mut self, listing: &Listing) {
-        for (slot, attempt) in unsaid(&self.state.cluster, listing) {
+    /// Inspects the workloads whose state `listing` leaves open.
+    ///
+    /// A partial listing proves no absence, so each node that it lacks is inspected too. Otherwise one malformed entry
+    /// would turn off loss detection for the whole provider.
+    fn look_for_unsaid(&mut self, provider: &ProviderName, listing: &Listing) {
+        let mut open = unsaid(&self.state.cluster, listing);
+        if let Listing::Partial(owned, _) = listing {
+            let shown = owned.iter().filter(|lease| !lease.site.unproven);
+            let shown: BTreeSet<_> = shown.map(|lease| lease.attempt).collect();
+            let unvouched = self.state.cluster.unvouched(provider, listing).into_iter();
+            open.extend(unvouched.filter(|(_, attempt)| !shown.contains(&attempt.uuid)));
+        }
+        for (slot, attempt) in open {
             self.look(&slot, attempt);
         }
     }

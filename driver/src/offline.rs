@@ -1,10 +1,6 @@
 //! A run without its driver: what the journal says, and what a plan would be, without changing anything.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use checkpoint::{
     event::EventRow,
@@ -14,41 +10,32 @@ use checkpoint::{
     store::OpenError,
 };
 use executor::{seam::Provider, secret::Secrets};
-use futures_util::future::join_all;
 use reconciler_core::{
-    effect::Listing,
     fixture::{self, Catalogue},
-    fold::Fact,
-    id::{AttemptId, LogicalNodeId, OperationId, PlanHash, ProviderName, RunName, Uuid},
+    id::{OperationId, PlanHash, ProviderName, RunName, Uuid},
     limits,
     observed::NodeRecord,
     time::Timestamp,
 };
 
 use crate::{
+    backend::check_declared,
     capacity::{self, Declared},
     config::Fit,
-    listings::FIRST_ROUND_BOUND,
-    observing::unsaid,
+    offline_observing::observe,
     orphans,
     publish::Published,
     recovery_list::{listed, operation_view, unread_view},
     refusing::refuse,
     resume::{Given, event_view},
     secrets, shown,
-    start::{Options, StartError, build_providers, capabilities},
-    state::{Mode, State, millis},
+    start::{Options, Providers, StartError, build_providers, capabilities},
+    state::{Mode, State},
     view::{
         Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ReleaseView,
         ShownOperationView,
     },
 };
-
-/// How long one look by id may take beside a driver; as long as a driver's own.
-const LOOK_BOUND: Duration = Duration::from_secs(30);
-
-/// How many looks by id are under way at once: one may be a process of its own.
-const LOOKS_AT_ONCE: usize = 8;
 
 /// Why a run cannot be looked at.
 #[derive(Debug, thiserror::Error)]
@@ -225,9 +212,9 @@ impl Offline {
     /// # Errors
     /// Fails if a provider cannot be made, and refuses an edit that makes no sense.
     pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
-        let providers = build_providers(options)?;
-        let mut state = self.stand_in(options, &providers, true);
-        self.observe(&mut state, options, &providers, |state| state.recovery_looks(edit)).await;
+        let (providers, mut state) = self.checked_stand_in(options, true)?;
+        observe(&mut state, options, &providers, |state| state.recovery_looks(edit)).await;
+        state.backends.check(&state.cluster)?;
         let mut planner = state.planner(edit, (options.clock)())?;
         let mut found = Vec::new();
         for ask in planner.images.looks() {
@@ -248,7 +235,7 @@ impl Offline {
     /// # Errors
     /// Fails if a provider cannot be made, and refuses an edit that makes no sense.
     pub fn plan_unseen(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
-        let mut state = self.stand_in(options, &build_providers(options)?, false);
+        let (_, mut state) = self.checked_stand_in(options, false)?;
         state
             .cluster
             .recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
@@ -267,10 +254,11 @@ impl Offline {
         subject: &str,
         confirm: Option<PlanHash>,
     ) -> Result<Option<ReleaseView>, OfflineError> {
-        let (providers, now) = (build_providers(options)?, (options.clock)());
-        let mut state = self.stand_in(options, &providers, true);
+        let ((providers, mut state), now) =
+            (self.checked_stand_in(options, true)?, (options.clock)());
         let subject = state.release_subject(subject)?;
-        self.observe(&mut state, options, &providers, |state| state.release_looks(&subject)).await;
+        observe(&mut state, options, &providers, |state| state.release_looks(&subject)).await;
+        state.backends.check(&state.cluster)?;
         let hash = |state: &mut State| Some(state.release(&subject, None, now).ok()?.0.hash);
         if hash(&mut state) != hash(&mut self.stand_in(options, &providers, false)) {
             return Ok(None);
@@ -278,31 +266,17 @@ impl Offline {
         Ok(Some(state.release(&subject, confirm, now)?.0))
     }
 
-    /// Lists every provider, and looks by id at what that leaves open and at what `more` names.
-    async fn observe(
+    /// The providers and the state of a driver with these options. Refuses options that strand leases.
+    fn checked_stand_in(
         &self,
-        state: &mut State,
         options: &Options,
-        providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
-        more: impl FnOnce(&State) -> Vec<(LogicalNodeId, AttemptId)>,
-    ) {
-        let mut open = BTreeSet::new();
-        for (name, provider) in providers {
-            open.extend(self.look(state, options, name, provider.as_ref()).await.0);
-        }
-        // A driver looks at these before it acts; a plan that did not would show other steps than are taken (P3).
-        open.extend(state.cluster.missing());
-        open.extend(more(state));
-        let open: Vec<_> = open.into_iter().collect();
-        let looking = async {
-            for some in open.chunks(LOOKS_AT_ONCE) {
-                let looks = some.iter().map(|one| look_by_id(state, options, providers, one));
-                for fact in join_all(looks).await.into_iter().flatten() {
-                    state.fold(fact, (options.clock)());
-                }
-            }
-        };
-        let _as_unknown_as_it_was = tokio::time::timeout(FIRST_ROUND_BOUND, looking).await;
+        doubt: bool,
+    ) -> Result<(Providers, State), OfflineError> {
+        check_declared(options, self.records())?;
+        let (providers, backends) = build_providers(options, self.records(), false)?;
+        let state = State { backends, ..self.stand_in(options, &providers, doubt) };
+        state.backends.check(&state.cluster)?;
+        Ok((providers, state))
     }
 
     /// What a driver with these options would have in mind; with `doubt`, before its first look.
@@ -324,30 +298,6 @@ impl Offline {
         self.state(given, doubt, (options.clock)())
     }
 
-    /// Folds a listing; returns the attempts that it leaves open, and the slots that it lists.
-    pub(crate) async fn look(
-        &self,
-        state: &mut State,
-        options: &Options,
-        name: &ProviderName,
-        provider: &dyn Provider,
-    ) -> (Vec<(LogicalNodeId, AttemptId)>, Vec<LogicalNodeId>) {
-        let asked_at = (options.clock)();
-        let listing = options.secrets.listing(provider.list_owned(options.uuid).await);
-        let grace = limits::ABSENCE_GRACE.max(millis(provider.capabilities().visibility));
-        let (provider, fence) = (name.clone(), state.fence);
-        let open =
-            [state.cluster.unvouched(name, &listing), unsaid(&state.cluster, &listing)].concat();
-        let listed = match &listing {
-            Listing::Complete(owned) | Listing::Partial(owned, _) => owned.as_slice(),
-            Listing::Unknown(_) => &[],
-        };
-        let listed = listed.iter().map(|lease| lease.slot.clone()).collect();
-        let fact = Fact::Listed { provider, listing, asked_at, grace, fence };
-        state.fold(fact, (options.clock)());
-        (open, listed)
-    }
-
     /// What a driver would be told, without providers.
     fn given(&self, run: &RunName, uuid: Uuid) -> Given {
         Given {
@@ -366,29 +316,6 @@ impl Offline {
     fn state(&self, given: Given, doubt: bool, now: Timestamp) -> State {
         State::resume(given, self.recovered.clone(), doubt, now)
     }
-}
-
-/// Looks at one attempt in doubt, as a driver would.
-pub(crate) async fn look_by_id(
-    state: &State,
-    options: &Options,
-    providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
-    (slot, attempt): &(LogicalNodeId, AttemptId),
-) -> Option<Fact> {
-    let record = state.cluster.record(slot)?.of_attempt(*attempt)?;
-    let provider = providers.get(&record.spec.provider)?;
-    let seen = provider.inspect(options.uuid, slot, *attempt, record.stage.lease());
-    // What cannot be seen in time is as unknown as it was.
-    let look = tokio::time::timeout(LOOK_BOUND, seen).await.ok()?;
-    let look = options.secrets.look(&slot.group, look);
-    let visibility = state.visibility(slot, *attempt);
-    Some(Fact::Looked {
-        slot: slot.clone(),
-        attempt: *attempt,
-        look,
-        visibility,
-        idle: record.idle_before(),
-    })
 }
 
 /// Events of a run from its journal, oldest first: those after `after`, or the newest. A run without a journal has none.

@@ -9,7 +9,7 @@ use reconciler_core::{
     id::{Fence, LogicalNodeId, ProviderName, Uuid},
     observed::{Handle, LeaseFacts, LeaseId, NoteKind},
     reconcile::{Blocker, Explanation, Known},
-    redact::Redacted,
+    redact::{Redacted, without_brackets},
 };
 
 use crate::{
@@ -84,10 +84,10 @@ pub(crate) fn remembered(recovered: &Recovered) -> Vec<OrphanView> {
             Some(_) | None => {}
         }
     }
-    let view = |((slot, provider, lease), place)| OrphanView {
+    let view = |((slot, provider, lease), place): ((_, _, String), _)| OrphanView {
         provider,
         slot,
-        lease,
+        lease: without_brackets(&lease).to_owned(),
         place,
         ended: false,
     };

@@ -97,11 +97,7 @@ impl State {
         };
         let decided = self.take_up_changes(&mut changed);
         // A place that one slot did not take is the next one's.
-        let taken = self
-            .queued
-            .iter()
-            .any(|(provider, slots)| !slots.is_empty() && room.left(provider) > 0);
-        let again = decided || taken;
+        let again = self.queued.can_advance(&room) || decided;
         changed.retain(|slot| !same_record(&before, &self.cluster, slot));
         // What this version brought to its own form is kept so, although nothing happened to it.
         changed.extend(self.cluster.take_migrated());
@@ -146,12 +142,10 @@ impl State {
         let mut plan = reconcile_some(&self.cluster, &self.shape, now, &slots);
         let outside = plan.waiting.len();
         let mut gate = Gate::new(&self.declared, &self.cluster, &plan, now);
-        plan.admit_where(|slot, side| {
-            let record = self.cluster.record(slot).and_then(|record| record.side(side));
-            record.is_some_and(|one| gate.admit(side, one) && room.take(&one.spec.provider))
-        });
-        for slot in plan.waiting.drain(outside..).filter(|slot| !gate.short.contains_key(slot)) {
-            self.queue(&slot);
+        self.queued.admit(&mut plan, &self.cluster, &mut gate, room);
+        let refused = plan.waiting.drain(outside..).filter(|slot| !gate.short.contains_key(slot));
+        for record in refused.filter_map(|slot| self.cluster.record(&slot)) {
+            self.queued.push(record);
         }
         self.short.append(&mut gate.short);
         self.work = plan.waiting.drain(..).collect();
@@ -195,32 +189,14 @@ impl State {
     }
 
     /// The slots to decide now: those with news, and of those that only wait for a place the first that may get one.
-    ///
-    /// Any other of them would be decided and sent back: a burst would cost the square of its size.
     fn slots_at_hand(&mut self, room: &Room) -> Slots {
         let mut slots = std::mem::take(&mut self.work);
         for slot in slots.iter() {
             self.short.remove(&slot);
         }
         self.parked.release(&self.cluster, &self.shape, &mut slots);
-        for (provider, queue) in &mut self.queued {
-            // A burst is served from its front: those with news are mostly ahead of all who wait.
-            if let Some(first) = queue.first().cloned() {
-                for slot in slots.iter().skip_while(|slot| *slot < first) {
-                    queue.remove(&slot);
-                }
-            }
-            slots.extend(std::iter::from_fn(|| queue.pop_first()).take(room.left(provider)));
-        }
+        self.queued.pop_into(&mut slots, room);
         slots
-    }
-
-    /// Puts a slot in the line for a place at its provider.
-    fn queue(&mut self, slot: &LogicalNodeId) {
-        for record in self.cluster.record(slot).into_iter().flat_map(|record| record.attempts()) {
-            let provider = record.spec.provider.clone();
-            self.queued.entry(provider).or_default().insert(slot.clone());
-        }
     }
 
     /// The attempt on one side of a slot.

@@ -163,6 +163,7 @@ impl State {
         let text = |(name, capabilities): (&ProviderName, &Capabilities)| {
             let mut text = capabilities.digest_text();
             text.extend(self.fit.options_digest(name).map(|digest| format!(" options={digest}")));
+            text.push_str(&self.backends.digest_text(name));
             (name.clone(), text)
         };
         self.capabilities.iter().map(text).collect()
@@ -220,6 +221,7 @@ impl State {
             }
             return Err(stale("this plan was confirmed before; a plan is good for one use"));
         }
+        self.backends.check(&self.cluster)?;
         let mut planner = self.planner(edit, now)?;
         if !planner.takes(&checked) {
             return Ok(Confirming::Needs(Lacking::Look(planner.images)));
@@ -259,6 +261,7 @@ impl State {
         checked: Checks,
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
+        self.backends.check_reload(&self.cluster)?;
         let mut planner = self.planner(edit, now)?;
         if !planner.takes(&checked) {
             return Ok(Confirming::Needs(Lacking::Look(planner.images)));

@@ -28,10 +28,12 @@ use reconciler_core::{
 };
 
 use crate::{
+    backend::Backends,
     capacity::Declared,
     config::Fit,
     history::History,
     operations::{Operations, Unread},
+    permit_queue::PermitQueue,
     shown::Shown,
     state::{Counters, Mode, State},
     taking_over,
@@ -93,7 +95,7 @@ impl State {
             counters,
             operations: Operations::restore(open, unread(&recovered.unreadable), &handed),
             work: Slots::default(),
-            queued: BTreeMap::new(),
+            queued: PermitQueue::default(),
             parked: Parked::default(),
             requeue_at: None,
             history: History::restore(&recovered.events),
@@ -101,6 +103,7 @@ impl State {
             shown: Shown::default(),
             told: Vec::new(),
             capabilities: given.capabilities,
+            backends: Backends::default(),
             secrets: given.secrets,
             declared: given.declared,
             fit: given.fit,

@@ -23,7 +23,7 @@ use tokio::{
 use crate::{
     api,
     handle::Handle,
-    inbox::{StopReason, Wake},
+    inbox::{Ask, StopReason, Wake},
     looping::Loop,
     pass::PassInput,
     publish::Published,
@@ -195,6 +195,7 @@ impl Loop {
             Wake::FileChanged => self.news.file = true,
             Wake::Ask(ask) if self.listings.first_round_over() => self.answer(ask),
             Wake::Ask(ask) => self.early.push(ask),
+            Wake::Refreshed(ask) => self.answer_refreshed(ask),
             Wake::Checked(checked) => self.take_checked(*checked),
             Wake::Warnings(provider, warnings) => {
                 Arc::make_mut(&mut self.warnings).insert(provider, warnings);
@@ -202,6 +203,16 @@ impl Loop {
             }
             Wake::Stop(reason) => self.stop = Some(reason),
         }
+    }
+
+    /// Identifies the backends beside the loop, then hands `ask` back to it.
+    #[expect(clippy::disallowed_methods, reason = "the task ends within its own timeout")]
+    pub(crate) fn refresh_backends(&self, ask: Ask) {
+        let (backends, wake) = (self.state.backends.clone(), self.wake.clone());
+        tokio::spawn(async move {
+            backends.refresh().await;
+            drop(wake.send(Wake::Refreshed(ask)));
+        });
     }
 
     /// Everything that can be done without waiting.

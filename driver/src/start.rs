@@ -13,7 +13,10 @@ use executor::{
     seam::{BuildError, Capabilities, Provider, ProviderPlace},
     secret::Secrets,
 };
-use reconciler_core::id::{Fence, ProviderName, RunName, Uuid};
+use reconciler_core::{
+    id::{Fence, ProviderName, RunName, Uuid},
+    observed::NodeRecord,
+};
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
@@ -23,6 +26,7 @@ use crate::{
     agents::{AgentPlace, Agents},
     answers::Answers,
     api::Listen,
+    backend::Backends,
     capacity,
     clock::Clock,
     config::{Catalogue, Fit, ProviderDecl},
@@ -162,10 +166,22 @@ impl Driver {
     }
 }
 
-/// The providers of a run, made anew.
+/// The providers of a run, by name.
+pub(crate) type Providers = BTreeMap<ProviderName, Arc<dyn Provider>>;
+
+/// Builds the providers of a run, each tied to the backend of its leases in `records`.
 pub(crate) fn build_providers(
     options: &Options,
-) -> Result<BTreeMap<ProviderName, Arc<dyn Provider>>, StartError> {
+    records: &[NodeRecord],
+    may_write: bool,
+) -> Result<(Providers, Backends), StartError> {
+    let mut providers = build_unguarded(options)?;
+    let backends = Backends::guard(options, &mut providers, records, may_write);
+    Ok((providers, backends))
+}
+
+/// Builds providers that believe whatever backend they point to.
+pub(crate) fn build_unguarded(options: &Options) -> Result<Providers, StartError> {
     let build =
         |(name, decl): (&ProviderName, _)| Ok((name.clone(), build_provider(options, name, decl)?));
     options.providers.iter().map(build).collect()
@@ -218,7 +234,8 @@ pub type StoreWake = Box<dyn Fn() + Send>;
 /// Refuses a run that another driver has, a journal that is damaged or of another run, and providers that cannot
 /// be made.
 pub fn start(options: Options) -> Result<Driver, StartError> {
-    start_on(options, |options, wake| {
+    let mut backends = Backends::default();
+    let mut driver = start_on(options, |options, wake| {
         let claim = OwnerClaim {
             run: options.uuid,
             name: options.run.clone(),
@@ -228,10 +245,13 @@ pub fn start(options: Options) -> Result<Driver, StartError> {
             machine: this_machine(),
         };
         let (journal, recovered) = Journal::open(options.paths.dir(), &claim, wake)?;
-        let providers = build_providers(options)?;
+        let providers;
+        (providers, backends) = build_providers(options, &recovered.records, true)?;
         let fence = journal.fence_reader();
-        Ok(Ground { store: Box::new(journal), recovered, fence, providers })
-    })
+        Ok::<_, StartError>(Ground { store: Box::new(journal), recovered, fence, providers })
+    })?;
+    driver.looping.state.backends = backends;
+    Ok(driver)
 }
 
 /// Makes a driver on the ground that `make` gives, in place of the journal on disk and the providers declared.

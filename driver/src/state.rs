@@ -21,8 +21,8 @@ use reconciler_core::{
 };
 
 use crate::{
-    capacity::Declared, config::Fit, history::History, operations::Operations, shown::Shown,
-    told::Told, totals::Totals,
+    backend::Backends, capacity::Declared, config::Fit, history::History, operations::Operations,
+    permit_queue::PermitQueue, shown::Shown, told::Told, totals::Totals,
 };
 
 /// How a driver confirms what nobody confirmed yet.
@@ -72,7 +72,7 @@ pub(crate) struct State {
     /// Slots to decide in the next pass.
     pub(crate) work: Slots,
     /// Slots that have a command and wait for a place among those in flight; disjoint from `work`.
-    pub(crate) queued: BTreeMap<ProviderName, BTreeSet<LogicalNodeId>>,
+    pub(crate) queued: PermitQueue,
     /// Slots that wait for what other slots come to.
     pub(crate) parked: Parked,
     /// When the next of the slots that wait for a provider may be asked again.
@@ -87,6 +87,8 @@ pub(crate) struct State {
     pub(crate) told: Vec<Told>,
     /// What the providers can do.
     pub(crate) capabilities: BTreeMap<ProviderName, Capabilities>,
+    /// The backends that the providers point to.
+    pub(crate) backends: Backends,
     /// The secrets of nodes.
     pub(crate) secrets: Secrets,
     /// What the providers are declared to have.

@@ -32,7 +32,7 @@ impl Loop {
         self.inbox.close();
         let mut asks = std::mem::take(&mut self.early);
         while let Ok(wake) = self.inbox.try_recv() {
-            if let Wake::Ask(ask) = wake {
+            if let Wake::Ask(ask) | Wake::Refreshed(ask) = wake {
                 asks.push(ask);
             }
         }
@@ -45,7 +45,7 @@ impl Loop {
     pub(crate) fn take_last(&mut self, wake: Wake) {
         match wake {
             Wake::Report(report) => self.take_report(report),
-            Wake::Ask(ask) => self.early.push(ask),
+            Wake::Ask(ask) | Wake::Refreshed(ask) => self.early.push(ask),
             // Whoever waits for an answer is told with the others.
             Wake::Checked(checked) => {
                 if let Then::Apply { edit, consent, source, answer } = checked.then {

@@ -1,11 +1,6 @@
 //! What a command becomes on its way to a provider, and what comes back.
 
-use alloc::{
-    boxed::Box,
-    format,
-    string::{String, ToString},
-    vec::Vec,
-};
+use alloc::{boxed::Box, format, string::String, vec::Vec};
 use core::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
@@ -18,7 +13,7 @@ use crate::{
     },
     lease::{Endpoint, Handle, LeaseFacts},
     ownership::Admission,
-    redact::Redacted,
+    redact::{Redacted, identifier},
     time::Millis,
 };
 
@@ -316,9 +311,10 @@ impl OwnedLease {
 
     /// The name of the lease with where it is, in one line.
     pub fn told(&self) -> String {
+        let id = identifier(self.lease.id.as_str());
         match self.site.place.as_str() {
-            "" => self.lease.id.to_string(),
-            place => format!("{} ({place})", self.lease.id),
+            "" => id,
+            place => format!("{id} ({place})"),
         }
     }
 }

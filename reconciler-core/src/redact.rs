@@ -5,7 +5,7 @@
 //! cleaning once, so a stored text reads back as it was. Known secret values are taken out by the
 //! caller that resolved them, before the text comes here.
 
-use alloc::{borrow::Cow, string::String, sync::Arc};
+use alloc::{borrow::Cow, format, string::String, sync::Arc};
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,9 @@ use crate::limits;
 
 /// Stands where a secret stood.
 pub const MARK: &str = "[redacted]";
+
+/// Brackets around an identifier that looks like a credential; see [`identifier`].
+const VERBATIM: [char; 2] = ['\u{27ea}', '\u{27eb}'];
 
 /// Words longer than this are no words that announce anything.
 const LONG_WORD: usize = 128;
@@ -93,6 +96,25 @@ impl Redacted {
     pub fn as_str(&self) -> &str {
         self.0.as_deref().unwrap_or_default()
     }
+}
+
+/// Prepares a lease id for use in free text, so that redaction leaves it whole.
+///
+/// Most ids are returned as they are. One that looks like a credential, such as `arn:aws:secretsmanager:vm-1`, is put in
+/// double angle brackets.
+pub(crate) fn identifier(id: &str) -> String {
+    let in_text = format!("{id} x");
+    if Redacted::new(&in_text).as_str() == in_text {
+        return id.into();
+    }
+    let [open, close] = VERBATIM;
+    format!("{open}{id}{close}")
+}
+
+/// Removes the brackets that protect an identifier in free text.
+pub fn without_brackets(word: &str) -> &str {
+    let [open, close] = VERBATIM;
+    word.strip_prefix(open).and_then(|rest| rest.strip_suffix(close)).unwrap_or(word)
 }
 
 /// True if a key by its name holds a secret.
@@ -198,6 +220,11 @@ fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
 fn push_free<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
     let bare = word.trim_start_matches(OPENERS);
     let whole = |next| ("", next);
+    let unpunctuated = word.trim_end_matches([',', ';']);
+    if without_brackets(unpunctuated).len() < unpunctuated.len() {
+        out.push_str(word);
+        return whole(Next::Free);
+    }
     if is_scheme(bare)
         || (bare.starts_with("--") && !bare.contains(['=', ':']) && is_secret_key(bare))
     {

@@ -14,7 +14,7 @@ const WITH_FILE: [&str; 12] = [
     "wait", "watch",
 ];
 /// Verbs that work on what is on the machine of the driver alone, and so are run there, without the way to it.
-const THERE: [&str; 5] = ["driver", "doctor", "logs", "token", "ownership"];
+const THERE: [&str; 6] = ["driver", "doctor", "logs", "token", "ownership", "provider"];
 /// Verbs that are about no run.
 const ALONE: [&str; 5] = ["init", "completions", "config", "man", "--help"];
 

@@ -164,7 +164,7 @@ fn value(raw: ValueRef<'_>) -> Value {
         ValueRef::Real(number) => number.into(),
         ValueRef::Text(text) => Redacted::new(&String::from_utf8_lossy(text)).as_str().into(),
         ValueRef::Blob(blob) => match serde_json::from_slice(blob) {
-            Ok(json) => clean(json),
+            Ok(json) => clean("", json),
             Err(_binary) => match blob.try_into() {
                 Ok(uuid) => Uuid::from_bytes(uuid).to_string().into(),
                 Err(_other) => hex(blob).into(),
@@ -173,24 +173,36 @@ fn value(raw: ValueRef<'_>) -> Value {
     }
 }
 
-/// Everything with what looks like a secret taken out. `key` is a name of our own: what a repeat carries.
-fn clean(json: Value) -> Value {
+/// Redacts the free text in `json`, which is the value of the field `field`. Identifiers and keys are never rewritten.
+fn clean(field: &str, json: Value) -> Value {
     match json {
         Value::Null | Value::Bool(_) | Value::Number(_) => json,
+        // A lease or a workload handle, as its provider gave it.
+        Value::Object(ref fields)
+            if fields.contains_key("handle") && fields.contains_key("fence") =>
+        {
+            json
+        }
+        Value::Object(ref fields)
+            if field == "workload" && fields.values().all(Value::is_string) =>
+        {
+            json
+        }
+        Value::String(ref text) if field == "image" && !text.contains("://") => json,
         Value::String(text) => Redacted::new(&text).as_str().into(),
         Value::Array(items) if items.iter().all(Value::is_string) => {
             arguments(items.iter().filter_map(Value::as_str)).collect()
         }
-        Value::Array(items) => Value::Array(items.into_iter().map(clean).collect()),
-        Value::Object(fields) => Value::Object(
-            fields
-                .into_iter()
-                .map(|(name, value)| {
-                    let hidden = name != "key" && is_secret_key(&name);
-                    let value = if hidden { MARK.into() } else { clean(value) };
-                    (name, value)
-                })
-                .collect(),
-        ),
+        Value::Array(items) => items.into_iter().map(|item| clean(field, item)).collect(),
+        Value::Object(fields) => {
+            // Elsewhere a key is a field of ours, or the name of a group or a port.
+            let has_user_values = matches!(field, "env" | "labels" | "secret_env");
+            let member = |(name, value): (String, Value)| {
+                let hidden = has_user_values && value.is_string() && is_secret_key(&name);
+                let value = if hidden { MARK.into() } else { clean(&name, value) };
+                (name, value)
+            };
+            Value::Object(fields.into_iter().map(member).collect())
+        }
     }
 }

@@ -12,7 +12,7 @@ mod feed;
 mod limits;
 mod listen;
 mod metrics;
-mod private;
+pub(crate) mod private;
 mod reach;
 mod records;
 mod remote;

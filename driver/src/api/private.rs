@@ -13,7 +13,7 @@ use checkpoint::store::make_dir;
 ///
 /// # Errors
 /// Fails if the directory or the file cannot be written; then what was there is there still.
-pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     make_dir(path.parent().unwrap_or(Path::new("."))).map_err(io::Error::other)?;
     let new = path.with_extension("new");
     // One that a change left which was broken off was never in force.

@@ -162,8 +162,7 @@ fn stepped(scene: &mut Scene, number: usize, driver: &Loop) {
         observed: driver.listings.first_round_over(),
         ..driver.state.published(&driver.driver, None, scene.wall())
     };
-    let decided = driver.state.work.is_empty()
-        && driver.state.queued.values().all(std::collections::BTreeSet::is_empty);
+    let decided = driver.state.work.is_empty() && driver.state.queued.is_empty();
     let under_way = driver.dispatcher.in_flight() + driver.open_commits;
     let resting = decided && under_way == 0 && driver.facts.is_empty();
     let seen = Seen::of(driver, published.state(), resting, scene.wall());

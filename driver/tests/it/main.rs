@@ -26,6 +26,7 @@ mod loop_recovery;
 mod loop_socket;
 mod loop_stop;
 mod loop_update;
+mod permits;
 mod slow;
 mod stand;
 mod updating;

@@ -2,7 +2,7 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize},
 };
 
 use reconciler_core::id::ProviderName;
@@ -22,9 +22,8 @@ pub(super) struct Ground {
     pub(super) name: ProviderName,
     pub(super) provider: Arc<dyn Provider>,
     pub(super) bucket: Bucket,
-    /// Effects under way here at most, so that one hanging provider leaves permits to the others.
-    pub(super) share: Arc<Semaphore>,
-    most: usize,
+    /// Its index in [`Permits`](super::permits::Permits).
+    pub(super) index: usize,
     /// Effects that were taken for here and not yet reported.
     pub(super) in_flight: AtomicUsize,
     pub(super) looks: Arc<Semaphore>,
@@ -37,14 +36,13 @@ pub(super) struct Ground {
 }
 
 impl Ground {
-    /// A ground at rest; `share` is how many effects may be under way here.
-    pub(super) fn new(name: ProviderName, provider: Arc<dyn Provider>, share: usize) -> Self {
+    /// An idle provider.
+    pub(super) fn new(name: ProviderName, provider: Arc<dyn Provider>, index: usize) -> Self {
         Self {
             name,
             bucket: Bucket::new(provider.capabilities().rate),
             provider,
-            share: Arc::new(Semaphore::new(share)),
-            most: share,
+            index,
             in_flight: AtomicUsize::new(0),
             looks: Arc::new(Semaphore::new(LOOKS_MAX)),
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
@@ -53,11 +51,6 @@ impl Ground {
             tend: Lane::default(),
             look: Lane::default(),
         }
-    }
-
-    /// How many more effects may be taken for here.
-    pub(super) fn room(&self) -> usize {
-        self.most.saturating_sub(self.in_flight.load(Ordering::SeqCst))
     }
 
     /// One lane.

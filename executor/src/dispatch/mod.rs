@@ -11,6 +11,7 @@ mod look;
 mod notice;
 mod observe;
 mod perform;
+mod permits;
 mod preflights;
 mod probe;
 mod report;

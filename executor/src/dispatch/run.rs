@@ -19,7 +19,7 @@ use reconciler_core::{
     id::{ProviderName, Uuid},
     limits,
 };
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 use super::{
     dedup::{Admission, Identity},
@@ -27,6 +27,7 @@ use super::{
     job::{Job, LaneKind},
     look,
     perform::{ambiguous, definite, perform},
+    permits::{Permit, Permits},
     preflights::{Now, built_in},
     report::{Report, ReportSink},
     room::Room,
@@ -39,7 +40,8 @@ use crate::{seam::Provider, secret::Secrets};
 pub struct Settings {
     /// The run.
     pub run: Uuid,
-    /// Effects under way at once, at most; held between 1 and the specification's upper bound.
+    /// Effects under way at once, at most; held between 1 and the specification's upper bound. Each provider can
+    /// run one effect even if there are more providers than this; see [`Room`].
     pub parallelism: usize,
     /// The secrets of nodes: there before an effect that needs them, and in no report.
     pub secrets: Secrets,
@@ -54,8 +56,8 @@ pub struct Dispatcher {
     pub(super) shared: Arc<Shared>,
 }
 
-/// A permit of the provider's own, and for an effect one of all.
-type Permits = (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>);
+/// The permit that a job holds while it runs: for an effect or for an inspection.
+type Held = (Option<Permit>, Option<OwnedSemaphorePermit>);
 
 impl Dispatcher {
     /// A dispatcher at rest.
@@ -69,11 +71,11 @@ impl Dispatcher {
         drop(crate::program::path());
         let most = usize::try_from(limits::PARALLELISM_MAX).unwrap_or(usize::MAX);
         let parallelism = settings.parallelism.clamp(1, most);
-        // One permit stays free for each other provider, so that one that hangs never delays them (P4).
-        let share = parallelism.saturating_sub(providers.len().saturating_sub(1)).max(1);
+        let permits = Permits::new(parallelism, providers.len());
         let grounds = providers
             .into_iter()
-            .map(|(name, provider)| (name.clone(), Arc::new(Ground::new(name, provider, share))))
+            .enumerate()
+            .map(|(at, (name, provider))| (name.clone(), Arc::new(Ground::new(name, provider, at))))
             .collect();
         let secrets = settings.secrets.clone();
         let shared = Shared {
@@ -84,7 +86,7 @@ impl Dispatcher {
             grounds,
             watched: Mutex::default(),
             parallelism,
-            permits: Arc::new(Semaphore::new(parallelism)),
+            permits,
             ledger: Mutex::default(),
             in_flight: AtomicUsize::new(0),
             notices: Arc::default(),
@@ -133,12 +135,9 @@ impl Dispatcher {
 
     /// How many more effects may go out now.
     pub fn room(&self) -> Room {
-        let at = |(name, ground): (&ProviderName, &Arc<Ground>)| (name.clone(), ground.room());
-        let taken = self.shared.grounds.values().map(|at| at.in_flight.load(Ordering::SeqCst));
-        Room {
-            free: self.shared.parallelism.saturating_sub(taken.sum()),
-            at: self.shared.grounds.iter().map(at).collect(),
-        }
+        let grounds = self.shared.grounds.iter();
+        let busy = grounds.map(|(name, at)| (name.clone(), at.in_flight.load(Ordering::SeqCst)));
+        Room::new(self.shared.parallelism, busy.collect())
     }
 
     /// Stops accepting, reports everything that has not begun as not done, and waits up to `bound` for what has.
@@ -199,7 +198,7 @@ impl Shared {
     async fn pump(self: &Arc<Self>, ground: &Arc<Ground>, kind: LaneKind) {
         while ground.lane(kind).goes_on() {
             ground.bucket.take().await;
-            let Some(permits) = self.permits(ground, kind).await else { continue };
+            let permits = self.permit(ground, kind).await;
             // The wait for a permit may have been long; a pause that began meanwhile holds.
             if ground.bucket.is_paused() {
                 continue;
@@ -210,24 +209,19 @@ impl Shared {
         }
     }
 
-    /// What a job of this lane must hold while it runs; `None` never happens, as no semaphore is closed.
-    async fn permits(&self, ground: &Ground, kind: LaneKind) -> Option<Permits> {
-        let own = match kind {
-            LaneKind::Make | LaneKind::Tend => &ground.share,
-            LaneKind::Look => &ground.looks,
-        };
-        let own = Arc::clone(own).acquire_owned().await.ok()?;
-        let common = match kind {
+    /// Waits for the permit that a job of this lane needs.
+    async fn permit(&self, ground: &Ground, kind: LaneKind) -> Held {
+        match kind {
             LaneKind::Make | LaneKind::Tend => {
-                Some(Arc::clone(&self.permits).acquire_owned().await.ok()?)
+                (Some(self.permits.acquire(ground.index).await), None)
             }
-            LaneKind::Look => None,
-        };
-        Some((own, common))
+            // The semaphore is never closed.
+            LaneKind::Look => (None, Arc::clone(&ground.looks).acquire_owned().await.ok()),
+        }
     }
 
     /// Starts a task for `job`, each kind with a future of its own: one for all would be as large as the largest.
-    fn start(self: Arc<Self>, ground: Arc<Ground>, job: Job, permits: Permits) {
+    fn start(self: Arc<Self>, ground: Arc<Ground>, job: Job, permits: Held) {
         match job {
             Job::Effect(intent) => tokio::spawn(async move {
                 let _held = permits;

@@ -13,9 +13,9 @@ use reconciler_core::{
     id::{Fence, ProviderName, Uuid},
     observed::Handle,
 };
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
-use super::{dedup::Ledger, ground::Ground, notice::Notice, report::ReportSink};
+use super::{dedup::Ledger, ground::Ground, notice::Notice, permits::Permits, report::ReportSink};
 use crate::seam::Preflight;
 
 /// Reads the fence that is in force now; it neither waits nor fails.
@@ -30,7 +30,7 @@ pub(super) struct Shared {
     pub(super) grounds: BTreeMap<ProviderName, Arc<Ground>>,
     pub(super) watched: Mutex<HashSet<Mark>>,
     pub(super) parallelism: usize,
-    pub(super) permits: Arc<Semaphore>,
+    pub(super) permits: Arc<Permits>,
     pub(super) ledger: Mutex<Ledger>,
     pub(super) in_flight: AtomicUsize,
     pub(super) notices: Arc<Mutex<Vec<Notice>>>,

@@ -1,5 +1,6 @@
 //! What a provider must do, and the values that go in and out.
 
+mod backend;
 mod context;
 mod data;
 mod factory;
@@ -11,6 +12,7 @@ mod provider;
 mod session;
 mod warning;
 
+pub use backend::Backend;
 pub use context::EffectContext;
 pub use data::{DataStore, SlotData};
 pub use factory::{

@@ -14,6 +14,7 @@ use reconciler_core::{
 use tokio::sync::Notify;
 
 use super::{
+    backend::Backend,
     context::EffectContext,
     image::{ImageAnswer, ImageAsk},
     probe::ProbeAsk,
@@ -146,6 +147,16 @@ pub trait Provider: Send + Sync {
     /// True if listing and inspecting are fast and cost nothing, so that `status` may do so without a driver.
     fn is_cheap_to_inspect(&self) -> bool {
         false
+    }
+
+    /// The backend that it points to. `None` if it cannot point elsewhere, as with local processes.
+    fn backend(&self) -> Option<&dyn Backend> {
+        None
+    }
+
+    /// False if a provider of this kind cannot have made `lease`. Asked for leases that record no backend.
+    fn recognizes(&self, _lease: &LeaseFacts) -> bool {
+        true
     }
 
     /// Finds or locks the image of a revision within a bound of its own; knows none where it keeps no images itself.

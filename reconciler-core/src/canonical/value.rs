@@ -95,6 +95,12 @@ impl Canon {
             }
             Self::Object(members) => {
                 let members = members.iter().map(|(name, value)| {
+                    // An image such as `auth:1.2` is a name, not a key with its value.
+                    if name.0 == "image"
+                        && matches!(value, Self::Text(text) if !text.contains("://"))
+                    {
+                        return (name.clone(), value.clone());
+                    }
                     let hidden = is_secret_key(&name.0) && matches!(value, Self::Text(_));
                     (name.clone(), if hidden { Self::text(MARK) } else { value.redacted() })
                 });

@@ -5,7 +5,6 @@
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     format,
-    string::ToString,
     vec::Vec,
 };
 
@@ -21,7 +20,7 @@ use crate::{
     hold::HoldCode,
     id::{AttemptId, GroupId, LogicalNodeId, ProviderName},
     observed::{ClusterState, GroupState, NodeRecord, NodeStage},
-    redact::Redacted,
+    redact::{Redacted, identifier},
     time::{Millis, Timestamp},
 };
 
@@ -202,7 +201,7 @@ impl ClusterState {
             }
             for gone in before.into_iter().flatten() {
                 if !now_there.iter().any(|one| is_same(one, &gone)) {
-                    let lease = gone.lease.id.to_string();
+                    let lease = identifier(gone.lease.id.as_str());
                     self.tell(&gone.slot, NoteKind::OrphanGone(provider.clone(), lease));
                 }
             }
@@ -264,11 +263,11 @@ fn twins(group: &GroupState, record: &NodeRecord) -> Option<Redacted> {
         same && owned.lease.id != known.id && !owned.site.unproven
     };
     let twins = group.orphans().filter(|(_, owned)| twin(owned));
-    let twins: Vec<&str> = twins.map(|(_, owned)| owned.lease.id.as_str()).collect();
+    let twins: Vec<_> = twins.map(|(_, owned)| identifier(owned.lease.id.as_str())).collect();
     let provider = &record.spec.provider;
     let text = format!(
         "{provider} holds {} and {} for one attempt; end the one that is not wanted there",
-        known.id,
+        identifier(known.id.as_str()),
         twins.join(", ")
     );
     (!twins.is_empty()).then(|| Redacted::new(&text))

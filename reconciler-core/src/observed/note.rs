@@ -300,6 +300,7 @@ impl fmt::Display for NoteKind {
             Self::Update(text) => text.fmt(f),
             Self::Beside(ordinal, what) => write!(f, "attempt {ordinal}: {what}"),
             Self::CameBack(lease) => {
+                let lease = crate::redact::identifier(lease);
                 write!(f, "{lease} is there again, and another attempt has its place: it goes")
             }
             Self::Promoted { from, to } => {

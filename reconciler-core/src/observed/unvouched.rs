@@ -17,6 +17,12 @@ impl NodeRecord {
         (bare && free).then_some(self.next_session)
     }
 
+    /// True if the attempt failed, or replaces one that failed and is not ready yet. Its effects go before all others.
+    pub fn is_under_repair(&self) -> bool {
+        let replaces = (self.backoff.failures > 0 || self.served) && self.deletion.is_none();
+        matches!(self.stage, NodeStage::Failed { .. }) || (replaces && !self.stage.is_ready())
+    }
+
     /// True if a look by id is to follow any listing that says `listed` of its workload.
     pub fn asks_look(&self, listed: &WorkloadState) -> bool {
         match (listed, self.idle_before()) {

@@ -240,6 +240,9 @@ pub(crate) enum RunVerb {
     /// Say who may call the driver over the network.
     #[command(subcommand)]
     Token(TokenVerb),
+    /// Confirm the backend of a provider after its configuration changed.
+    #[command(subcommand)]
+    Provider(super::provider::ProviderVerb),
     /// Print the journaled events.
     Events {
         #[command(flatten)]

@@ -65,6 +65,7 @@ pub(crate) async fn run(context: &Context, how: &Screen) -> Outcome {
     if let Some(link) = context.attached().await? {
         return shown(link, ground, options(false), record).await;
     }
+    super::provider::check(context).await?;
     let driver = own_driver(context, how, read_only)?;
     let handle = driver.handle();
     let link = Link::Embedded(handle.clone());
@@ -101,6 +102,7 @@ async fn in_lines(context: &Context, how: &Screen, read_only: bool) -> Outcome {
     if let Some(link) = context.attached().await? {
         return lines(context, &link, read_only).await;
     }
+    super::provider::check(context).await?;
     let driver = own_driver(context, how, read_only)?;
     let handle = driver.handle();
     let link = Link::Embedded(handle.clone());

@@ -83,6 +83,7 @@ pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome
 /// Carries out `edit` under a plan that was shown before.
 pub(crate) async fn confirmed(way: &Way<'_>, edit: Edit, hash: PlanHash) -> Outcome {
     way.context.bring_up()?;
+    super::provider::check(way.context).await?;
     let done = plan::is_done(way.context, &edit, hash);
     if way.patience.wait(&way.context.first_look("a plan"), done).await?? {
         out::note("already succeeded: this plan was carried out before; nothing was changed");

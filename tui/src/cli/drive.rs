@@ -38,6 +38,7 @@ pub(crate) async fn run(
         .map_err(|error| Failure::internal("NOTIFY_SOCKET cannot be used", &error))?;
     // Before the run is taken: a listener that is refused leaves no trace.
     let listen = listen(context, listening)?;
+    super::provider::check(context).await?;
     let mut options = context.options(Begin::Driving, pace);
     options.follow = Some(context.followed());
     let mut driver = start(options).map_err(Failure::from)?;

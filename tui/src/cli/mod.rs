@@ -52,6 +52,7 @@ mod plan;
 mod plan_text;
 mod power;
 mod progress;
+mod provider;
 mod recovery;
 mod recovery_args;
 mod release;

@@ -39,6 +39,10 @@ fn unseen(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
 
 /// Plans `edit` without changing anything: by the driver that runs, or on a look of our own.
 pub(crate) async fn dry_run(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
+    // Without a driver, the plan below makes this check.
+    if context.is_driven()? {
+        super::provider::check(context).await?;
+    }
     if let Some(answer) = context.asked(async |link| link.plan(edit.clone()).await).await? {
         return Ok(context.place.plan(answer?));
     }

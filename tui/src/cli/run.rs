@@ -23,7 +23,7 @@ use super::{
     global::Global,
     init, journal, logs, man, names, next, node, out, ownership, plan,
     power::{self, Ask},
-    recovery,
+    provider, recovery,
     recovery_args::RecoveryCommand,
     release, runs, scale, status, style, token, up, update, validate,
     values::{LogFormat, Screen, UpdateWhat},
@@ -173,6 +173,7 @@ fn file_of(verb: &RunVerb) -> &Path {
         | RunVerb::Driver { file, .. }
         | RunVerb::Console { file, .. } => &file.file,
         RunVerb::Token(verb) => verb.file(),
+        RunVerb::Provider(verb) => verb.file(),
         RunVerb::Ownership(verb) => verb.file(),
         RunVerb::Explain { file, .. }
         | RunVerb::Logs { file, .. }
@@ -211,6 +212,7 @@ const fn here_alone(verb: &RunVerb) -> Option<&'static str> {
         RunVerb::Doctor { .. } => Some("doctor"),
         RunVerb::Logs { .. } => Some("logs"),
         RunVerb::Token(_) => Some("token"),
+        RunVerb::Provider(_) => Some("provider"),
         RunVerb::Ownership(_) => Some("ownership"),
         RunVerb::Recovery { verb: None | Some(RecoveryCommand::Show { .. }), .. } => {
             Some("recovery")
@@ -295,6 +297,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
         RunVerb::Rollback(of) => updated(UpdateWhat::ROLLBACK, of).await,
         RunVerb::Watch { file } => watch::run(&look(&file.file)?).await,
         RunVerb::Wait { file, what, timeout: by } => wait::run(&look(&file.file)?, &what, by).await,
+        RunVerb::Provider(verb) => provider::run(&context(verb.file())?, &verb).await,
         RunVerb::Token(verb) => token::run(&look(verb.file())?, &verb),
         RunVerb::Events { file, after, limit, follow } => {
             events::run(&look(&file.file)?, after, limit, follow).await

@@ -3,6 +3,7 @@
 //! Marked as tests throughout, so that helpers may unwrap as the tests themselves may.
 #![cfg(test)]
 
+mod backend;
 mod census;
 mod console_far;
 mod console_fixture;

@@ -40,6 +40,8 @@ const LOOK: Duration = Duration::from_secs(25);
 #[derive(Debug)]
 pub(super) struct Ground {
     pub(super) engine: Engine,
+    /// The id that the engine last reported, unless it is Podman.
+    pub(super) last_engine_id: Mutex<String>,
     pub(super) options: Options,
     /// The provider's own name, which everything that it makes carries.
     pub(super) name: String,
@@ -97,6 +99,7 @@ impl Ground {
         Self {
             log_limit: LogLimit::new(options.log_max_bytes),
             engine,
+            last_engine_id: Mutex::default(),
             options,
             name,
             place,

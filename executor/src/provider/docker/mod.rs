@@ -6,6 +6,7 @@
 //! whole outputs. `engine` speaks to the engine that `host` names, `problem` says what a failure means, and `warnings`
 //! finds conditions that the user should see.
 
+mod backend;
 mod batch;
 mod blueprint;
 mod body;

@@ -75,6 +75,10 @@ impl Provider for DockerProvider {
         &self.capabilities
     }
 
+    fn backend(&self) -> Option<&dyn crate::seam::Backend> {
+        Some(self.ground.as_ref())
+    }
+
     fn image<'a>(&'a self, ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
         let answer = self.ground.images.answer(&self.ground.engine, ask);
         Box::pin(async move { answer.await.map_err(|problem| problem.failure()) })

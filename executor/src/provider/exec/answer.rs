@@ -2,13 +2,15 @@
 //!
 //! Anything else, be it an empty string, `[]`, HTML or half a document, is doubt: an effect may have happened,
 //! and an observation shows nothing.
+//!
+//! Only free text (`message`, `tail`) is redacted. Ids, slots, handles and keys are data and stay as they are.
 
 use reconciler_core::{
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookSight, HookState, Listing, Look,
         OwnedLease, Site, WorkloadState,
     },
-    id::Fence,
+    id::{Fence, Uuid},
     limits,
     observed::{Endpoint, Handle, LeaseFacts, LeaseId},
     redact::Redacted,
@@ -20,7 +22,7 @@ use super::{
     fields::{FieldError, Fields},
     program::Program,
 };
-use crate::{seam::Leased, secret::Needles};
+use crate::seam::{Leased, Stopped};
 
 /// Pause after a rate limit that names none.
 const RETRY_AFTER_DEFAULT_MS: u64 = 10_000;
@@ -37,44 +39,33 @@ pub(super) enum Answer {
 }
 
 impl Answer {
-    /// Reads the one document that an answer is.
-    pub(super) fn read(bytes: &[u8], program: &Program) -> Result<Self, String> {
+    /// Reads the one document that an answer is, and its `backend_id`.
+    pub(super) fn read(bytes: &[u8], program: &Program) -> Result<(Self, Option<String>), String> {
         if bytes.iter().all(u8::is_ascii_whitespace) {
             return Err("it answered nothing".to_owned());
         }
         let value: Value = serde_json::from_slice(bytes)
             .map_err(|error| format!("its answer is not one JSON document: {error}"))?;
-        let value = without_secrets(value, &program.secrets().needles());
-        let said = || -> Result<Self, FieldError> {
+        let said = || -> Result<_, FieldError> {
             let top = Fields::of(&value, "answer")?;
-            match (top.object("ok")?, top.object("error")?) {
-                (Some(_), None) => Ok(Self::Ok(top.need("ok")?.clone())),
-                (None, Some(error)) => Ok(Self::Error(failure(&error, program)?)),
+            let (answer, body) = match (top.object("ok")?, top.object("error")?) {
+                (Some(ok), None) => (Self::Ok(top.need("ok")?.clone()), ok),
+                (None, Some(error)) => (Self::Error(failure(&error, program)?), error),
                 (None, None) | (Some(_), Some(_)) => {
-                    Err(top.wrong("ok", "there if `error` is not, and only then"))
+                    return Err(top.wrong("ok", "there if `error` is not, and only then"));
                 }
-            }
+            };
+            let holder = [&body, &top].into_iter().find(|at| at.find("backend_id").is_some());
+            let backend_id = holder.map(|at| need_text(at, "backend_id")).transpose()?;
+            Ok((answer, backend_id.map(str::to_owned)))
         };
-        said().map_err(|error| format!("its answer is not understood: {error}"))
+        said().map_err(|error| not_understood(&error, program))
     }
 }
 
-/// What a program answers is kept, ids and handles included, so no secret of a node may stand anywhere in it.
-fn without_secrets(value: Value, needles: &Needles) -> Value {
-    if needles.is_empty() {
-        return value;
-    }
-    match value {
-        Value::String(text) => Value::String(needles.cleaned(&text)),
-        Value::Array(items) => {
-            items.into_iter().map(|item| without_secrets(item, needles)).collect()
-        }
-        Value::Object(members) => members
-            .into_iter()
-            .map(|(name, member)| (needles.cleaned(&name), without_secrets(member, needles)))
-            .collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => value,
-    }
+/// The message for a malformed answer. It may quote a key that the program chose, so it is redacted.
+pub(super) fn not_understood(error: &FieldError, program: &Program) -> String {
+    program.scrubbed(&format!("its answer is not understood: {error}"))
 }
 
 fn failure(error: &Fields<'_>, program: &Program) -> Result<EffectFailure, FieldError> {
@@ -124,6 +115,12 @@ pub(super) fn started(ok: &Value) -> Result<Handle, FieldError> {
     }
 }
 
+/// The answer of `cancel-bootstrap`.
+pub(super) fn stopped(ok: &Value) -> Result<Stopped, FieldError> {
+    let killed = Fields::of(ok, "ok")?.flag("killed")?.unwrap_or(false);
+    Ok(if killed { Stopped::Killed } else { Stopped::Gracefully })
+}
+
 /// The answer of `inspect`; `known` is what we knew of the lease.
 pub(super) fn inspected(
     ok: &Value,
@@ -144,7 +141,7 @@ pub(super) fn inspected(
 }
 
 /// The answer of `list-owned`.
-pub(super) fn listed(ok: &Value, program: &Program) -> Result<Listing, FieldError> {
+pub(super) fn listed(ok: &Value, run: Uuid, program: &Program) -> Result<Listing, FieldError> {
     let ok = Fields::of(ok, "ok")?;
     let complete = ok.flag("complete")?.unwrap_or(false);
     let entries = ok.read("owned", "a list", Value::as_array)?;
@@ -152,6 +149,11 @@ pub(super) fn listed(ok: &Value, program: &Program) -> Result<Listing, FieldErro
     let mut owned = Vec::with_capacity(entries.len());
     let mut garbled = None;
     for (at, entry) in entries.iter().enumerate() {
+        // A program may list a whole account. What it marks as another run's is not ours.
+        let of_run = entry.get("run").and_then(Value::as_str).and_then(|text| text.parse().ok());
+        if of_run.is_some_and(|of_run: Uuid| of_run != run) {
+            continue;
+        }
         match owned_lease(entry, &format!("ok.owned[{at}]"), program) {
             Ok(lease) => owned.push(lease),
             Err(error) => garbled = garbled.or(Some(error)),
@@ -159,7 +161,8 @@ pub(super) fn listed(ok: &Value, program: &Program) -> Result<Listing, FieldErro
     }
     Ok(match garbled {
         Some(error) => {
-            Listing::Partial(owned, Redacted::new(&format!("an entry is not understood: {error}")))
+            let why = program.scrubbed(&format!("an entry is not understood: {error}"));
+            Listing::Partial(owned, Redacted::new(&why))
         }
         None if complete => Listing::Complete(owned),
         None => {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{
+    backend::Identity,
     fence::FenceFile,
     options::{self, Options},
     plugin::ExecProvider,
@@ -52,8 +53,9 @@ impl ProviderFactory for ExecFactory {
             std::path::absolute(&place.base_dir).unwrap_or_else(|_| place.base_dir.clone());
         let argv = options.program.resolved(&base_dir);
         let program = Program::new(argv, base_dir, &options.env, place.secrets.clone());
+        let identity = Identity::new(options.program.words());
         let capabilities = capabilities(&options);
-        let provider = ExecProvider::new(program, fences, capabilities, options.timeout);
+        let provider = ExecProvider::new(program, identity, fences, capabilities, options.timeout);
         Ok(Arc::new(provider.with_agent(options.agent)))
     }
 }

@@ -1,6 +1,8 @@
 //! The `exec` provider: a program of the user's own, called once per request with JSON on stdin and stdout.
 
 mod answer;
+mod backend;
+mod call;
 mod factory;
 mod fence;
 mod fields;

@@ -1,6 +1,11 @@
 //! The options of an exec provider: read once, every problem told at once.
 
-use std::{collections::BTreeSet, ffi::OsString, path::Path, time::Duration};
+use std::{
+    collections::BTreeSet,
+    ffi::OsString,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use reconciler_core::redact::is_secret_key;
 use serde_json::Value;
@@ -75,6 +80,20 @@ impl Default for Options {
 }
 
 impl Argv {
+    /// The words as written, with one spelling for a relative path.
+    pub(super) fn words(&self) -> Vec<String> {
+        let mut words = match self {
+            Self::Path(path) if !path.contains('/') => vec![format!("./{path}")],
+            Self::Path(path) => vec![path.clone()],
+            Self::List(words) => words.clone(),
+        };
+        if let Some(program) = words.first_mut().filter(|program| program.contains('/')) {
+            let path: PathBuf = Path::new(".").join(&*program).components().collect();
+            *program = path.display().to_string();
+        }
+        words
+    }
+
     /// The words to run, a relative path starting at `base`.
     pub(super) fn resolved(&self, base: &Path) -> Vec<OsString> {
         match self {

@@ -1,15 +1,9 @@
 //! Each call of the seam as one call of the program, and its answer as an outcome.
-//!
-//! It upholds: an effect's failure is definite only where the program says so, or never ran (C2); an observation
-//! that is not wholly understood shows nothing (C1); a stale fence is refused before the program runs (D11).
 
-use std::{
-    fmt::Display,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use reconciler_core::{
-    desired::{BootSpec, JoinMode},
+    desired::JoinMode,
     effect::{
         Certainty, EffectFailure, FailureClass, HookRun, Listing, Look, MadeOf, NodeRequest,
         WorkloadState,
@@ -21,35 +15,36 @@ use reconciler_core::{
 use serde_json::Value;
 
 use super::{
-    answer::{self, Answer},
+    answer,
+    backend::Identity,
+    call::failed,
     fence::FenceFile,
-    fields::FieldError,
-    program::{CallError, Program},
-    request::{Call, Handed, HookCall, Request, spec_value},
+    program::Program,
+    request::{Call, HookCall, Request, spec_value},
     wrap::by_agent,
     young::Young,
 };
 use crate::{
     provider::template::{TemplateError, Values, filled},
     seam::{
-        Capabilities, EffectContext, Exit, Leased, Provider, SessionObservation, SessionSink,
-        StartRequest, Work,
+        Backend, Capabilities, EffectContext, Exit, Leased, Provider, SessionObservation,
+        SessionSink, StartRequest, Stopped, Work,
     },
-    secret::Missing,
 };
 
 /// Longest answer about one node.
-const ANSWER_MAX: usize = 1024 * 1024;
+pub(super) const ANSWER_MAX: usize = 1024 * 1024;
 /// Longest listing: a hundred thousand entries.
 const LISTING_MAX: usize = 32 * 1024 * 1024;
 
 /// A provider that is a program of the user's own.
 #[derive(Debug)]
 pub(super) struct ExecProvider {
-    program: Program,
-    fences: FenceFile,
+    pub(super) program: Program,
+    pub(super) identity: Identity,
+    pub(super) fences: FenceFile,
     capabilities: Capabilities,
-    timeout: Duration,
+    pub(super) timeout: Duration,
     young: Young,
     /// Where its nodes have the agent.
     agent: Option<String>,
@@ -59,107 +54,28 @@ impl ExecProvider {
     /// Makes one; `timeout` bounds each call.
     pub(super) fn new(
         program: Program,
+        identity: Identity,
         fences: FenceFile,
         capabilities: Capabilities,
         timeout: Duration,
     ) -> Self {
         let young = Young::new(capabilities.visibility);
-        Self { program, fences, capabilities, timeout, young, agent: None }
+        Self { program, identity, fences, capabilities, timeout, young, agent: None }
     }
 
     /// The same whose nodes have the agent at `agent`.
     pub(super) fn with_agent(self, agent: Option<String>) -> Self {
         Self { agent, ..self }
     }
-
-    /// Performs an effect; `extra` is the time that the call itself is told to take.
-    async fn effect<T>(
-        &self,
-        ctx: &EffectContext,
-        request: Request<'_>,
-        extra: Duration,
-        read: impl FnOnce(&Value) -> Result<T, FieldError>,
-    ) -> Result<T, EffectFailure> {
-        let _entered = self
-            .fences
-            .enter(ctx.fence, ctx.deadline)
-            .await
-            .map_err(|error| failed(Certainty::Definite, error.class(), &error))?;
-        let left = ctx.deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
-            let why = "its time was up before it was begun";
-            return Err(failed(Certainty::Definite, FailureClass::TimedOut, &why));
-        }
-        let limit = self.timeout.saturating_add(extra).min(left);
-        match self.ask(&request, limit, ANSWER_MAX).await {
-            Ok(Answer::Ok(ok)) => read(&ok).map_err(|error| {
-                let why = format!("its answer is not understood: {error}");
-                failed(Certainty::Ambiguous, FailureClass::Unavailable, &why)
-            }),
-            Ok(Answer::Error(failure)) => Err(failure),
-            Err(error) => Err(error.into_failure(request.call)),
-        }
-    }
-
-    /// Asks what changes nothing; any failure is the reason why nothing was seen.
-    async fn observe<T>(
-        &self,
-        request: Request<'_>,
-        most: usize,
-        read: impl FnOnce(&Value) -> Result<T, FieldError>,
-    ) -> Result<T, Redacted> {
-        match self.ask(&request, self.timeout, most).await {
-            Ok(Answer::Ok(ok)) => read(&ok)
-                .map_err(|error| Redacted::new(&format!("its answer is not understood: {error}"))),
-            Ok(Answer::Error(failure)) => Err(failure.message),
-            Err(error) => Err(Redacted::new(&error.to_string())),
-        }
-    }
-
-    /// What the program gets of a node's secrets; it was read once before, so a file is not waited for here.
-    fn secrets(&self, boot: &BootSpec) -> Result<Handed, EffectFailure> {
-        let missing = |missing: Vec<Missing>| {
-            failed(Certainty::Definite, FailureClass::Auth, &Missing::told(&missing))
-        };
-        self.program.secrets().resolve(boot).map(Handed).map_err(missing)
-    }
-
-    async fn ask(
-        &self,
-        request: &Request<'_>,
-        limit: Duration,
-        most: usize,
-    ) -> Result<Answer, CallError> {
-        let broken = |why: String| CallError::Broken { class: FailureClass::Unavailable, why };
-        let mut bytes = serde_json::to_vec(request)
-            .map_err(|error| broken(format!("the request cannot be written: {error}")))?;
-        bytes.push(b'\n');
-        let answer = self.program.call(&bytes, limit, most).await?;
-        Answer::read(&answer, &self.program).map_err(broken)
-    }
-}
-
-impl CallError {
-    /// A question that could not be asked is doubt: a node must not fail for it.
-    fn into_failure(self, call: Call) -> EffectFailure {
-        let (certainty, class) = match &self {
-            Self::NotRun { .. } if call == Call::LookupEndpoint => {
-                (Certainty::Ambiguous, FailureClass::Unavailable)
-            }
-            Self::NotRun { class, .. } => (Certainty::Definite, *class),
-            Self::Broken { class, .. } => (Certainty::Ambiguous, *class),
-        };
-        failed(certainty, class, &self)
-    }
-}
-
-fn failed(certainty: Certainty, class: FailureClass, why: &dyn Display) -> EffectFailure {
-    EffectFailure { certainty, class, message: Redacted::new(&why.to_string()) }
 }
 
 impl Provider for ExecProvider {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn backend(&self) -> Option<&dyn Backend> {
+        Some(self)
     }
 
     fn create_lease<'a>(
@@ -201,7 +117,7 @@ impl Provider for ExecProvider {
     fn list_owned(&self, run: Uuid) -> Work<'_, Listing> {
         Box::pin(async move {
             let call = Request::of_run(Call::ListOwned, run);
-            let read = |ok: &Value| answer::listed(ok, &self.program);
+            let read = |ok: &Value| answer::listed(ok, run, &self.program);
             self.observe(call, LISTING_MAX, read).await.unwrap_or_else(Listing::Unknown)
         })
     }
@@ -237,7 +153,7 @@ impl Provider for ExecProvider {
             if result.is_ok() {
                 self.young.forget(ctx.attempt.uuid);
             }
-            absent_is_done(result)
+            absent_is_done(result, ())
         })
     }
 
@@ -297,6 +213,16 @@ impl Provider for ExecProvider {
         workload: &'a Handle,
         grace: Duration,
     ) -> Work<'a, Result<(), EffectFailure>> {
+        Box::pin(async move { self.stop_workload(ctx, lease, workload, grace).await.map(drop) })
+    }
+
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a Handle,
+        grace: Duration,
+    ) -> Work<'a, Result<Stopped, EffectFailure>> {
         Box::pin(async move {
             let call = Request {
                 lease: Some(lease),
@@ -304,7 +230,10 @@ impl Provider for ExecProvider {
                 grace_ms: u64::try_from(grace.as_millis()).ok(),
                 ..Request::effect(Call::CancelBootstrap, ctx)
             };
-            absent_is_done(self.effect(ctx, call, grace, |_| Ok(())).await)
+            absent_is_done(
+                self.effect(ctx, call, grace, answer::stopped).await,
+                Stopped::Gracefully,
+            )
         })
     }
 
@@ -331,7 +260,7 @@ impl Provider for ExecProvider {
                 workload: Some(workload),
                 ..Request::effect(Call::CompleteBootstrap, ctx)
             };
-            absent_is_done(self.effect(ctx, call, Duration::ZERO, |_| Ok(())).await)
+            absent_is_done(self.effect(ctx, call, Duration::ZERO, |_| Ok(())).await, ())
         })
     }
 
@@ -380,13 +309,13 @@ const fn shows_no_workload(look: &Look) -> bool {
 }
 
 /// Ending what is not there succeeds, if the program is sure that it is not there (R69).
-fn absent_is_done(result: Result<(), EffectFailure>) -> Result<(), EffectFailure> {
+fn absent_is_done<T>(result: Result<T, EffectFailure>, done: T) -> Result<T, EffectFailure> {
     match result {
         Err(EffectFailure {
             certainty: Certainty::Definite,
             class: FailureClass::NotFound,
             ..
-        }) => Ok(()),
+        }) => Ok(done),
         other => other,
     }
 }

@@ -153,7 +153,7 @@ pub(super) fn spec_value(spec: &NodeSpec) -> Value {
     let verify: Vec<Value> = verify
         .map(|command| json!({ "argv": command.argv, "timeout_ms": command.timeout.get() }))
         .collect();
-    json!({
+    let mut value = json!({
         "role": spec.role,
         "shape": {
             "image": spec.shape.image,
@@ -170,5 +170,19 @@ pub(super) fn spec_value(spec: &NodeSpec) -> Value {
             "ports": spec.boot.ports,
             "verify": verify,
         },
-    })
+    });
+    // A setting at its default is left out, so the request is what older programs know.
+    let settings = spec.settings();
+    let optional = [
+        ("stop_signal", settings.stop_signal.map(|signal| json!(signal.to_string()))),
+        ("stop_target", settings.stop_target.map(|target| json!(target.as_str()))),
+        ("stdin", settings.open_stdin.then(|| json!("open"))),
+        ("user", settings.user.map(Value::String)),
+    ];
+    for (key, setting) in optional {
+        if let Some(setting) = setting {
+            value["boot"][key] = setting;
+        }
+    }
+    value
 }

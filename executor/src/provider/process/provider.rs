@@ -118,6 +118,10 @@ impl Provider for ProcessProvider {
         &self.capabilities
     }
 
+    fn recognizes(&self, lease: &LeaseFacts) -> bool {
+        super::files::parse_lease_name(lease.id.as_str()).is_some()
+    }
+
     fn create_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,

@@ -73,6 +73,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("mouse", See(Look::Mouse)),
     plain("overview", See(Look::Overview)),
     shell("ownership"),
+    shell("provider"),
     with("pass", "N", Some(See(Look::Pane(Pane::Passes)))),
     plain("passes", See(Look::Pane(Pane::Passes))),
     plain("pause", See(Look::Pause)),

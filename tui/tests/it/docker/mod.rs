@@ -16,6 +16,7 @@ mod images;
 mod interval;
 mod left;
 mod life;
+mod moved;
 mod output;
 mod own;
 mod preflight;

@@ -82,7 +82,11 @@ impl Engine {
         decode::inspection(self.get(format!("/containers/{}/json", escaped(id)), limit).await?)
     }
 
-    async fn get(&self, path: String, limit: Instant) -> Result<serde_json::Value, EngineError> {
+    pub(super) async fn get(
+        &self,
+        path: String,
+        limit: Instant,
+    ) -> Result<serde_json::Value, EngineError> {
         self.with_session(limit, |session| async move { session.transport.get(&path).await }).await
     }
 

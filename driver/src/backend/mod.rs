@@ -1,0 +1,14 @@
+//! Ties each provider to the backend on which its leases were made.
+//!
+//! A provider can be pointed elsewhere by its options, by `DOCKER_HOST` or by its credentials. The other backend then
+//! answers "not found" for nodes that still run. Believing that would forget them and make them a second time.
+
+mod binding;
+mod commands;
+mod guard;
+mod guarded;
+mod record;
+mod set;
+
+pub use commands::ConfirmedBackend;
+pub(crate) use set::{Backends, check_declared};

@@ -1,0 +1,190 @@
+//! The guards of all providers of a run, and the refusals that follow from them.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use executor::seam::Provider;
+use futures_util::future::join_all;
+use reconciler_core::{
+    id::ProviderName,
+    observed::{ClusterState, NodeRecord},
+};
+
+use super::{
+    binding::Held,
+    guard::{Guard, leases},
+    guarded::Guarded,
+};
+use crate::{
+    refusing::refuse,
+    start::Options,
+    view::{Refusal, RefusalKind},
+};
+
+/// A request waits this long at most for the backends to identify themselves.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The backends of a run's providers.
+#[derive(Clone, Default)]
+pub(crate) struct Backends {
+    /// The providers that can point elsewhere.
+    guards: BTreeMap<ProviderName, Arc<Guard>>,
+    /// The generations of all other providers.
+    fixed: BTreeMap<ProviderName, u64>,
+    /// True if a reload was refused and is due again once the backends match.
+    refused_reload: Arc<AtomicBool>,
+}
+
+impl Backends {
+    /// Wraps each of `providers` that needs a guard. Unless `may_write`, no file is changed.
+    pub(crate) fn guard(
+        options: &Options,
+        providers: &mut BTreeMap<ProviderName, Arc<dyn Provider>>,
+        records: &[NodeRecord],
+        may_write: bool,
+    ) -> Self {
+        let mut backends = Self::default();
+        for (name, provider) in providers {
+            let guard = guard_of(options, (name.clone(), Arc::clone(provider)), records, may_write);
+            if provider.backend().is_some() || guard.check().is_err() {
+                let guard = Arc::new(guard);
+                *provider = Arc::new(Guarded(Arc::clone(&guard)));
+                backends.guards.insert(name.clone(), guard);
+            } else if guard.binding().record.is_some() {
+                // The name belonged to another kind, whose record must not speak for new leases.
+                let record = guard.bind().unwrap_or_else(|_| guard.binding().wanted_record());
+                backends.fixed.insert(name.clone(), record.generation);
+            }
+        }
+        backends
+    }
+
+    /// Tells the guard of `provider` which leases remain.
+    pub(crate) fn sync(&self, provider: &ProviderName, cluster: &ClusterState) {
+        if let Some(guard) = self.guards.get(provider) {
+            let records = cluster.groups().flat_map(|(_, group)| group.records());
+            guard.binding().set_held(held(provider, records.map(AsRef::as_ref)));
+        }
+    }
+
+    fn sync_all(&self, cluster: &ClusterState) {
+        self.guards.keys().for_each(|provider| self.sync(provider, cluster));
+    }
+
+    /// Refuses a change while a provider with leases points elsewhere, as far as that was last seen.
+    pub(crate) fn check(&self, cluster: &ClusterState) -> Result<(), Refusal> {
+        self.sync_all(cluster);
+        self.refusal().map_or(Ok(()), Err)
+    }
+
+    /// The same for a reload, which [`reload_is_due`](Self::reload_is_due) then asks for again.
+    pub(crate) fn check_reload(&self, cluster: &ClusterState) -> Result<(), Refusal> {
+        self.check(cluster).map_err(|refusal| {
+            self.refused_reload.store(true, Ordering::Relaxed);
+            let hint = refusal.hint.as_deref().unwrap_or_default();
+            Refusal { message: format!("{} with `{hint}`", refusal.message), ..refusal }
+        })
+    }
+
+    /// The end of the message for a reload in which these providers changed. Empty unless one of them has leases.
+    pub(crate) fn reload_hint<'a>(
+        &self,
+        mut changed: impl Iterator<Item = &'a ProviderName>,
+        cluster: &ClusterState,
+    ) -> String {
+        self.sync_all(cluster);
+        let name = changed.find(|name| self.in_use().any(|guard| guard.name == **name));
+        name.map_or_else(String::new, |name| {
+            format!(
+                ". Provider `{name}` has leases and must keep its backend. If the change only names that backend \
+                 differently, run `levelhead provider confirm {name}`"
+            )
+        })
+    }
+
+    /// True once after a refused reload, as soon as the backends match again.
+    pub(crate) fn reload_is_due(&self) -> bool {
+        let refused = &self.refused_reload;
+        refused.load(Ordering::Relaxed)
+            && self.refusal().is_none()
+            && refused.swap(false, Ordering::Relaxed)
+    }
+
+    pub(super) fn refusal(&self) -> Option<Refusal> {
+        self.guards.values().find_map(|guard| guard.refusal(&guard.check().err()?))
+    }
+
+    /// Drops the guards whose options still select the backend of their leases.
+    pub(super) fn keep_changed(&mut self) {
+        self.guards.retain(|_, guard| guard.check().is_err());
+    }
+
+    /// True if a provider has leases on a backend that can be asked for its id.
+    pub(crate) fn can_refresh(&self, cluster: &ClusterState) -> bool {
+        self.sync_all(cluster);
+        self.in_use().any(|guard| guard.has_id())
+    }
+
+    /// Finds out where the providers with leases point now. A slow one keeps its last state.
+    pub(crate) async fn refresh(&self) {
+        let now = Instant::now();
+        let all = join_all(self.in_use().map(|guard| guard.refresh(now)));
+        let _slow = tokio::time::timeout(REFRESH_TIMEOUT, all).await;
+    }
+
+    fn in_use(&self) -> impl Iterator<Item = &Arc<Guard>> {
+        self.guards.values().filter(|guard| !guard.binding().held().is_empty())
+    }
+
+    /// The provider generation and backend id, for the plan hash. Empty for a first generation without an id.
+    pub(crate) fn digest_text(&self, provider: &ProviderName) -> String {
+        let record = self.guards.get(provider).map(|guard| guard.binding().wanted_record());
+        let fixed = (self.fixed.get(provider).copied().unwrap_or(1), None);
+        match record.map_or(fixed, |record| (record.generation, record.backend.id)) {
+            (1, None) => String::new(),
+            (generation, None) => format!(" generation={generation}"),
+            (generation, Some(id)) => format!(" generation={generation} backend={id}"),
+        }
+    }
+}
+
+pub(super) fn guard_of(
+    options: &Options,
+    provider: (ProviderName, Arc<dyn Provider>),
+    records: &[NodeRecord],
+    may_write: bool,
+) -> Guard {
+    let file = options.paths.dir().join("backends").join(format!("{}.json", provider.0));
+    let held = held(&provider.0, records.iter());
+    Guard::new(provider, options.uuid, file, held, may_write)
+}
+
+fn held<'a>(provider: &ProviderName, records: impl Iterator<Item = &'a NodeRecord>) -> Vec<Held> {
+    let attempts = records.flat_map(NodeRecord::attempts);
+    let owning = attempts.filter(|one| one.spec.provider == *provider && one.may_own());
+    let held = |one: &NodeRecord| Held {
+        slot: one.slot.clone(),
+        attempt: one.attempt,
+        lease: one.stage.lease().cloned(),
+    };
+    owning.map(held).collect()
+}
+
+/// Refuses a file in which a provider with leases was removed or renamed.
+pub(crate) fn check_declared(options: &Options, records: &[NodeRecord]) -> Result<(), Refusal> {
+    let owning = records.iter().flat_map(NodeRecord::attempts).filter(|one| one.may_own());
+    let mut providers = owning.map(|one| &one.spec.provider);
+    let Some(name) = providers.find(|name| !options.providers.contains_key(*name)) else {
+        return Ok(());
+    };
+    let leases = leases(held(name, records.iter()).len());
+    let message = format!("provider `{name}` is not declared, but it still has {leases}");
+    let hint = Some(format!("keep [provider.{name}] in the file until its nodes are gone"));
+    Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+}

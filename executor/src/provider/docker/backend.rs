@@ -1,0 +1,61 @@
+//! Identifies a Docker Engine, so that another engine's "no such container" is not believed.
+
+use reconciler_core::{effect::EffectFailure, id::Uuid};
+
+use super::{
+    ground::Ground,
+    problem::{EngineError, Problem},
+};
+use crate::{
+    provider::lock::locked,
+    seam::{Backend, Work},
+};
+
+impl Backend for Ground {
+    fn address(&self) -> String {
+        self.options.host.clone().unwrap_or_default()
+    }
+
+    fn description(&self) -> String {
+        format!("the Docker Engine at {}", self.engine.host)
+    }
+
+    fn always_has_id(&self) -> bool {
+        true
+    }
+
+    fn id(&self, _run: Uuid) -> Work<'_, Result<Option<String>, EffectFailure>> {
+        Box::pin(async move {
+            match self.engine_id().await {
+                Ok(id) => Ok(Some(id)),
+                // A socket proxy may hide `/info`. The address is then all that identifies the engine.
+                Err(EngineError::Refused { status: 401..=405, .. }) => {
+                    Ok(Some(self.engine.host.to_string()))
+                }
+                Err(error) => Err(Problem::from(error).failure()),
+            }
+        })
+    }
+}
+
+impl Ground {
+    /// The engine's id with its data directory: before Docker 23, all daemons of one machine share an id.
+    async fn engine_id(&self) -> Result<String, EngineError> {
+        let info = self.engine.get("/info".to_owned(), Self::soon()).await?;
+        let field = |name: &str| info[name].as_str().unwrap_or_default();
+        let (id, root) = (field("ID"), field("DockerRootDir"));
+        let is_known = *locked(&self.last_engine_id) == id;
+        // Podman makes up a new id for every response.
+        if id.is_empty() || (!is_known && self.is_podman().await?) {
+            return Ok(format!("{} {root}", field("Name")));
+        }
+        id.clone_into(&mut locked(&self.last_engine_id));
+        Ok(format!("{id} {root}"))
+    }
+
+    async fn is_podman(&self) -> Result<bool, EngineError> {
+        let version = self.engine.get("/version".to_owned(), Self::soon()).await?;
+        let mut components = version["Components"].as_array().into_iter().flatten();
+        Ok(components.any(|one| one["Name"].as_str().is_some_and(|name| name.contains("Podman"))))
+    }
+}
