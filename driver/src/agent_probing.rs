@@ -20,8 +20,8 @@ impl Loop {
         let Place { slot, attempt, kind } = place;
         let record = self.state.cluster.record(&slot);
         let Some(record) = record.and_then(|record| record.of_attempt(attempt)) else { return };
-        let probe = record.probes().find(|(known, ..)| *known == kind);
-        let Some(((_, probe, _), session)) = probe.zip(record.stage.session()) else { return };
+        let probe = record.policy.probes.of(kind);
+        let Some((probe, session)) = probe.zip(record.stage.session()) else { return };
         let probe = Arc::clone(probe);
         let time = Duration::from_millis(probe.timeout.get());
         let until = Instant::now() + time + ANSWER_MARGIN;

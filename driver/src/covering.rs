@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use checkpoint::{
-    event::Subject,
     operation::{OperationWrite, Outcome},
     store::Commit,
 };
@@ -19,7 +18,8 @@ use reconciler_core::{
 };
 
 use crate::{
-    operations::{Handover, Health, Open},
+    operations::{Handover, Open},
+    rollback::{Health, StepLog},
     state::State,
     view::Edit,
 };
@@ -93,6 +93,7 @@ impl State {
                         // A group that goes altogether takes with it what nobody can read of it.
                         self.break_all_off(&group, commit);
                     }
+                    self.lift_health_hold(&group, commit.at);
                     let way_back = Compensation::of(&group, old, &self.cluster);
                     let writes = &mut commit.operations;
                     self.open_operation(&group, plan.hash, Some(way_back), writes);
@@ -127,6 +128,8 @@ impl State {
             compensation: compensation.clone(),
             restored: None,
             health: Health::default(),
+            unhealthy: BTreeSet::new(),
+            steps: StepLog::default(),
             handover: Handover::default(),
         };
         if let Some(older) = self.operations.open(group, open) {
@@ -139,7 +142,7 @@ impl State {
 
     /// Closes the operations of those of `groups` that are as they should be.
     ///
-    /// One that was taken back is over only when what serves again was looked at.
+    /// A rollback is closed only after the restored nodes have passed their checks.
     pub(crate) fn close_operations(
         &mut self,
         groups: &BTreeSet<GroupId>,
@@ -148,27 +151,19 @@ impl State {
     ) {
         for group in groups {
             let Some(open) = self.operations.get(group) else { continue };
-            let (id, back) = (open.id, open.goes_back());
+            let id = open.id;
+            if open.goes_back() {
+                self.finish_rollback(group, now, commit);
+                continue;
+            }
             let (seen, wanted) = (self.cluster.group(group), self.shape.group(group));
             let converged = group_converged(seen.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
                 && !self.cluster.is_on_trial(group);
-            let outcome = match (converged, back) {
-                (true, false) => Outcome::Succeeded,
-                (true, true) if self.is_restored(group) => Outcome::Compensated,
-                (true, true) => continue,
-                (false, _) => {
-                    self.forget_health(group);
-                    continue;
-                }
-            };
-            self.operations.close(group);
-            if back {
-                commit.operations.push(OperationWrite::Restored { id, proven: true });
-                let text = format!("operation {id} is taken back, and what served before serves");
-                self.tell(Subject::Group(group.clone()), "operation", &text, now, commit);
-                self.taken_back = true;
+            if converged {
+                self.operations.close(group);
+                let outcome = Outcome::Succeeded;
+                commit.operations.push(OperationWrite::Close { id, outcome, superseded_by: None });
             }
-            commit.operations.push(OperationWrite::Close { id, outcome, superseded_by: None });
         }
     }
 

@@ -5,11 +5,10 @@ use std::collections::{BTreeSet, VecDeque};
 use checkpoint::{
     event::{EventWrite, Subject},
     record::{GroupWrite, RecordWrite, RolloutWrite},
-    step::StepWrite,
     store::{Commit, Ticket},
 };
 use reconciler_core::{
-    fold::{About, Note, NoteKind, Settlement},
+    fold::{About, Note, NoteKind},
     id::{GroupId, LogicalNodeId},
     redact::Redacted,
     time::Timestamp,
@@ -35,19 +34,22 @@ impl State {
             Some(record) => RecordWrite::Put(record.clone()),
             None => RecordWrite::Remove(slot.clone()),
         }));
+        for settlement in self.cluster.take_settled() {
+            commit.steps.push(self.step_write(settlement, now));
+        }
+        self.check_rollbacks(now);
         let mut holds = self.cluster.take_dirty_groups();
         holds.append(&mut self.unwritten_holds);
         for group in holds {
             let hold = self.cluster.group(&group).and_then(|g| g.hold().cloned());
             self.note_health(&group, commit);
+            self.mark_steps(&group, now, commit);
             commit.groups.push(GroupWrite { group, hold });
         }
         for group in self.cluster.take_dirty_rollouts() {
             let rollout = self.cluster.rollout(&group).cloned();
             commit.rollouts.push(RolloutWrite { group, rollout });
         }
-        let settled = self.cluster.take_settled();
-        commit.steps.extend(settled.into_iter().map(|s| step_write(s, now)));
         for notice in std::mem::take(&mut self.notices) {
             self.tell(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
         }
@@ -141,12 +143,6 @@ impl Untold {
             }
         }
     }
-}
-
-fn step_write(settlement: Settlement, now: Timestamp) -> StepWrite {
-    let Settlement { step, end, failure, message: result } = settlement;
-    let finished_at = (!end.is_open()).then_some(now);
-    StepWrite { step, mark: end.mark(), failure, result, finished_at }
 }
 
 /// What a note is about, in the journal's terms.

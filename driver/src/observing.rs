@@ -144,7 +144,7 @@ impl Loop {
                 let idle = self.looking.remove(&looked).flatten();
                 self.listings.looked(attempt);
                 self.looked_for_release(&looked);
-                self.news.next_step |= self.state.operations.seen(&looked, &look);
+                self.check_inspected(&looked.0, attempt, &look);
                 let slot = looked.0;
                 let visibility = self.state.visibility(&slot, attempt);
                 ("look", Fact::Looked { slot, attempt, look, visibility, idle })

@@ -5,26 +5,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkpoint::operation::OperationRow;
+use checkpoint::operation::OpenOperation;
 use reconciler_core::{
     checkpoint::Direction,
-    effect::{Look, WorkloadState},
     id::{AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PlanHash},
     redact::Redacted,
     saga::Compensation,
+    time::Timestamp,
 };
 
-/// What is known of the health of what served before, once everything was taken back.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Health {
-    /// Nobody looked yet.
-    #[default]
-    Unasked,
-    /// These are still to be looked at.
-    Looking(BTreeSet<(LogicalNodeId, AttemptId)>),
-    /// Each was looked at, and serves.
-    Proven,
-}
+use crate::rollback::{Health, StepLog};
 
 /// Whether an operation was handed over to be taken back, and how far that is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -77,12 +67,16 @@ pub(crate) struct Open {
     pub(crate) restored: Option<bool>,
     /// What is known of it meanwhile.
     pub(crate) health: Health,
+    /// The slots that failed a check after the rollback.
+    pub(crate) unhealthy: BTreeSet<LogicalNodeId>,
+    /// The steps that a hold may mark.
+    pub(crate) steps: StepLog,
     /// Whether it was handed over to be taken back.
     pub(crate) handover: Handover,
 }
 
-impl From<&OperationRow> for Open {
-    fn from(row: &OperationRow) -> Self {
+impl From<&OpenOperation> for Open {
+    fn from(OpenOperation { row, steps }: &OpenOperation) -> Self {
         Self {
             id: row.id,
             plan: row.plan,
@@ -91,7 +85,9 @@ impl From<&OperationRow> for Open {
             rollback_plan: row.rollback_plan,
             compensation: row.compensation.clone(),
             restored: row.restored,
-            health: Health::default(),
+            health: if row.restored == Some(true) { Health::Verified } else { Health::Unchecked },
+            unhealthy: BTreeSet::new(),
+            steps: StepLog::of(steps),
             handover: Handover::default(),
         }
     }
@@ -191,33 +187,18 @@ impl Operations {
         self.open.iter().filter(|(_, open)| open.goes_back()).map(|(group, _)| group)
     }
 
-    /// The attempts whose health is still to be seen.
-    pub(crate) fn to_be_seen(&self) -> Vec<(LogicalNodeId, AttemptId)> {
-        let looking = self.open.values().filter_map(|open| match &open.health {
-            Health::Looking(attempts) => Some(attempts),
-            Health::Unasked | Health::Proven => None,
-        });
-        looking.flatten().cloned().collect()
+    /// True if any operation is open.
+    pub(crate) fn any_open(&self) -> bool {
+        !self.open.is_empty()
     }
 
-    /// Notes what a look at an attempt showed; true if it was the last that a group's proof waited for.
-    ///
-    /// A look that tells nothing proves nothing; one that shows that it does not serve is folded, and the group is
-    /// not what it should be any more.
-    pub(crate) fn seen(&mut self, looked: &(LogicalNodeId, AttemptId), look: &Look) -> bool {
-        let Some(open) = self.open.get_mut(&looked.0.group) else { return false };
-        let Health::Looking(attempts) = &mut open.health else { return false };
-        let serves = match look {
-            Look::Present { workload, .. } => match workload {
-                WorkloadState::Running { .. } | WorkloadState::Unknown => true,
-                WorkloadState::Absent | WorkloadState::Exited { .. } => false,
-            },
-            Look::Absent | Look::Unknown { .. } => false,
-        };
-        if !serves || !attempts.remove(looked) || !attempts.is_empty() {
-            return false;
-        }
-        open.health = Health::Proven;
-        true
+    /// True if a rollback has passed its checks and is to be closed by the next pass.
+    pub(crate) fn any_verified(&self) -> bool {
+        self.open.values().any(|open| open.health == Health::Verified)
+    }
+
+    /// When the next check of a restored node is due.
+    pub(crate) fn next_check(&self) -> Option<Timestamp> {
+        self.open.values().filter_map(|open| open.health.next_due()).min()
     }
 }

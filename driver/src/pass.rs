@@ -91,7 +91,7 @@ impl State {
         }
         let mut commit = Commit { at: now, ..Commit::default() };
         let mut room = input.room;
-        let Decided { mut looks, reverts } = match self.mode {
+        let Decided { looks, reverts } = match self.mode {
             Mode::Waiting => Decided::default(),
             Mode::Driving => self.decide(&mut room, now, &mut commit, &mut tally),
         };
@@ -105,6 +105,7 @@ impl State {
         changed.sort();
         changed.dedup();
         self.journal_changes(&changed, now, &mut commit, &mut tally);
+        self.note_convergence(now, &mut commit);
         if !changed.is_empty() || tally.effects > 0 {
             let moved = changed.iter().map(|slot| (slot.clone(), letter_of(&before, slot)));
             let view = self.note_pass(&tally, input.trigger, begun, now);
@@ -113,7 +114,7 @@ impl State {
             self.history.push_pass(view.clone(), moved.collect());
             commit.pass = Some(pass_row(&view));
         }
-        looks.append(&mut self.looks);
+        let again = again || self.operations.any_verified();
         let commit = (!commit.is_empty()).then_some(commit);
         PassOutput { commit, looks, changed, reverts, again }
     }
@@ -224,9 +225,12 @@ impl State {
         // Between the durable intent and its effect lie the sync and the queue: the deadline leaves them room.
         let deadline = now.after(timeout).after(QUEUE_SLACK);
         let pending = Pending { operation, step, command: kind, key, fence, deadline };
-        if !self.fold(Fact::Dispatched { slot: slot.clone(), attempt, pending }, now) {
+        let sent = Fact::Dispatched { slot: slot.clone(), attempt, pending: pending.clone() };
+        if !self.fold(sent, now) {
             return None;
         }
+        let is_inverse = self.operations.get(&slot.group).is_some_and(Open::goes_back);
+        self.sent.note(&slot, &pending, is_inverse);
         self.counters.step = step.next();
         Some(Intent {
             operation,

@@ -292,7 +292,8 @@ impl State {
         now: Timestamp,
     ) -> Result<Confirmed, Refusal> {
         let digest = if let Edit::File { digest, .. } = edit { Some(digest.clone()) } else { None };
-        let target = Arc::new(self.target(edit)?.with_origin(self.origin_after(edit)));
+        let target = self.target(edit)?.with_origin(self.origin_after(edit));
+        let target = Arc::new(self.keeping_failed_updates(edit, target));
         let mut commit = Commit { at: now, ..Commit::default() };
         let was_waiting = self.mode == Mode::Waiting;
         if !closes_only(edit) {
@@ -301,11 +302,12 @@ impl State {
         let reshaped = target.generation != self.shape.generation;
         let refiled = (digest.is_some() && digest != self.file_digest)
             || (target.origin() != self.shape.origin() && self.source.is_some());
+        let settled = target.failed_updates().ne(self.shape.failed_updates());
         let old = std::mem::replace(&mut self.shape, target);
         if digest.is_some() {
             self.file_digest = digest;
         }
-        if reshaped || refiled {
+        if reshaped || refiled || settled {
             let who = Redacted::new(&source.who);
             (self.source, self.who) = (Some(source.face.into()), Some(who.as_str().into()));
             commit.shape = Some(ShapeRow {

@@ -19,20 +19,25 @@ impl Loop {
     /// Asks the workloads whose turn it is.
     pub(crate) fn probe_due(&mut self) {
         for place in self.prober.take_due(Instant::now()) {
-            let record = self.state.cluster.record(&place.slot);
-            let record = record.and_then(|record| record.of_attempt(place.attempt));
-            // What is not to be asked any more is taken off with the change that made it so.
-            let Some(record) = record else { continue };
-            let options = self.probe_options(record, place.kind);
-            // An agent of release 0.1 knows no options, so the driver runs such a probe itself.
-            let seat = self.agents.seats.get(&place.attempt.uuid);
-            let capable = options.is_none() || seat.is_none_or(|seat| seat.probe_options);
-            // A node that hangs takes its agent with it, so it is asked as one that has none.
-            if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
-                self.ask_agent(place, options);
-            } else if let Some(probing) = self.probing(&place, record) {
-                self.dispatcher.probe_with(probing, options, &self.state.secrets);
-            }
+            self.run_probe(place);
+        }
+    }
+
+    /// Runs one probe now.
+    pub(crate) fn run_probe(&mut self, place: Place) {
+        let record = self.state.cluster.record(&place.slot);
+        let record = record.and_then(|record| record.of_attempt(place.attempt));
+        // What is not to be asked any more is taken off with the change that made it so.
+        let Some(record) = record else { return };
+        let options = self.probe_options(record, place.kind);
+        // An agent of release 0.1 knows no options, so the driver runs such a probe itself.
+        let seat = self.agents.seats.get(&place.attempt.uuid);
+        let capable = options.is_none() || seat.is_none_or(|seat| seat.probe_options);
+        // A node that hangs takes its agent with it, so it is asked as one that has none.
+        if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
+            self.ask_agent(place, options);
+        } else if let Some(probing) = self.probing(&place, record) {
+            self.dispatcher.probe_with(probing, options, &self.state.secrets);
         }
     }
 
@@ -48,7 +53,7 @@ impl Loop {
     }
 
     fn probing(&self, place: &Place, record: &NodeRecord) -> Option<Probing> {
-        let (_, probe, _) = record.probes().find(|(kind, ..)| *kind == place.kind)?;
+        let probe = record.policy.probes.of(place.kind)?;
         Some(Probing {
             provider: record.spec.provider.clone(),
             request: record.request(self.state.shape.uuid),
@@ -70,6 +75,7 @@ impl Loop {
     ) -> Option<Fact> {
         let place = Place { slot, attempt, kind };
         let trusted = self.prober.answered(&place, session, &probe);
+        self.check_probed(&place, &probe, &answer);
         if !trusted && answer != ProbeAnswer::Passed {
             return None;
         }

@@ -68,7 +68,12 @@ impl Published {
 
     /// The counts alone: costs the number of groups.
     pub fn standing(&self) -> Standing {
-        standing(&self.cluster, &self.shape)
+        let standing = standing(&self.cluster, &self.shape);
+        Standing { converged: standing.converged && !self.is_rolled_back(), ..standing }
+    }
+
+    fn is_rolled_back(&self) -> bool {
+        self.shape.failed_updates().next().is_some()
     }
 
     /// The live generation.
@@ -98,8 +103,8 @@ impl Published {
         if self.driver.is_none() {
             RunState::Unattended
         } else if outlook.outstanding.is_empty() && self.is_settled() {
-            RunState::Converged
-        } else if outlook.is_stuck() && !self.under_way {
+            if self.is_rolled_back() { RunState::Held } else { RunState::Converged }
+        } else if outlook.is_stuck() && !self.under_way && !self.proving {
             RunState::Held
         } else {
             RunState::Converging
@@ -156,7 +161,7 @@ impl State {
             short: self.shortages(),
             warnings: Arc::default(),
             under_way: true,
-            proving: self.file_checks > 0 || !self.operations.to_be_seen().is_empty(),
+            proving: self.file_checks > 0 || self.is_checking_rollback(),
             observed: false,
             totals: self.totals.clone(),
             remembered: Vec::new(),

@@ -15,8 +15,9 @@ use reconciler_core::{
 };
 
 use crate::{
-    operations::{Health, Open, Unread},
+    operations::{Open, Unread},
     refusing::refuse,
+    rollback::Health,
     source::{Face, Source},
     state::{Mode, State},
     view::{Edit, RecoveryVerb, Refusal, RefusalKind},
@@ -180,7 +181,7 @@ impl State {
         open.direction = Direction::Rollback;
         open.rollback_plan = Some(plan);
         open.restored = None;
-        open.health = Health::Unasked;
+        open.health = Health::Unchecked;
         commit.operations.push(OperationWrite::TurnBack { id: open.id, plan });
         self.end_handover(group, commit.at);
     }

@@ -34,6 +34,7 @@ use crate::{
     history::History,
     operations::{Operations, Unread},
     permit_queue::PermitQueue,
+    rollback::{SentSteps, recognise_older},
     shown::Shown,
     state::{Counters, Mode, State},
     taking_over,
@@ -68,7 +69,7 @@ impl State {
     pub(crate) fn resume(given: Given, recovered: Recovered, doubt: bool, now: Timestamp) -> Self {
         let source = recovered.shape.as_ref().map(|row| row.source);
         let who = recovered.shape.as_ref().map(|row| row.who.as_str().into());
-        let shape = recovered.shape.as_ref().map(|row| Arc::new(row.shape.redigested()));
+        let shape = recovered.shape.as_ref().map(recognise_older);
         let shape = shape.unwrap_or_else(|| Arc::new(ClusterShape::empty(given.run, given.uuid)));
         let handed = handed_over(&recovered);
         let counters = counters(&recovered);
@@ -81,9 +82,10 @@ impl State {
             .with_retries(given.fit.unlimited_retries(), now)
             .with_rollouts(recovered.rollouts, now)
             .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
-        let open = recovered.open_operations.iter();
-        let open = open.map(|open| (open.row.group.clone(), (&open.row).into()));
+        let open =
+            recovered.open_operations.iter().map(|open| (open.row.group.clone(), open.into()));
         let mut state = Self {
+            sent: SentSteps::of(&cluster),
             cluster,
             shape,
             source,
@@ -113,18 +115,24 @@ impl State {
             unwritten: BTreeSet::new(),
             unwritten_holds,
             notices: Vec::new(),
-            looks: Vec::new(),
+            checks: Vec::new(),
+            converged_at: None,
             taken_back: false,
         };
         state.note_unreadable(&recovered.unreadable, now);
         if doubt {
-            drop(state.cluster.take_dirty());
-            state.fold(Fact::Resumed, now);
-            // Who is in doubt now is written with the first pass, whatever else that brings.
-            state.unwritten = state.cluster.take_dirty().iter().collect();
+            state.doubt_pending(now);
         }
+        state.converged_at = state.converged().map(|_| state.shape.generation);
         state.mark_all();
         state
+    }
+
+    /// Marks every pending effect as ambiguous. The first pass journals that.
+    fn doubt_pending(&mut self, now: Timestamp) {
+        drop(self.cluster.take_dirty());
+        self.fold(Fact::Resumed, now);
+        self.unwritten = self.cluster.take_dirty().iter().collect();
     }
 
     /// Holds the slots of records that cannot be read, and tells of every row that cannot.

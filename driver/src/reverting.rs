@@ -128,6 +128,8 @@ impl State {
         let who = format!("the driver, because {}", told.collect::<Vec<_>>().join("; "));
         let groups = failed.iter().map(|(group, _)| group.clone()).collect();
         let source = Source { face: Face::Driver, who, typed: None };
-        Ok(self.confirm_own(&Edit::Rollback { groups }, &source, now)?.commit)
+        let mut commit = self.confirm_own(&Edit::Rollback { groups }, &source, now)?.commit;
+        self.note_failed_updates(failed, &mut commit);
+        Ok(commit)
     }
 }

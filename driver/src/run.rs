@@ -259,9 +259,10 @@ impl Loop {
         };
         let output = self.state.pass(input);
         let ticket = output.commit.map(|commit| {
-            let effects = !commit.intents.is_empty();
+            // A verified rollback is closed only once that checkpoint is durable.
+            let waits = !commit.intents.is_empty() || self.state.operations.any_verified();
             let ticket = self.submit(commit);
-            self.barrier = effects.then_some(ticket);
+            self.barrier = waits.then_some(ticket);
             self.release_agents(ticket);
             self.audit_at = self.audit_at.min(Instant::now() + AUDIT_AFTER_CHANGE);
             self.next_pass = Instant::now() + self.pace;
@@ -272,6 +273,7 @@ impl Loop {
         for (slot, attempt) in &output.looks {
             self.look(slot, *attempt);
         }
+        self.run_checks();
         for slot in &output.changed {
             let fence = self.state.fence;
             match self.state.cluster.record(slot) {
@@ -291,7 +293,6 @@ impl Loop {
         }
         if std::mem::take(&mut self.news.listed) {
             self.look_for_missing();
-            self.look_for_health();
             self.watch_orphans();
         }
         // What a group that was being taken back refused may be taken up now.

@@ -11,7 +11,7 @@ use reconciler_core::{
     desired::ClusterShape,
     fold::{Fact, Verdict},
     id::{
-        AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PassNumber, PlanSerial,
+        AttemptId, Fence, Generation, GroupId, LogicalNodeId, OperationId, PassNumber, PlanSerial,
         ProviderName, StepId,
     },
     observed::{ClusterState, Slots},
@@ -21,8 +21,16 @@ use reconciler_core::{
 };
 
 use crate::{
-    backend::Backends, capacity::Declared, config::Fit, history::History, operations::Operations,
-    permit_queue::PermitQueue, shown::Shown, told::Told, totals::Totals,
+    backend::Backends,
+    capacity::Declared,
+    config::Fit,
+    history::History,
+    operations::Operations,
+    permit_queue::PermitQueue,
+    rollback::{Check, SentSteps},
+    shown::Shown,
+    told::Told,
+    totals::Totals,
 };
 
 /// How a driver confirms what nobody confirmed yet.
@@ -107,8 +115,12 @@ pub(crate) struct State {
     pub(crate) unwritten_holds: BTreeSet<GroupId>,
     /// Events from the dispatcher that the next pass writes to the journal.
     pub(crate) notices: Vec<executor::dispatch::Notice>,
-    /// Attempts that a proof of restored health wants looked at.
-    pub(crate) looks: Vec<(LogicalNodeId, AttemptId)>,
+    /// The checks of restored nodes that are to be started.
+    pub(crate) checks: Vec<Check>,
+    /// The steps whose results are not known yet.
+    pub(crate) sent: SentSteps,
+    /// The generation at which the run converged, as long as it stays converged.
+    pub(crate) converged_at: Option<Generation>,
     /// True once an operation was taken back: what was refused meanwhile may be asked again.
     pub(crate) taken_back: bool,
 }
@@ -128,7 +140,8 @@ impl State {
 
     /// When something falls due by itself.
     pub(crate) fn next_due(&self) -> Option<Timestamp> {
-        self.cluster.next_due().into_iter().chain(self.requeue_at).min()
+        let others = self.requeue_at.into_iter().chain(self.operations.next_check());
+        self.cluster.next_due().into_iter().chain(others).min()
     }
 
     /// How long a new thing may stay invisible at the provider of one attempt.

@@ -17,6 +17,7 @@ use crate::{
     history::{Ribbons, letter},
     publish::Published,
     release::{group_hold_view, slot_hold_view},
+    rollback,
     view::{
         DriftView, GroupView, HoldView, NodeView, OutstandingView, ProviderView, RunView,
         SecondView, UpdateView, VIEW_SCHEMA, WaitsForView,
@@ -47,6 +48,7 @@ fn run_view(published: &Published) -> RunView {
     let ribbons = history.ribbons();
     let plan = published.decided();
     let outlook = published.outlook(&plan);
+    let items = outlook.outstanding.iter().map(|one| outstanding(published, one));
     RunView {
         schema: VIEW_SCHEMA,
         run: shape.run.clone(),
@@ -66,7 +68,7 @@ fn run_view(published: &Published) -> RunView {
         groups: groups(published),
         nodes: nodes(published, &plan, &ribbons),
         holds: holds(published),
-        outstanding: outlook.outstanding.iter().map(|one| outstanding(published, one)).collect(),
+        outstanding: items.chain(rollback::rows(shape)).collect(),
         passes: history.passes().cloned().collect(),
         events: history.events().collect(),
         orphans: published.orphans(),

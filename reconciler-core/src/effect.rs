@@ -280,6 +280,13 @@ pub enum Look {
     },
 }
 
+impl Look {
+    /// The reason to give in [`Look::Unknown`] when a lease is not found, but is too new for that to prove anything.
+    ///
+    /// Such an inspection does not count towards the three tries after which a slot is held.
+    pub const NOT_VISIBLE_YET: &str = "not found, but too new to be visible for certain";
+}
+
 /// One resource in a listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnedLease {

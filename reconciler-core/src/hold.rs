@@ -15,7 +15,8 @@ pub enum HoldCode {
     /// A provider refused a request in a way that a retry cannot mend (bad argument, bad credentials).
     #[serde(rename = "effect.refused")]
     Refused,
-    /// More nodes of a group vanished from a listing at once than is believable.
+    /// On a group: more nodes vanished from a listing at once than is believable. On a slot: three inspections did
+    /// not settle an ambiguous effect.
     #[serde(rename = "observation.implausible")]
     Implausible,
     /// A stored record makes no sense to this version.
@@ -30,7 +31,7 @@ pub enum HoldCode {
     /// More of a group looks broken at once, by signs that prove nothing, than is believable.
     #[serde(rename = "health.mass")]
     MassUnhealthy,
-    /// A provider refuses to end or to give back what an attempt has, in a way that a retry cannot mend.
+    /// A provider refuses to stop or destroy an attempt, or has failed to three times in a row.
     #[serde(rename = "cleanup.refused")]
     CleanupRefused,
     /// The workload of a job is gone, and nobody saw how it ended.

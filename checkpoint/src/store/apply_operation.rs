@@ -136,16 +136,17 @@ impl Apply<'_> {
     /// Notes what became of a step. A late result of a closed operation is kept as well: it happened.
     pub(super) fn step(&mut self, write: &StepWrite) -> Result<OperationId, Fault> {
         let (operation, checkpoint) = match self.current.settle(write.step, write.mark) {
-            Some(speaker) => (speaker.operation, speaker.checkpoint.to_string()),
+            Some(speaker) => (speaker.operation, speaker.checkpoint.clone()),
             None => self.settled_late(write)?,
         };
+        self.current.note_hold(operation, write.step, &checkpoint);
         // What was sent in full is for those who look into a doubt; once it ended, its kind is enough.
         let sql = "UPDATE step SET checkpoint = ?2, result = ?3, finished_at = ?4, \
                    command = CASE WHEN ?4 IS NULL THEN command ELSE x'' END, \
                    failure = CASE WHEN ?5 THEN NULL ELSE coalesce(?6, failure) END WHERE id = ?1";
         let values = params![
             num(write.step.get()),
-            checkpoint,
+            checkpoint.to_string(),
             write.result.as_str(),
             write.finished_at.map(time),
             write.succeeded(),
@@ -156,14 +157,14 @@ impl Apply<'_> {
     }
 
     /// The operation and the new checkpoint of a step that speaks for its slot no more.
-    fn settled_late(&self, write: &StepWrite) -> Result<(OperationId, String), Fault> {
+    fn settled_late(&self, write: &StepWrite) -> Result<(OperationId, StepCheckpoint), Fault> {
         self.prepare("SELECT operation, slot, checkpoint, direction FROM step WHERE id = ?1")?
             .query_row([num(write.step.get())], |row| {
                 // What nobody can read is no reason to refuse what came after it.
                 let before = row.get_ref("checkpoint")?.as_str()?.parse::<StepCheckpoint>().ok();
                 let mark = write.mark.settled(before.map(|before| before.mark), direction(row)?);
                 let checkpoint = StepCheckpoint::new(parsed(row, "slot")?, mark);
-                Ok((OperationId::new(number(row, "operation")?), checkpoint.to_string()))
+                Ok((OperationId::new(number(row, "operation")?), checkpoint))
             })
             .optional()?
             .ok_or(Fault::Refused(StoreError::StepUnknown(write.step)))
@@ -226,9 +227,8 @@ impl Apply<'_> {
             .query_row([num(operation.get())], |row| row.get("restored"))
             .optional()?;
         let Some(restored) = restored else { return Ok(()) };
-        let foremost = self.current.foremost(operation).into_iter();
-        let foremost = foremost.map(|step| (step.kind, step.checkpoint.clone()));
-        let stands = derive_operation(foremost, OperationMarks { restored }).to_string();
+        let deciding = self.current.deciding(operation).into_iter();
+        let stands = derive_operation(deciding, OperationMarks { restored }).to_string();
         let sql = "UPDATE operation SET updated_at = ?2, checkpoint = ?3 WHERE id = ?1";
         self.run(sql, params![num(operation.get()), time(at), stands])?;
         // Each write to an operation renews the lease on it, in the same transaction (R143).

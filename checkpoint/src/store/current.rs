@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
     checkpoint::{CheckpointClass, Direction, StepCheckpoint, StepMark},
-    effect::ActionKind,
+    effect::{ActionKind, CommandKind},
     id::{LogicalNodeId, OperationId, StepId},
 };
 
@@ -33,6 +33,8 @@ impl Speaker {
 struct Speakers {
     of: BTreeMap<LogicalNodeId, StepId>,
     by_precedence: BTreeSet<(CheckpointClass, StepId)>,
+    /// The steps that a hold has marked.
+    held: BTreeMap<StepId, StepCheckpoint>,
 }
 
 /// The speakers of all open operations.
@@ -49,7 +51,11 @@ impl Current {
         for row in open.iter().flat_map(|operation| &operation.steps) {
             let Ok(checkpoint) = row.checkpoint.clone() else { continue };
             let (operation, kind, direction) = (row.operation, row.command, row.direction);
-            current.begin(row.step, Speaker { operation, kind, direction, checkpoint });
+            current.begin(
+                row.step,
+                Speaker { operation, kind, direction, checkpoint: checkpoint.clone() },
+            );
+            current.note_hold(operation, row.step, &checkpoint);
         }
         current
     }
@@ -75,10 +81,27 @@ impl Current {
         Some(speaker)
     }
 
-    /// The newest speaker of the class of highest precedence.
-    pub(super) fn foremost(&self, operation: OperationId) -> Option<&Speaker> {
-        let (_, step) = self.operations.get(&operation)?.by_precedence.last()?;
-        self.steps.get(step)
+    /// Notes whether a hold marks `step`, which is at `checkpoint` now.
+    pub(super) fn note_hold(&mut self, of: OperationId, step: StepId, checkpoint: &StepCheckpoint) {
+        let Some(speakers) = self.operations.get_mut(&of) else { return };
+        if checkpoint.mark.is_of_hold() {
+            speakers.held.insert(step, checkpoint.clone());
+        } else {
+            speakers.held.remove(&step);
+        }
+    }
+
+    /// The steps that decide the checkpoint of an operation, in order: the newest speaker of the class of highest
+    /// precedence, and every step that a hold has marked.
+    pub(super) fn deciding(&self, operation: OperationId) -> Vec<(ActionKind, StepCheckpoint)> {
+        let Some(speakers) = self.operations.get(&operation) else { return Vec::new() };
+        // The action matters only for finalizer marks, which no hold sets.
+        let any = ActionKind::Command(CommandKind::CreateLease);
+        let held = speakers.held.iter().map(|(id, checkpoint)| (*id, (any, checkpoint.clone())));
+        let foremost = speakers.by_precedence.last().and_then(|(_, id)| {
+            self.steps.get(id).map(|step| (*id, (step.kind, step.checkpoint.clone())))
+        });
+        held.chain(foremost).collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     /// Forgets an operation that is closed.

@@ -126,6 +126,8 @@ fn page(
     // Numbers are given without holes: one that is not there was cleared away.
     let missing = match after {
         Some(after) => newest.saturating_sub(after).saturating_sub(count(rows.len())),
+        // A page that is not full reaches back to the first event, unless that was removed.
+        None if rows.len() < size(limit) => newest.saturating_sub(count(rows.len())),
         None => 0,
     };
     let gap = match after {

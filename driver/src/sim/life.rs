@@ -165,6 +165,9 @@ fn stepped(scene: &mut Scene, number: usize, driver: &Loop) {
     let decided = driver.state.work.is_empty() && driver.state.queued.is_empty();
     let under_way = driver.dispatcher.in_flight() + driver.open_commits;
     let resting = decided && under_way == 0 && driver.facts.is_empty();
+    // A run that was rolled back is at rest like one that has converged.
+    let shape = published.shape.as_ref().clone().with_failed_updates([]);
+    let published = Published { shape: shape.into(), ..published };
     let seen = Seen::of(driver, published.state(), resting, scene.wall());
     if scene.settles && seen.settled() && scene.now() - scene.stirred_at >= QUIET_MS {
         laws::check(scene, &Event::Settled { driver });

@@ -25,7 +25,7 @@ pub enum RunState {
     /// Steps are being taken or awaited.
     Converging,
     /// Something is not as wanted, and nothing of it moves before a person acts: because of a hold, a paused update, a
-    /// gate that stays closed, or what no record accounts for.
+    /// gate that stays closed, an update that was rolled back, or what no record accounts for.
     Held,
     /// Nothing is driving the run: what is shown is what the journal says.
     Unattended,
@@ -230,6 +230,13 @@ pub struct OutstandingView {
 }
 
 impl OutstandingView {
+    pub(crate) const ROLLED_BACK: &str = ". Fix or revert the file, then apply it";
+
+    /// True if the group was rolled back after a failed update.
+    pub fn is_rollback(&self) -> bool {
+        self.why.ends_with(Self::ROLLED_BACK)
+    }
+
     /// The words that its line stands under.
     pub fn heading(&self) -> &'static str {
         if self.is_of_orphans() { "in the way" } else { "not there" }

@@ -3,16 +3,16 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use executor::seam::{
-    BuildError, Capabilities, EffectContext, Exit, Fencing, Leased, OptionProblem, Provider,
-    ProviderFactory, ProviderOptions, ProviderPlace, SessionSink, StartRequest, Work,
+    BuildError, Capabilities, EffectContext, Exit, Fencing, Leased, OptionProblem, ProbeAsk,
+    Provider, ProviderFactory, ProviderOptions, ProviderPlace, SessionSink, StartRequest, Work,
 };
 use reconciler_core::{
     effect::{
-        Certainty, CommandKind, EffectFailure, FailureClass, Listing, Look, MadeOf, NodeRequest,
-        OwnedLease, Site, WorkloadState,
+        Certainty, CommandKind, EffectFailure, FailureClass, HookRun, Listing, Look, MadeOf,
+        NodeRequest, OwnedLease, Site, WorkloadState,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
-    observed::{Endpoint, Handle, LeaseFacts, LeaseId},
+    observed::{Endpoint, Handle, LeaseFacts, LeaseId, ProbeAnswer},
     redact::Redacted,
 };
 
@@ -42,8 +42,8 @@ impl ProviderFactory for Factory {
             rate: None,
             images: false,
             resources: false,
-            hooks: false,
-            probes: false,
+            hooks: true,
+            probes: true,
             agents: true,
             secrets: false,
             mounts: Vec::new(),
@@ -131,6 +131,12 @@ impl Ground {
                 drop(busy);
                 std::panic::resume_unwind(Box::new("as it is written in the script"));
             }
+            Turn::Pretend => self.world.with(|land| {
+                let before = land.leases.clone();
+                let result = act(land);
+                land.leases = before;
+                result
+            }),
             Turn::Block => {
                 self.world.gate().await;
                 self.world.with(act)
@@ -229,7 +235,9 @@ impl Provider for Ground {
                 None => Look::Absent,
                 Some(lease) => {
                     let hook = reconciler_core::effect::HookSight::Untold;
-                    let (lease, workload) = (facts(lease), workload(lease));
+                    let workload =
+                        if land.hides_workloads { WorkloadState::Unknown } else { workload(lease) };
+                    let lease = facts(lease);
                     Look::Present { lease, endpoint: None, workload, hook }
                 }
             })
@@ -283,6 +291,28 @@ impl Provider for Ground {
         _workload: &'a Handle,
     ) -> Work<'a, Result<(), EffectFailure>> {
         Box::pin(self.effect(ctx, CommandKind::BootstrapConvergenceObserved, |_| Ok(())))
+    }
+
+    fn run_hook<'a>(
+        &'a self,
+        _ctx: &'a EffectContext,
+        _run: &'a HookRun,
+    ) -> Work<'a, Result<(), EffectFailure>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn probe<'a>(&'a self, ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
+        let fails = self.world.with(|land| {
+            land.probed.push((ask.request.slot.to_string(), ask.kind));
+            land.failing.contains(&ask.kind)
+        });
+        Box::pin(async move {
+            if fails { ProbeAnswer::Failed("sick".into()) } else { ProbeAnswer::Passed }
+        })
+    }
+
+    fn close(&self) -> Work<'_, ()> {
+        Box::pin(async { self.world.with(|land| land.closed = true) })
     }
 
     fn watch(&self, lease: &LeaseFacts, _workload: &Handle) -> Option<Work<'static, Exit>> {

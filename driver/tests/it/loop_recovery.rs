@@ -31,7 +31,11 @@ fn newest(stand: &Stand) -> OpenOperation {
 /// Waits until the newest operation is closed, and gives it.
 fn closed(run: &Run, stand: &Stand) -> OpenOperation {
     crate::stand::eventually("it is closed", || newest(stand).row.closed_at.is_some());
-    run.converged();
+    if run.view().changed_by.as_deref() == Some("driver") {
+        run.rolled_back();
+    } else {
+        run.converged();
+    }
     newest(stand)
 }
 

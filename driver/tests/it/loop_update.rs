@@ -65,7 +65,7 @@ fn an_update_that_fails_is_taken_back_by_the_driver() {
         let over = view.groups.iter().all(|group| group.update.is_none());
         over && view.nodes.iter().all(|node| node.second.is_none())
     });
-    run.converged();
+    run.rolled_back();
     let view = run.view();
     assert!(view.nodes.iter().all(|node| node.attempt == 1 && node.ready), "{view:#?}");
     assert_eq!(view.groups[0].command, ["serve"]);
@@ -74,7 +74,7 @@ fn an_update_that_fails_is_taken_back_by_the_driver() {
     // What was journaled is what was shown: the next driver has nothing to take back.
     stand.world.heal();
     let run = stand.drive(Begin::Driving);
-    run.converged();
+    run.rolled_back();
     assert_eq!(run.view().generation, view.generation);
     assert_eq!(run.view().changed_by.as_deref(), Some("driver"));
     run.stop();

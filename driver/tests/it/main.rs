@@ -27,6 +27,7 @@ mod loop_socket;
 mod loop_stop;
 mod loop_update;
 mod permits;
+mod reports;
 mod slow;
 mod stand;
 mod updating;

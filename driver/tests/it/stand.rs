@@ -278,6 +278,15 @@ impl Run {
         self.until("converged", |view| view.state == RunState::Converged && view.due.is_none());
     }
 
+    /// Waits until a failed update is rolled back, and nothing else is left to do.
+    #[track_caller]
+    pub(crate) fn rolled_back(&self) {
+        self.until("rolled back", |view| {
+            let only = matches!(&view.outstanding[..], [one] if one.is_rollback());
+            only && view.state == RunState::Held && view.due.is_none()
+        });
+    }
+
     /// Plans.
     pub(crate) fn plan(&self, edit: &Edit) -> Result<PlanView, Refusal> {
         self.block(self.handle.plan(edit.clone()))

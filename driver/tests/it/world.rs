@@ -11,6 +11,7 @@ use std::{
 use checkpoint::reader::Reader;
 use executor::seam::EffectContext;
 use reconciler_core::{
+    desired::ProbeKind,
     effect::{CommandKind, EffectFailure, ExitStatus, FailureClass, MadeOf},
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId},
 };
@@ -50,6 +51,8 @@ pub(crate) enum Act {
     Doubt { done: bool },
     /// The provider's code crashes, before or after it was done.
     Panic { done: bool },
+    /// It reports success and does nothing.
+    Pretend,
     /// It waits for the gate, then does it.
     Block,
 }
@@ -87,6 +90,7 @@ struct Death {
 }
 
 /// The state of the world.
+#[expect(clippy::struct_excessive_bools, reason = "independent switches of a test double")]
 pub(crate) struct Land {
     pub(crate) leases: BTreeMap<String, Lease>,
     pub(crate) calls: Vec<Call>,
@@ -94,6 +98,14 @@ pub(crate) struct Land {
     pub(crate) sight: Sight,
     /// True if a look by id can tell nothing.
     pub(crate) blind: bool,
+    /// True if an inspection shows a lease without the state of its workload.
+    pub(crate) hides_workloads: bool,
+    /// The kinds of probe that fail.
+    pub(crate) failing: BTreeSet<ProbeKind>,
+    /// Every probe that was run, with its slot.
+    pub(crate) probed: Vec<(String, ProbeKind)>,
+    /// True once a driver has closed its provider.
+    pub(crate) closed: bool,
     /// True if ends of workloads are reported.
     pub(crate) watched: bool,
     pub(crate) busy: BTreeSet<AttemptId>,
@@ -155,6 +167,7 @@ impl Land {
             Act::Fail(class) => Turn::Fail(crate::fake::failure(*class)),
             Act::Doubt { done } => Turn::Doubt { done: *done },
             Act::Panic { done } => Turn::Panic { done: *done },
+            Act::Pretend => Turn::Pretend,
             Act::Block => Turn::Block,
         }
     }
@@ -170,6 +183,7 @@ pub(crate) enum Turn {
     Fail(EffectFailure),
     Doubt { done: bool },
     Panic { done: bool },
+    Pretend,
     Block,
     Die { done: bool },
 }
@@ -194,6 +208,10 @@ impl World {
             listings: 0,
             sight: Sight::True,
             blind: false,
+            hides_workloads: false,
+            failing: BTreeSet::new(),
+            probed: Vec::new(),
+            closed: false,
             watched: true,
             busy: BTreeSet::new(),
             busiest: 0,

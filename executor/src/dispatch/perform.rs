@@ -44,7 +44,7 @@ pub(super) async fn perform(
     if let Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) = &result {
         ground.bucket.pause(Duration::from_millis(retry_after.get()));
     }
-    if kind != CommandKind::DestroyLease && !wants_look(&result) {
+    if !wants_look(kind, &result) {
         return (result, None);
     }
     ground.bucket.charge();
@@ -177,11 +177,17 @@ fn normalised(kind: ActionKind, result: EffectResult) -> EffectResult {
     }
 }
 
-/// After doubt, and after a crash that may have left something behind.
-fn wants_look(result: &EffectResult) -> bool {
-    result.as_ref().is_err_and(|failure| {
-        failure.certainty == Certainty::Ambiguous || failure.class == FailureClass::Crashed
-    })
+/// True if an inspection follows the effect: to verify a success, or to find out what a failure left behind.
+fn wants_look(kind: ActionKind, result: &EffectResult) -> bool {
+    match result {
+        // An endpoint lookup is itself an observation, and a hook's exit status is its only evidence.
+        Ok(outcome) => !matches!(outcome, EffectOutcome::Endpoint(_) | EffectOutcome::Hooked(_)),
+        Err(failure) => {
+            kind == CommandKind::DestroyLease
+                || failure.certainty == Certainty::Ambiguous
+                || failure.class == FailureClass::Crashed
+        }
+    }
 }
 
 fn session_sink(report: ReportSink, ctx: &EffectContext, session: SessionId) -> SessionSink {

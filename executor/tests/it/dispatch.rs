@@ -204,7 +204,8 @@ async fn a_bucket_lets_a_burst_through_and_then_its_rate() {
     let at_once = times.iter().filter(|time| **time < Duration::from_millis(100)).count();
     assert_eq!(at_once, 10);
     let last = times.last().unwrap().as_millis();
-    assert!((4_000..4_100).contains(&last), "20 more at 5 per second took {last} ms");
+    // Each create is followed by an inspection, and both count.
+    assert!((9_800..9_900).contains(&last), "49 more calls at 5 per second took {last} ms");
 }
 
 /// C7: hundreds of creations leave a destroy its share.

@@ -139,6 +139,18 @@ impl StepMark {
         }
     }
 
+    /// True for a mark that a group's hold puts on a step. It counts for the operation until the hold ends, even if
+    /// later steps of the slot follow.
+    pub const fn is_of_hold(self) -> bool {
+        matches!(
+            self,
+            Self::IrreversibleEffect
+                | Self::CompensationMismatch
+                | Self::CompensationUnavailable
+                | Self::RestoredHealthHold
+        )
+    }
+
     /// The mark of that name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mark| mark.row().name == name)

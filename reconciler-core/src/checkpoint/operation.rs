@@ -1,6 +1,6 @@
 //! Where an operation stands as a whole: what it says of itself, or what its steps come to.
 
-use alloc::collections::BTreeMap;
+use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::{
     class::{CheckpointClass, CheckpointRow, RecoveryLane, row},
@@ -170,15 +170,19 @@ impl OperationMarks {
 ///
 /// A later step of a slot speaks for that slot: a retry that was verified ends the failed try before it.
 /// Among the slots the class of highest precedence decides, and the latest step within it.
+/// A step that a hold has marked counts even if a later step follows, and comes first within its class.
 pub fn derive_operation(
     steps: impl Iterator<Item = (ActionKind, StepCheckpoint)>,
     marks: OperationMarks,
 ) -> OperationCheckpoint {
-    let mut newest = BTreeMap::new();
+    let (mut newest, mut held) = (BTreeMap::new(), Vec::new());
     for (order, (action, step)) in steps.enumerate() {
-        newest.insert(step.slot.clone(), (order, step.of_operation(action)));
+        if step.mark.is_of_hold() {
+            held.push(((true, order), OperationCheckpoint::Step(step.clone())));
+        }
+        newest.insert(step.slot.clone(), ((false, order), step.of_operation(action)));
     }
-    let of_steps = newest.into_values();
+    let of_steps = newest.into_values().chain(held);
     let of_steps = of_steps.max_by_key(|(order, stands)| (stands.precedence(), *order));
     let of_steps = of_steps.map(|(_, stands)| stands);
     let class = OperationCheckpoint::precedence;

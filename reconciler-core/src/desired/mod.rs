@@ -1,5 +1,6 @@
 //! What should be: the declared shape, its groups, and what of a group makes its revision.
 
+mod failed_updates;
 mod gate;
 mod group;
 mod group_settings;

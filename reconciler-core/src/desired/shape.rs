@@ -15,6 +15,7 @@ use super::{
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
     limits,
+    redact::Redacted,
 };
 
 /// Why a set of groups is not a shape, or may not follow the present one.
@@ -77,6 +78,9 @@ pub struct ClusterShape {
     origin: Origin,
     #[serde(default, skip_serializing_if = "terse::is_default")]
     pub(super) settings: SettingsTable,
+    /// Why the driver rolled each of these groups back. Not part of the shape's content.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) failed_updates: BTreeMap<GroupId, Redacted>,
 }
 
 impl ClusterShape {
@@ -164,6 +168,7 @@ impl ClusterShape {
             guardrails: Vec::new(),
             origin: Origin::NONE,
             settings: SettingsTable::new(),
+            failed_updates: BTreeMap::new(),
         }
     }
 

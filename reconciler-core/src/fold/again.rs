@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use super::Verdict;
 use crate::{
-    effect::Look,
+    effect::{ActionKind, Look, WorkloadState},
     id::{AttemptId, LogicalNodeId, ProviderName},
     observed::{Ambiguity, ClusterState, NodeRecord},
     time::Timestamp,
@@ -24,7 +24,12 @@ impl ClusterState {
     ) -> Option<ProviderName> {
         let answered = !matches!(look, Look::Unknown { .. });
         let record = self.record(slot)?.of_attempt(attempt).filter(|_| answered)?;
-        unanswered(record).map(|_open| record.spec.provider.clone())
+        let open = unanswered(record)?;
+        // Without the workload's state the command may stay ambiguous, and its tries must keep counting.
+        let partial = matches!(look, Look::Present { workload: WorkloadState::Unknown, .. })
+            && record.stage.lease().is_some()
+            && matches!(open.command, ActionKind::Command(_));
+        (!partial).then(|| record.spec.provider.clone())
     }
 
     /// Has everything of `provider` looked at now whose looks told nothing so far.

@@ -159,6 +159,9 @@ fn release(f: &mut Folding<'_>) -> Verdict {
     if hold.code == HoldCode::ExitUnknown {
         ending::run_again(f);
     }
+    if let Some(open) = f.record.ambiguity.as_mut().filter(|_| hold.code == HoldCode::Implausible) {
+        (open.looks, open.look_at) = (0, f.now);
+    }
     if hold.code == HoldCode::HookUnknown {
         hooks::vouched(f);
     }

@@ -69,6 +69,10 @@ impl ClusterState {
                 }
                 f.record.deletion = Some(Deletion { reason, since: now });
                 f.record.retry = None;
+                if let Some(open) = f.record.ambiguity.as_mut().filter(|open| open.looks > 0) {
+                    // Cleanup does not wait out the backoff of failed inspections.
+                    open.look_at = open.look_at.min(now);
+                }
                 Verdict::Applied
             }),
             Transition::GiveUp(kind) => self.give_up(slot, side, kind, now),

@@ -4,7 +4,9 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{Note, NoteKind, Settlement, StepEnd, crash_loop, fact::Verdict, saga::Before};
+use super::{
+    Note, NoteKind, Settlement, StepEnd, crash_loop, fact::Verdict, saga::Before, stalled,
+};
 use crate::{
     desired::HookPoint,
     effect::{ActionKind, Certainty, FailureClass, FailureKind},
@@ -218,11 +220,16 @@ impl ClusterState {
             let Some((record, side)) = meant.pick(record) else { return false };
             let beside = (side == Side::Second).then_some(record.attempt.ordinal);
             let (before, revision) = (Before::of(record), record.revision);
+            let retrying_since = record.retried_cleanup().map(|hold| hold.since);
             let mut folding =
                 Folding { record, now, beside, notes, settled, hooked: None, quiet, providers };
             verdict = fold(&mut folding);
             if folding.record.retries.is_some() && verdict == Verdict::Applied {
                 crash_loop::end_if_recovered(&mut folding);
+            }
+            let troubled = folding.record.hold.is_some() || folding.record.retry.is_some();
+            if troubled && verdict == Verdict::Applied {
+                stalled::review(&mut folding, retrying_since);
             }
             failing = before.turned(folding.record).map(|why| (revision, why));
             hooked = folding.hooked;

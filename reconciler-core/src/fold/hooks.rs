@@ -47,7 +47,7 @@ pub(super) fn failed(f: &mut Folding<'_>, point: HookPoint, facts: FailureFacts)
 }
 
 /// The node goes on without the hook of `point`.
-fn pass_by(f: &mut Folding<'_>, point: HookPoint) {
+pub(super) fn pass_by(f: &mut Folding<'_>, point: HookPoint) {
     f.record.retry = None;
     if let Some(mark) = f.record.hook_mark(point) {
         f.record.hooks.pass(mark);

@@ -6,8 +6,9 @@ use super::{
     NoteKind, StepEnd, Verdict, ending, failure,
     folding::{Folding, ambiguity},
     hooks, running,
-    seen::{look_again, present},
+    seen::present,
     stages::{self, without_lease},
+    stalled, verify,
 };
 use crate::{
     desired::HookPoint,
@@ -50,10 +51,14 @@ pub(super) fn fold_look(f: &mut Folding<'_>, look: Look, visibility: Millis) -> 
         return Verdict::Unchanged;
     }
     match (f.record.ambiguity.clone(), look) {
-        (Some(open), Look::Unknown { .. }) => look_again(f, *open),
+        (Some(open), Look::Unknown { why }) => {
+            stalled::inspection_failed(f, *open, &why);
+            Verdict::Applied
+        }
         (Some(open), Look::Absent) => absent_after_effect(f, *open, visibility),
         (Some(open), seen @ Look::Present { .. }) => {
             match open.command {
+                action if verify::is_accepted(f.record, action) => verify::resolve(f, *open, seen),
                 ActionKind::Hook(point) => hooks::resolve(f, &open, point, seen),
                 ActionKind::Command(command) => resolve(f, &open, command, seen),
             }
@@ -69,12 +74,16 @@ pub(super) fn fold_look(f: &mut Folding<'_>, look: Look, visibility: Millis) -> 
 
 /// The attempt is not there, and an effect's outcome was open.
 fn absent_after_effect(f: &mut Folding<'_>, mut open: Ambiguity, visibility: Millis) -> Verdict {
-    let creates = open.command == CommandKind::CreateLease;
+    let accepted = verify::is_accepted(f.record, open.command);
+    let creates = open.command == CommandKind::CreateLease && !accepted;
     let first = *open.first_miss.get_or_insert(f.now);
     let young = !f.record.stage.is_ready() && f.now.since(f.record.since) < visibility;
     if (creates || young) && f.now.since(first) < visibility {
         // It may exist and not be visible yet (C3): a second look after that long proves it.
         open.look_at = first.after(visibility);
+        if accepted {
+            open.look_at = open.look_at.min(f.now.after(limits::ENDPOINT_PROBE));
+        }
         f.record.ambiguity = Some(Box::new(open));
         return Verdict::Applied;
     }
@@ -87,7 +96,11 @@ fn absent_after_effect(f: &mut Folding<'_>, mut open: Ambiguity, visibility: Mil
         (false, true) => "",
         (false, false) => "the lease is gone",
     };
-    let end = if cleanup { StepEnd::Verified } else { StepEnd::NoEffect };
+    let end = match (cleanup, accepted && open.command == CommandKind::CreateLease) {
+        (true, _) => StepEnd::Verified,
+        (false, true) => StepEnd::NotDone,
+        (false, false) => StepEnd::NoEffect,
+    };
     f.settle(end, Redacted::new(message));
     f.record.ambiguity = None;
     let stage = f.record.stage.clone();
@@ -112,15 +125,14 @@ fn resolve(f: &mut Folding<'_>, open: &Ambiguity, command: CommandKind, seen: Lo
     let Look::Present { lease, endpoint, workload, hook: _ } = seen else { return };
     let stage = f.record.stage.clone();
     let cannot_say = matches!(workload, WorkloadState::Unknown);
-    let about_workload = matches!(
-        command,
-        CommandKind::StartBootstrap
-            | CommandKind::CancelBootstrap
-            | CommandKind::BootstrapConvergenceObserved
-    );
+    let about_workload = match command {
+        CommandKind::StartBootstrap | CommandKind::CancelBootstrap => true,
+        // Closing a session that has not failed yet is idempotent, so it is simply repeated.
+        CommandKind::BootstrapConvergenceObserved => f.record.retry.is_some(),
+        CommandKind::CreateLease | CommandKind::LookupEndpoint | CommandKind::DestroyLease => false,
+    };
     if about_workload && cannot_say {
-        let _again = look_again(f, open.clone());
-        return;
+        return stalled::workload_unknown(f, open.clone());
     }
     let happened = happened(command, &workload);
     f.settle(if happened { StepEnd::Verified } else { StepEnd::NoEffect }, Redacted::default());

@@ -25,6 +25,8 @@ mod running;
 mod saga;
 mod seen;
 mod stages;
+mod stalled;
+mod verify;
 
 pub(crate) use apply::forbids_everything;
 pub use fact::{Fact, Returned, Transition, Verdict};

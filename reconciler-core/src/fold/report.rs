@@ -7,7 +7,7 @@ use super::{
     apply::fold_dispatched,
     crash_loop, ending, failure,
     folding::{Folding, ambiguity},
-    hooks, look, seen, stages,
+    hooks, look, stages, verify,
 };
 use crate::{
     effect::{
@@ -40,7 +40,7 @@ impl ClusterState {
     }
 
     /// Sends a step and hears of its success at once, as a projection does: the two folds in one change of the
-    /// record. A look right after it finds nothing, which speaks for an end and not against a beginning.
+    /// record. A destroyed lease is predicted to be gone.
     pub(crate) fn fold_predicted(
         &mut self,
         slot: &LogicalNodeId,
@@ -51,7 +51,11 @@ impl ClusterState {
     ) -> Verdict {
         self.with(slot, attempt, now, |f| match fold_dispatched(f, pending) {
             Verdict::Applied => {
-                fold_success(f, outcome, &mut Some(Look::Absent));
+                if matches!(outcome, EffectOutcome::Released) {
+                    look::fold_released(f, Some(&Look::Absent));
+                } else {
+                    verified(f, outcome);
+                }
                 Verdict::Applied
             }
             refused @ (Verdict::Unchanged | Verdict::Stale | Verdict::Illegal) => refused,
@@ -114,17 +118,25 @@ fn fold_success(f: &mut Folding<'_>, outcome: EffectOutcome, seen: &mut Option<L
     if matches!(outcome, EffectOutcome::Released) {
         return look::fold_released(f, seen.as_ref());
     }
+    match seen.take() {
+        Some(look) => verify::accepted(f, outcome, look),
+        None => verified(f, outcome),
+    }
+}
+
+/// Ends the pending step as verified.
+pub(super) fn verified(f: &mut Folding<'_>, outcome: EffectOutcome) {
     f.settle(StepEnd::Verified, Redacted::default());
     f.record.pending = None;
     f.record.retry = None;
+    apply_outcome(f, outcome);
+}
+
+/// Moves the record to the stage that follows a successful effect.
+#[inline]
+pub(super) fn apply_outcome(f: &mut Folding<'_>, outcome: EffectOutcome) {
     match outcome {
-        EffectOutcome::Started { workload } => {
-            stages::started(f, workload);
-            // A workload may end before its start is reported: the look right after it tells.
-            if let Some(Look::Present { lease, endpoint, workload, hook: _ }) = seen.take() {
-                let _verdict = seen::present(f, lease, endpoint, workload);
-            }
-        }
+        EffectOutcome::Started { workload } => stages::started(f, workload),
         EffectOutcome::Cancelled => stages::stopped(f, f.record.stage.clone()),
         EffectOutcome::Hooked(point) => hooks::completed(f, point),
         outcome @ (EffectOutcome::Leased { .. }

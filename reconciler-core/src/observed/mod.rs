@@ -26,6 +26,7 @@ mod shared;
 mod skip;
 mod slots;
 mod stage;
+mod stalled;
 mod tally;
 mod unvouched;
 

@@ -25,7 +25,7 @@ use super::{
 use crate::{
     desired::{GroupKind, Policy},
     drift::{Drift, refusals},
-    effect::{Action, EffectReport, ExitStatus, HookSight, Look, WorkloadState},
+    effect::{Action, CommandKind, EffectReport, ExitStatus, HookSight, Look, WorkloadState},
     fold::{Fact, Verdict},
     id::{GroupId, IdempotencyKey, LogicalNodeId, OperationId, StepId},
     limits,
@@ -349,7 +349,8 @@ impl<'a> Projection<'a> {
             if let Some(pending) = &record.pending {
                 let (command, step) = (pending.command, pending.step);
                 let (slot, attempt) = (record.slot.clone(), record.attempt);
-                let (result, look) = (Ok(self.predicted.outcome(command)), Some(Look::Absent));
+                let result = Ok(self.predicted.outcome(command));
+                let look = (command == CommandKind::DestroyLease).then_some(Look::Absent);
                 let report = EffectReport { step, slot, attempt, command, result, look };
                 self.fold(Fact::Reported(report), now);
             }

@@ -27,6 +27,11 @@ pub struct Standing {
 /// True if a group has exactly the wanted nodes, all ready (of a job: completed) or at rest as they are wanted, of
 /// the wanted revision, and nothing open or held (R51).
 pub fn group_converged(seen: Option<&GroupState>, wanted: Option<&RunNodeGroupSpec>) -> bool {
+    seen.and_then(GroupState::hold).is_none() && nodes_converged(seen, wanted)
+}
+
+/// Like [`group_converged`], but ignores a hold on the group as a whole.
+pub fn nodes_converged(seen: Option<&GroupState>, wanted: Option<&RunNodeGroupSpec>) -> bool {
     let count = wanted.map_or(0, |spec| spec.count);
     let Some(seen) = seen else { return count == 0 };
     let at_revision = wanted.is_none_or(|spec| seen.at_revision(spec.revision) == count);
@@ -35,7 +40,6 @@ pub fn group_converged(seen: Option<&GroupState>, wanted: Option<&RunNodeGroupSp
         && at_revision
         && seen.busy() == 0
         && seen.seconds() == 0
-        && seen.hold().is_none()
         && seen.held() == 0
         && seen.strays() == 0
 }

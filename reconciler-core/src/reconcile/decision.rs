@@ -12,7 +12,7 @@ use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     effect::{ActionKind, HookRun, NodeManagerCommand},
     fold::{Returned, Transition},
-    hold::Hold,
+    hold::{Hold, HoldCode},
     id::GroupId,
     observed::{ClusterState, Freeze, NodeRecord},
     time::Timestamp,
@@ -87,12 +87,16 @@ impl<'a> GroupContext<'a> {
         let surge = spec.map_or(0, |g| g.policy.update.surge(g.count));
         let orphans = state.map_or(0, |g| g.strays());
         let count = spec.map_or(0, |g| g.count);
+        // Nodes that failed the checks after a rollback are still repaired.
+        let blocks = |hold: &&Hold| {
+            hold.code != HoldCode::RestoredHealthFailed && !freeze.is_some_and(Freeze::is_stalled)
+        };
         let mut context = Self {
             observed,
             shape: desired,
             name: group.clone(),
             desired: spec,
-            hold: state.and_then(|g| g.hold()).filter(|_| !freeze.is_some_and(Freeze::is_stalled)),
+            hold: state.and_then(|g| g.hold()).filter(blocks),
             freeze,
             calm: spec.is_some_and(|spec| is_calm(observed, spec, now)),
             owning,

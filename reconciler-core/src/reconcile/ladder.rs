@@ -320,7 +320,7 @@ pub(super) fn held_back(
     if record.deletion.is_some() {
         // Cleanup waits for neither hold nor backoff, unless the cleanup itself is what a person has to mend.
         let refused = |hold: &&Hold| hold.code == HoldCode::CleanupRefused;
-        let hold = record.hold.as_deref().filter(refused);
+        let hold = record.hold.as_deref().filter(refused).filter(|_| record.retry.is_none());
         return hold.or_else(|| hooks::doubt(record)).map(held);
     }
     if let Some(held) = held_unless_retry_is_due(record, group, now) {

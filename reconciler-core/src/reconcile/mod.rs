@@ -31,7 +31,7 @@ mod trials;
 mod turn;
 
 pub use blockers::Blocker;
-pub use converged::{Standing, group_converged, ready_on, standing};
+pub use converged::{Standing, group_converged, nodes_converged, ready_on, standing};
 pub use decision::Decision;
 pub use explain::{Explanation, explain};
 pub(crate) use gates::Passage;

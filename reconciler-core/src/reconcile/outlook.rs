@@ -19,7 +19,7 @@ use crate::{
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName},
     limits,
-    observed::{ClusterState, Freeze, GroupState, ProviderState},
+    observed::{ClusterState, Freeze, GroupState, NodeRecord, ProviderState},
     time::Timestamp,
 };
 
@@ -140,7 +140,8 @@ impl Group<'_> {
             let rung = kept.as_ref().unwrap_or(&reason.rung);
             let second = of(&plan.second_reasons, slot).map(|second| &second.rung);
             let second = second.filter(|second| self.speaks_for(second, rung));
-            self.add(&mut rows, slot, second.unwrap_or(rung));
+            let rung = second.unwrap_or(rung);
+            self.add(&mut rows, slot, self.stalled(slot, rung).as_ref().unwrap_or(rung));
         }
         let records = self.seen.into_iter().flat_map(GroupState::records);
         for record in records.filter(|record| record.is_working() && quiet(&record.slot)) {
@@ -168,6 +169,14 @@ impl Group<'_> {
             }
         }
         rows
+    }
+
+    /// Reports a slot as held while it waits to retry a step that three tries did not resolve.
+    fn stalled(&self, slot: &LogicalNodeId, rung: &Rung) -> Option<Rung> {
+        let retries = matches!(rung, Rung::Ambiguous(_) | Rung::Retry { .. });
+        let record = self.seen.filter(|_| retries)?.record(slot.index)?;
+        let hold = record.attempts().find_map(NodeRecord::stalled)?;
+        Some(Rung::Held(hold.code, hold.text.clone()))
     }
 
     /// A slot is told once: by its second attempt where that moves, or is all that the present one lacks.

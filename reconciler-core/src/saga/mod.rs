@@ -13,9 +13,11 @@ mod counsel;
 mod cover;
 mod decide;
 mod handover;
+mod marks;
 
 pub use compensation::{BrokenRecord, Compensation, WrittenStep, audit};
 pub use counsel::{Remedy, Retry};
 pub use cover::{Cover, Touched};
 pub use decide::{Answer, Decision, HoldMark, Sight, decide, is_retry_safe, of_wave};
 pub use handover::{LeftToPerson, doubtful, left_to_person};
+pub use marks::{failed_inverse, hold_mark};

@@ -298,7 +298,8 @@ fn a_destroy_that_keeps_failing_keeps_its_facts() {
     }
     let record = of(&state, SLOT);
     assert_eq!(record.stage.lease(), Some(&lease("l-1")));
-    assert!(record.hold.is_none() && record.deletion.is_some());
+    let hold = record.hold.as_ref().map(|hold| hold.code.as_str());
+    assert!(hold == Some("cleanup.refused") && record.deletion.is_some());
 }
 
 /// C7: a rate limit pauses the provider and charges the node nothing.

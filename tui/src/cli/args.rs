@@ -243,7 +243,7 @@ pub(crate) enum RunVerb {
     /// Confirm the backend of a provider after its configuration changed.
     #[command(subcommand)]
     Provider(super::provider::ProviderVerb),
-    /// Print the journaled events.
+    /// Print the journaled events, and a `gap` line where some were removed.
     Events {
         #[command(flatten)]
         file: FileArg,

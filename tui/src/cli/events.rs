@@ -33,13 +33,17 @@ pub(crate) async fn run(
         return elsewhere(context, &named.client, limit, follow).await;
     }
     let mut stops = Stops::listen()?;
-    let mut seen = after;
-    let mut page = driver::events(&context.paths, seen, limit).map_err(Failure::from)?;
-    loop {
-        for event in &page {
-            print(context, event)?;
+    let mut page = driver::events(&context.paths, after, limit).map_err(Failure::from)?;
+    let mut seen = after.or(start_of(&page, limit));
+    if let Some(after) = after.filter(|_| page.is_empty()) {
+        let newest = driver::events(&context.paths, None, 1).map_err(Failure::from)?;
+        let newest = newest.last().map_or(0, |event| event.seq);
+        if newest < after {
+            out::note(format!("warning: the journal ends at event {newest}, before event {after}"));
         }
-        seen = page.last().map(|event| event.seq).or(seen);
+    }
+    loop {
+        print_page(context, &page, &mut seen)?;
         if !follow || out::nobody_reads() {
             return Ok(Exit::Done);
         }
@@ -55,13 +59,13 @@ pub(crate) async fn run(
 async fn elsewhere(context: &Context, client: &Client, limit: u32, follow: bool) -> Outcome {
     let mut stops = Stops::listen()?;
     let mut page = client.events(None, limit, false).await?;
+    let mut seen = start_of(&page.events, limit);
     loop {
-        if let Some(gap) = &page.gap {
+        if let Some(gap) = page.gap.as_ref().filter(|_| page.events.is_empty()) {
             out::note(format!("warning: {gap}"));
+            seen = None;
         }
-        for event in &page.events {
-            print(context, event)?;
-        }
+        print_page(context, &page.events, &mut seen)?;
         if !follow || out::nobody_reads() {
             return Ok(Exit::Done);
         }
@@ -71,6 +75,39 @@ async fn elsewhere(context: &Context, client: &Client, limit: u32, follow: bool)
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
     }
+}
+
+/// The number before the first event that a page of the newest `limit` events should have.
+fn start_of(page: &[EventView], limit: u32) -> Option<u64> {
+    page.last().map(|newest| newest.seq.saturating_sub(limit.into()))
+}
+
+/// Prints the events that follow number `seen`, and a `gap` event wherever some were removed.
+fn print_page(
+    context: &Context,
+    page: &[EventView],
+    seen: &mut Option<u64>,
+) -> Result<(), Failure> {
+    for event in page {
+        // Events are numbered without holes.
+        let (first, last) = (seen.map(|seq| seq.saturating_add(1)), event.seq.saturating_sub(1));
+        if let Some(first) = first.filter(|first| *first <= last) {
+            let gap = EventView {
+                seq: last,
+                subject: "run".to_owned(),
+                kind: "gap".to_owned(),
+                text: format!(
+                    "events {first} to {last} are not kept any more: compaction or retention removed them"
+                ),
+                count: 1,
+                ..event.clone()
+            };
+            print(context, &gap)?;
+        }
+        print(context, event)?;
+        *seen = Some(event.seq);
+    }
+    Ok(())
 }
 
 /// Prints one event.

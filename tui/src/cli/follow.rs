@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use driver::{
     Begin,
     api::CallError,
-    view::{Edit, GroupView, OutstandingView, RunState, RunView, WaitsForView},
+    view::{Edit, OutstandingView, RunState, RunView, WaitsForView},
 };
 use reconciler_core::{id::Generation, reconcile::Rung};
 
@@ -78,7 +78,7 @@ pub(crate) async fn run(
         }
         match view.state {
             RunState::Converged | RunState::Held => {
-                let view = if taken_back { short_of(edit, &view) } else { view };
+                let view = if taken_back { short_of(view) } else { view };
                 return summary(context, session, edit, &view);
             }
             // What only a look under way keeps from being held may be so without another pass.
@@ -124,31 +124,20 @@ fn is_taken_back(view: &RunView) -> bool {
     view.changed_by.as_deref() == Some("driver")
 }
 
-/// The same run as who declared `edit` has to see it: what was taken back is not what was declared, and stays so until
-/// a person declares something else.
-fn short_of(edit: &Edit, view: &RunView) -> Arc<RunView> {
-    let why = view.changed_who.as_deref().unwrap_or("the driver");
-    let lacks = |subject: String, why: String| OutstandingView {
-        subject,
+/// The run as seen by a command whose change the driver rolled back: it has not converged.
+fn short_of(view: Arc<RunView>) -> Arc<RunView> {
+    if view.outstanding.iter().any(OutstandingView::is_rollback) {
+        return view;
+    }
+    let mut view = Arc::unwrap_or_clone(view);
+    view.outstanding.push(OutstandingView {
+        subject: view.run.to_string(),
         count: 1,
-        why,
+        why: format!("changed by {}", view.changed_who.as_deref().unwrap_or("the driver")),
         waits_for: WaitsForView::Person,
         way_out: None,
-    };
-    let shape = if let Edit::File { shape, .. } = edit { Some(shape) } else { None };
-    let of_group = |group: &GroupView| {
-        let declared = shape?.group(&group.group)?.revision.short();
-        let text =
-            format!("runs {} and not the declared {declared}: taken back by {why}", group.revision);
-        (declared != group.revision).then(|| lacks(group.group.to_string(), text))
-    };
-    let mut outstanding = view.outstanding.clone();
-    let known = outstanding.len();
-    outstanding.extend(view.groups.iter().filter_map(of_group));
-    if outstanding.len() == known {
-        outstanding.push(lacks(view.run.to_string(), format!("changed by {why}")));
-    }
-    Arc::new(RunView { state: RunState::Held, outstanding, ..view.clone() })
+    });
+    Arc::new(RunView { state: RunState::Held, ..view })
 }
 
 /// True if workloads did what was asked of them, and all that is left is an update that a person paused.
@@ -202,7 +191,9 @@ fn not_there(context: &Context, view: &RunView) -> Vec<String> {
         lines.extend(super::status::retry_line(view, &hold.subject));
         lines.push(format!("next: {}", context.command(&hold.way_out)));
     }
-    let held = |one: &&OutstandingView| view.holds.iter().any(|hold| hold.subject == one.subject);
+    let held = |one: &&OutstandingView| {
+        !one.is_rollback() && view.holds.iter().any(|hold| hold.subject == one.subject)
+    };
     for one in view.outstanding.iter().filter(|one| !held(one)) {
         lines.push(format!("{}: {}", one.heading(), context.place.text(&one.line())));
         lines.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));

@@ -11,7 +11,10 @@ use driver::{
     Begin, Offline,
     api::Seen,
     config, system_clock,
-    view::{DriftView, FileView, GroupView, NodeView, RunState, RunView, SecondView, UpdateView},
+    view::{
+        DriftView, FileView, GroupView, NodeView, OutstandingView, RunState, RunView, SecondView,
+        UpdateView,
+    },
 };
 
 use reconciler_core::{
@@ -327,6 +330,8 @@ fn remarks(view: &RunView) -> Vec<String> {
         ));
     }
     lines.extend(gated(view));
+    lines
+        .extend(view.outstanding.iter().filter(|one| one.is_rollback()).map(OutstandingView::line));
     for hold in &view.holds {
         lines.push(format!("hold {}: {}: {}", hold.subject, hold.code.as_str(), hold.text));
         lines.extend(retry_line(view, &hold.subject));

@@ -16,6 +16,7 @@ use super::{
     out,
     patience::Patience,
     signals::{Stops, exit_of},
+    status,
     values::Awaited,
 };
 
@@ -41,6 +42,11 @@ async fn awaited(context: &Context, what: &Awaited, patience: Patience) -> Outco
             found.map_err(|_late| late("no driver came", None))?
         }
         Ok(None) => {
+            let view = status::journaled(context)?;
+            let whole_run = matches!(what, Awaited::Converged | Awaited::Generation(_));
+            if whole_run && view.outstanding.iter().any(OutstandingView::is_rollback) {
+                return Err(held(&view));
+            }
             let failure = Failure::new(Exit::Unavailable, "no driver runs, so nothing happens");
             return Err(failure.hint("levelhead driver"));
         }

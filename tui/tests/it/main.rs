@@ -68,6 +68,7 @@ mod e2e_waiting;
 mod guides;
 mod operator;
 mod probes;
+mod reports;
 mod restarts;
 mod supervision;
 mod ward;

@@ -133,9 +133,9 @@ impl Provider for ExecProvider {
             let call = Request { lease, ..Request::look(Call::Inspect, run, slot, attempt) };
             let read = |ok: &Value| answer::inspected(ok, lease, &self.program);
             match self.observe(call, ANSWER_MAX, read).await {
-                Ok(Look::Absent) if self.young.holds(attempt.uuid) => Look::Unknown {
-                    why: Redacted::new("not seen, but asked for too lately to be sure"),
-                },
+                Ok(Look::Absent) if self.young.holds(attempt.uuid) => {
+                    Look::Unknown { why: Redacted::new(Look::NOT_VISIBLE_YET) }
+                }
                 Ok(look) => look,
                 Err(why) => Look::Unknown { why },
             }

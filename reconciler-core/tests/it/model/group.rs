@@ -176,7 +176,8 @@ impl<'a> Sight<'a> {
 
     /// The hold under which it takes no step; that of an update only freezes it.
     pub(super) fn holds(&self) -> Option<Answer> {
-        let hold = self.hold().filter(|_| self.stalled().is_none())?;
+        let hold = self.hold().filter(|hold| hold.code != HoldCode::RestoredHealthFailed);
+        let hold = hold.filter(|_| self.stalled().is_none())?;
         Some(wait(Rung::GroupHeld(hold.code), None))
     }
 

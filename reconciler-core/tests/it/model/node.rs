@@ -219,7 +219,8 @@ pub(super) fn holds_cleanup(record: &NodeRecord) -> bool {
     let code = record.hold.as_ref().map(|hold| hold.code);
     let stops = record.hooks.doubt.is_some_and(of_stop);
     let doubted = code == Some(HoldCode::HookUnknown) && stops;
-    code == Some(HoldCode::CleanupRefused) || (doubted && for_good != Some(DeleteReason::Undesired))
+    let refused = code == Some(HoldCode::CleanupRefused) && record.retry.is_none();
+    refused || (doubted && for_good != Some(DeleteReason::Undesired))
 }
 
 fn hook(record: &NodeRecord, point: HookPoint) -> Option<Answer> {

@@ -1,0 +1,31 @@
+//! Writes an event each time the run converges.
+
+use checkpoint::{event::Subject, store::Commit};
+use reconciler_core::{
+    reconcile::{Standing, standing},
+    time::Timestamp,
+};
+
+use crate::state::State;
+
+impl State {
+    /// The counts of the run, if it has converged.
+    pub(crate) fn converged(&self) -> Option<Standing> {
+        let busy = self.operations.any_open() || self.shape.failed_updates().next().is_some();
+        (!busy).then(|| standing(&self.cluster, &self.shape)).filter(|it| it.converged)
+    }
+
+    /// Writes a `converged` event if the run has converged since the last pass, or at a new generation.
+    pub(crate) fn note_convergence(&mut self, now: Timestamp, commit: &mut Commit) {
+        let (standing, generation) = (self.converged(), self.shape.generation);
+        let before = std::mem::replace(&mut self.converged_at, standing.map(|_| generation));
+        if let Some(Standing { ready, want, .. }) = standing.filter(|_| before != Some(generation))
+        {
+            // The pass number keeps this event from being counted as a repeat of the previous one.
+            let pass = self.counters.pass.next();
+            let text =
+                format!("{ready} of {want} nodes ready, generation {generation}, pass {pass}");
+            self.tell(Subject::Run, "converged", &text, now, commit);
+        }
+    }
+}

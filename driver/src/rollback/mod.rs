@@ -1,0 +1,13 @@
+//! Verifies rollbacks and reports their outcome.
+//!
+//! `checks` tracks the inspections and probes that restored nodes must pass, and `health` runs them. `steps` writes
+//! the checkpoints of steps that block a rollback. `report` keeps a failed update visible afterwards.
+
+mod checks;
+mod health;
+mod report;
+mod steps;
+
+pub(crate) use checks::{Check, Health};
+pub(crate) use report::{recognise_older, rows};
+pub(crate) use steps::{SentSteps, StepLog};

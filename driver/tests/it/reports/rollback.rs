@@ -1,0 +1,106 @@
+//! A rollback checks the restored nodes, and its run stays held until the user settles it.
+
+use driver::Begin;
+use reconciler_core::{desired::ProbeKind, hold::HoldCode};
+
+use super::{fail_update, held, operation_reaches, probe};
+use crate::{
+    stand::{Stand, counts},
+    updating::stand,
+};
+
+/// So long that no probe runs a second time on its regular schedule.
+const HOUR_MS: u64 = 3_600_000;
+
+fn with_probes(interval_ms: u64) -> Stand {
+    let mut stand = stand();
+    let probes = &mut stand.policy.probes;
+    for declared in [&mut probes.startup, &mut probes.liveness, &mut probes.readiness] {
+        *declared = Some(probe(interval_ms));
+    }
+    stand
+}
+
+#[test]
+fn every_probe_runs_on_every_restored_node() {
+    let stand = with_probes(HOUR_MS);
+    let run = stand.up(&[("web", 2)]);
+    stand.world.until("each probe has run once", |land| land.probed.len() == 6);
+    stand.world.with(|land| land.probed.clear());
+    fail_update(&stand, &run);
+    run.rolled_back();
+    let mut probed = stand.world.with(|land| land.probed.clone());
+    probed.sort();
+    let expected =
+        ["web-0", "web-1"].map(|slot| ProbeKind::ALL.map(|kind| (slot.to_owned(), kind)));
+    assert_eq!(probed, expected.concat());
+    run.stop();
+}
+
+#[test]
+fn a_failed_probe_holds_the_group_and_keeps_the_restored_nodes() {
+    for kind in [ProbeKind::Startup, ProbeKind::Readiness] {
+        let stand = with_probes(HOUR_MS);
+        let run = stand.up(&[("web", 2)]);
+        stand.world.with(|land| land.failing.insert(kind));
+        fail_update(&stand, &run);
+        let text = held(&run, "web", HoldCode::RestoredHealthFailed);
+        assert!(text.contains(&format!("its {} probe failed", kind.as_str())), "{text}");
+        assert!(run.view().nodes.iter().all(|node| node.attempt == 1));
+        run.stop();
+    }
+}
+
+#[test]
+fn a_held_rollback_repairs_its_nodes_and_finishes_once_they_pass() {
+    let stand = with_probes(100);
+    let run = stand.up(&[("web", 2)]);
+    stand.world.with(|land| land.failing.insert(ProbeKind::Startup));
+    fail_update(&stand, &run);
+    held(&run, "web", HoldCode::RestoredHealthFailed);
+    stand.world.exit("web-1", 1);
+    run.until("the node is replaced", |view| view.nodes[1].attempt > 1);
+    stand.world.with(|land| land.failing.clear());
+    operation_reaches(&stand, "compensated");
+    run.rolled_back();
+    run.stop();
+}
+
+#[test]
+fn only_the_file_or_an_edit_of_the_group_settles_a_rollback() {
+    for by_file in [true, false] {
+        let stand = stand();
+        let run = stand.up(&[("web", 2)]);
+        fail_update(&stand, &run);
+        run.rolled_back();
+        run.stop();
+        let run = stand.drive(Begin::Driving);
+        // Neither a new driver nor an edit that leaves the group alone settles it.
+        run.edit(&counts(&[("web", 2)]));
+        run.rolled_back();
+        run.edit(&if by_file { stand.declare(&[("web", 2)]) } else { counts(&[("web", 1)]) });
+        run.converged();
+        run.stop();
+        let run = stand.drive(Begin::Driving);
+        run.converged();
+        run.stop();
+    }
+}
+
+#[test]
+fn each_convergence_is_one_event() {
+    let stand = Stand::new(2);
+    let run = stand.up(&[("web", 2)]);
+    stand.world.exit("web-0", 1);
+    run.until("the node is replaced", |view| view.nodes[0].attempt == 2);
+    run.converged();
+    run.stop();
+    // A driver that finds the run converged has nothing to report.
+    let run = stand.drive(Begin::Driving);
+    run.converged();
+    run.stop();
+    let mut events = stand.journal().events(None, 1_000).unwrap();
+    events.retain(|event| event.kind == "converged");
+    assert_eq!(events.iter().map(|event| event.count).collect::<Vec<_>>(), [1, 1], "{events:#?}");
+    assert!(events[1].text.as_str().starts_with("2 of 2 nodes ready, generation 1"));
+}
