@@ -59,6 +59,10 @@ pub(crate) enum Verb {
         /// Parts of the names of properties; all of them when absent.
         names: Vec<String>,
     },
+    /// Compare the public Rust API with the last release, using cargo-semver-checks.
+    Semver,
+    /// Start real servers with the last release, and check that this build adopts them.
+    Upgrade,
     /// Open the console on the local example.
     Demo,
     /// Play fresh seeds of the simulator, or one seed, until a law breaks.

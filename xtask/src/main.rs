@@ -16,6 +16,7 @@ mod law;
 mod metadata;
 mod mutants;
 mod race;
+mod released;
 mod seed;
 mod shell;
 mod sim;
@@ -50,6 +51,8 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Bench { name, .. } => bench::run(&shell, name.as_deref()),
         Verb::Mutants { files } => mutants::run(&shell, &files),
         Verb::Fuzz { cases, names } => fuzz::run(&shell, cases, &names),
+        Verb::Semver => released::semver(&shell),
+        Verb::Upgrade => released::upgrade(&shell),
         Verb::Demo => demo::run(&shell),
         Verb::Sim { seeds, seed } => sim::run(&shell, seeds, seed),
         Verb::Replay { file } => sim::replay(&shell, &file),

@@ -69,6 +69,7 @@ mod guides;
 mod operator;
 mod probes;
 mod reports;
+mod released;
 mod restarts;
 mod supervision;
 mod ward;

@@ -1,0 +1,22 @@
+//! Access to the files that the release made.
+
+use std::{fs, path::Path, process::Command};
+
+use crate::world::World;
+
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/released/fixtures");
+
+pub(super) fn fixture(name: &str) -> String {
+    fs::read_to_string(Path::new(FIXTURES).join(name)).unwrap()
+}
+
+/// A copy of the run that the release left behind.
+pub(super) fn released_run() -> World {
+    let world = World::new("");
+    let mut tar = Command::new("tar");
+    tar.args(["--no-same-owner", "-xzpf", &format!("{FIXTURES}/run.tar.gz")]);
+    assert!(tar.current_dir(world.dir()).status().unwrap().success());
+    world.write_raw(&fixture("cluster.toml"));
+    fs::write(world.dir().join("cloud.py"), fixture("cloud.py")).unwrap();
+    world
+}
