@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Backoff, ClusterState, NodeRecord, NodeStage};
 use crate::{
-    desired::{GroupKind, LivenessBudget, ProbeKind, terse::is_default},
+    desired::{GroupKind, LivenessBudget, Policy, ProbeKind, terse::is_default},
     effect::FailureClass,
     fold::delay,
     hold::{Hold, HoldCode},
@@ -77,12 +77,12 @@ impl NodeRecord {
         Some(oldest.map_or(capped, |at| capped.max(at.after(budget.window))))
     }
 
-    /// True if the crash loop is retried. `limited` is the group's `limit_attempts` setting.
-    pub(crate) fn may_retry(&self, limited: bool) -> bool {
+    /// True if the crash loop is retried under the group's present `policy` and its `limit_attempts` setting.
+    pub(crate) fn may_retry(&self, policy: &Policy, limited: bool) -> bool {
         let Some(retries) = self.retries.as_deref() else { return false };
-        let attempts = self.policy.restart.attempts;
+        let attempts = policy.restart.attempts;
         let forever = retries.unlimited
-            && self.policy.kind == GroupKind::Service
+            && policy.kind == GroupKind::Service
             && !limited
             && attempts == limits::RESTART_ATTEMPTS_DEFAULT;
         if self.stage.has_workload() {

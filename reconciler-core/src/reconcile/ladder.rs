@@ -160,11 +160,11 @@ fn held_unless_retry_is_due(
     record.hold.as_ref()?;
     let hold = record.blocking_hold()?;
     let limited = group.shape.settings(&group.name).is_some_and(|settings| settings.limit_attempts);
-    let on = group
-        .wanted(record.slot.index)
-        .is_some_and(|wanted| !wanted.power.is_off(record.slot.index));
+    let index = record.slot.index;
+    let wanted = group.wanted(index).filter(|wanted| !wanted.power.is_off(index));
     // A plan shows the slot as held whether or not a retry is due, so that its hash does not depend on the time.
-    let retried = on && !group.observed.quiet && record.may_retry(limited);
+    let retried = !group.observed.quiet
+        && wanted.is_some_and(|wanted| record.may_retry(&wanted.policy, limited));
     match record.retry_at().filter(|_| retried) {
         Some(at) if at <= now => None,
         until => Some(wait(Rung::Held(hold.code, hold.text.clone()), until)),

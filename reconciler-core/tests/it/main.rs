@@ -71,6 +71,7 @@ mod probes_told;
 mod reasons;
 mod reasons_facts;
 mod redaction;
+mod retries;
 mod returning;
 mod revisions;
 mod revisions_update;

@@ -1,0 +1,4 @@
+//! Retries of crash loops, and deadlines after a gap in time.
+
+mod crash_loop;
+mod time_gap;

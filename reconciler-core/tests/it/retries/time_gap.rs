@@ -1,0 +1,40 @@
+//! Time that is skipped expires no deadline, and each deadline still expires later.
+
+use reconciler_core::{
+    desired::ProbeKind,
+    effect::CommandKind,
+    fold::Transition,
+    observed::{NodeStage, StageName},
+    reconcile::reconcile,
+    time::Millis,
+};
+
+use crate::{
+    fleet::{at, in_stage, lease, pending, stage, state, with},
+    probes::{probed, web},
+};
+
+const GAP: u64 = 8 * 3_600_000;
+
+#[test]
+fn a_gap_postpones_the_deadlines_of_a_node() {
+    let shape = web(1, &probed(&[ProbeKind::Startup]));
+    let node = |stage| in_stage(&shape, "web-0", stage);
+    let joining = node(stage(StageName::BootstrapRunning));
+    let probe_at = Some(at(300_000));
+    let no_endpoint = node(NodeStage::LeaseCreated { lease: lease("a"), endpoint: None, probe_at });
+    let creating = with(node(NodeStage::LeaseRequested), |record| {
+        record.pending = Some(pending(CommandKind::CreateLease, 1, at(120_000)));
+    });
+    for record in [joining, no_endpoint, creating] {
+        let mut state = state([record.clone()]);
+        let expires = |state: &_, now| {
+            let plan = reconcile(state, &shape, at(now));
+            matches!(plan.transitions[..], [(_, Transition::TimeOut | Transition::Expire)])
+        };
+        assert!(expires(&state, GAP), "{record:?}");
+        state.skip_time(Millis::new(GAP), at(GAP));
+        assert!(!expires(&state, GAP), "{record:?}");
+        assert!(expires(&state, GAP + 300_000), "{record:?}");
+    }
+}
