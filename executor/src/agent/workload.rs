@@ -9,7 +9,7 @@ use std::{
 };
 
 use reconciler_core::{desired::ProbeCheck, effect::ExitStatus, observed::ProbeAnswer};
-use rustix::process::{Signal, set_parent_process_death_signal};
+use rustix::process::{Signal, getpid, kill_process, set_parent_process_death_signal};
 use tokio::{sync::oneshot, task::JoinSet, time::timeout};
 
 use super::{
@@ -19,9 +19,13 @@ use super::{
     settings::Place,
 };
 use crate::{
+    descendants::descendants,
     pause,
     probe::{Route, over_network, with_secrets},
-    provider::program::DIRS_VAR,
+    provider::{
+        process::{Role, Tag},
+        program::DIRS_VAR,
+    },
 };
 
 /// How long the rest of the output of a workload that ended is waited for: what it left behind may hold its pipes open.
@@ -134,10 +138,12 @@ impl Questions {
             });
             return;
         };
+        // Each run has its own tag, so that probes that overlap do not kill each other.
+        let tag = Tag::new(&id.to_le_bytes(), place.attempt, Role::ANY_PROBE);
         let filled = place.filled(argv);
         let started = filled.and_then(|argv| command(&argv)).and_then(|mut command| {
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-            children.start(&mut command)
+            tag.lend(|| children.start(&mut command))
         });
         self.0.spawn(async move {
             let started = match started {
@@ -147,6 +153,7 @@ impl Questions {
             let ended = pause::timeout(time, started.end).await;
             // Also what it left in the background.
             started.group.signal(Signal::KILL);
+            kill_tagged(tag);
             let answer = match ended {
                 Ok(Ok(ExitStatus::Code(0))) => Answer::Passed,
                 Ok(Ok(ExitStatus::Code(code))) => {
@@ -176,6 +183,13 @@ impl Questions {
                 None => std::future::pending().await,
             }
         }
+    }
+}
+
+/// Kills the processes below the agent that carry `tag`.
+fn kill_tagged(tag: Tag) {
+    for pid in descendants(getpid()).into_iter().filter(|pid| Tag::of(*pid) == Some(tag)) {
+        kill_process(pid, Signal::KILL).unwrap_or_default();
     }
 }
 

@@ -50,7 +50,12 @@ impl Archive {
         self.attempts().iter().flat_map(|dir| logs_in(dir)).collect()
     }
 
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// Deletes the whole archive; succeeds if there is none.
+    #[cfg(feature = "docker")]
     pub(crate) fn remove(&self) -> io::Result<()> {
         remove(&self.dir)
     }

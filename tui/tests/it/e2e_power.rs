@@ -152,7 +152,7 @@ fn a_removed_group_is_gone_until_the_file_is_applied() {
 /// A job that exits with 0 completes its node; nothing runs it again until someone asks, and then as a fresh attempt.
 #[test]
 fn a_job_completes_and_runs_again_when_asked() {
-    let mut world = World::new(&job("setup", "echo ran >> ../../../../count"));
+    let mut world = World::new(&job("setup", "echo ran >> ../../../../../count"));
     let ran = |world: &World| {
         fs::read_to_string(world.dir().join("count")).unwrap_or_default().lines().count()
     };
@@ -208,7 +208,8 @@ fn a_job_that_fails_is_held() {
 /// A job whose end nobody saw is held with its lease, and a release lets it run again (clarification 11).
 #[test]
 fn a_job_whose_end_nobody_saw_is_held() {
-    let mut world = World::new(&job("setup", "until [ -e ../../../../go ]; do sleep 0.05; done"));
+    let mut world =
+        World::new(&job("setup", "until [ -e ../../../../../go ]; do sleep 0.05; done"));
     world.drive();
     until_true("the job runs", || world.alive().len() == 1);
     until_true("it is ready", || node(&world.status(), "setup-0")["ready"] == true);

@@ -5,10 +5,11 @@ use std::{fs, io, path::Path};
 use reconciler_core::id::LogicalNodeId;
 
 use super::{
-    files::{LeaseDir, Owner},
+    files::{LeaseDir, Owner, exists},
     ground::Ground,
     logs::log_names,
     problem::Problem,
+    sweep::remove_tree,
 };
 use crate::output::{Archive, older, turn_file};
 
@@ -37,8 +38,16 @@ fn link_into(file: &Path, dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Deletes the archive of `slot`; succeeds if there is none.
+/// Deletes the archive of `slot` in the background; succeeds if there is none. Must be called within the runtime.
 pub(super) fn forget(ground: &Ground, slot: &LogicalNodeId) -> Result<(), Problem> {
-    let state_dir = &ground.place.state_dir;
-    Archive::new(state_dir, slot).remove().map_err(Problem::io("remove old output in", state_dir))
+    let archive = Archive::new(&ground.place.state_dir, slot);
+    // Mostly there is none, and a rename would lock the directory of all leases to find that out.
+    if !exists(archive.dir())? {
+        return Ok(());
+    }
+    let gone = ground.gone_path(&slot.to_string());
+    remove_tree(&gone)?;
+    fs::rename(archive.dir(), &gone).map_err(Problem::io("remove", archive.dir()))?;
+    ground.sweeper.take(gone);
+    Ok(())
 }

@@ -42,4 +42,8 @@ mod watch;
 
 pub use factory::ProcessFactory;
 pub use provider::ProcessProvider;
-pub(crate) use {ending::DAEMONIZED, sys::signal_from};
+pub(crate) use {
+    ending::DAEMONIZED,
+    sys::signal_from,
+    tree::{Role, Tag},
+};

@@ -63,7 +63,7 @@ fn a_sigkill_after_the_grace_period_is_reported() {
 }
 
 #[test]
-fn an_agent_applies_the_stop_settings() {
+fn an_agent_applies_the_stop_settings_and_leaves_no_process() {
     let mut host = Host::new(false);
     host.install("escape", ESCAPE);
     host.install(
@@ -75,11 +75,14 @@ fn an_agent_applies_the_stop_settings() {
 count = 1
 join.mode = "agent"
 boot = { command = ["./app"], stop_signal = "USR2", stop_target = "main", stdin = "open" }
+policy.probes.readiness = { exec = ["./escape", "probe"] }
 "#,
     );
     host.drive();
     host.ready("app-0", 1);
     until_true("it reads its input", || host.run("logs app-0").contains("waits"));
+    let probe = pids_in(&host.path("probe.pid"))[0];
+    until_true("the probe's child is gone", || !is_alive(probe));
     host.run("stop app --yes");
     assert!(host.run("logs app-0").contains("clean"));
     assert!(!is_alive(pids_in(&host.path("app.pid"))[0]));

@@ -12,4 +12,4 @@ mod tag;
 pub(super) use census::Census;
 pub(super) use cgroup::Cgroup;
 pub(super) use members::{Tree, kill_probes_in};
-pub(super) use tag::{Role, Tag};
+pub(crate) use tag::{Role, Tag};

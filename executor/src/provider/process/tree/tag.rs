@@ -66,10 +66,19 @@ impl Tag {
         (self.0 ^ other.0) & !ROLE_BITS == 0
     }
 
-    /// Tags the calling process. Returns false if an administrator has set a hard limit.
-    pub(crate) fn apply(self) -> bool {
+    /// Tags the calling process, unless an administrator has set a hard limit.
+    pub(crate) fn apply(self) {
         let maximum = getrlimit(Resource::Locks).maximum;
-        setrlimit(Resource::Locks, Rlimit { current: Some(self.0), maximum }).is_ok()
+        setrlimit(Resource::Locks, Rlimit { current: Some(self.0), maximum }).unwrap_or_default();
+    }
+
+    /// Calls `start` with this tag on the calling process, so that the children that it starts inherit it.
+    pub(crate) fn lend<T>(self, start: impl FnOnce() -> T) -> T {
+        let before = getrlimit(Resource::Locks);
+        self.apply();
+        let started = start();
+        setrlimit(Resource::Locks, before).unwrap_or_default();
+        started
     }
 
     /// The tag of a process, if it has one.
