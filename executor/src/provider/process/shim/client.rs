@@ -3,11 +3,12 @@
 //! Every call blocks, so none may run on the reactor.
 
 use std::{
-    fs::{self, File},
+    fs::{self, File, Permissions},
     io::{self, BufRead as _, BufReader},
     os::{
         fd::{AsRawFd as _, OwnedFd},
         unix::{
+            fs::PermissionsExt as _,
             net::{UnixListener, UnixStream},
             process::CommandExt as _,
         },
@@ -236,6 +237,7 @@ impl Shim {
             fs::remove_file(address)?;
         }
         let listener = UnixListener::bind(address)?;
+        fs::set_permissions(address, Permissions::from_mode(0o600))?;
         let socket = UnixStream::connect(address)?;
         let pid = if sys::can_reexecute() {
             let mut command = Command::new("/proc/self/exe");
