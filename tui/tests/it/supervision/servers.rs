@@ -1,4 +1,4 @@
-//! PostgreSQL, Redis and nginx from the guide survive crashes, a lost driver and an upgrade.
+//! The three servers from the guide survive crashes, a lost driver and an upgrade.
 
 use std::{
     io::{Read as _, Write as _},
