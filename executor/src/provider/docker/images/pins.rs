@@ -73,15 +73,13 @@ impl Pins {
 
 /// The wanted tags; `None` if the provider has never locked an image, and so has no tags either.
 fn tags(ground: &Ground, in_use: &BTreeSet<RevisionDigest>) -> Result<Option<Tags>, Problem> {
-    let mut locks = locked(&ground.images.locks);
-    let locks = ground.images.all(&mut locks)?;
+    let locks = ground.images.snapshot()?;
     let pin = |revision: &RevisionDigest| {
-        let lock = locks.get(&revision.to_string())?;
+        let (name, id) = locks.get(&revision.to_string())?;
         // An image that is named by its id may have no other tag, and removing ours would then delete it.
-        let id = lock.id.trim_start_matches("sha256:");
-        let name = lock.image.trim_start_matches("sha256:");
-        let is_named_by_id = name.len() >= ID_PREFIX_MIN && id.starts_with(name);
-        (!is_named_by_id).then(|| (revision.short(), lock.id.clone()))
+        let [name_hex, id_hex] = [name, id].map(|text| text.trim_start_matches("sha256:"));
+        let is_named_by_id = name_hex.len() >= ID_PREFIX_MIN && id_hex.starts_with(name_hex);
+        (!is_named_by_id).then(|| (revision.short(), id.clone()))
     };
     Ok((!locks.is_empty()).then(|| in_use.iter().filter_map(pin).collect()))
 }
