@@ -11,8 +11,9 @@ use crate::state::State;
 impl State {
     /// The counts of the run, if it has converged.
     pub(crate) fn converged(&self) -> Option<Standing> {
-        let busy = self.operations.any_open() || self.shape.failed_updates().next().is_some();
-        (!busy).then(|| standing(&self.cluster, &self.shape)).filter(|it| it.converged)
+        let rolled_back = self.operations.going_back().next().is_some()
+            || self.shape.failed_updates().next().is_some();
+        (!rolled_back).then(|| standing(&self.cluster, &self.shape)).filter(|it| it.converged)
     }
 
     /// Writes a `converged` event if the run has converged since the last pass, or at a new generation.

@@ -187,11 +187,6 @@ impl Operations {
         self.open.iter().filter(|(_, open)| open.goes_back()).map(|(group, _)| group)
     }
 
-    /// True if any operation is open.
-    pub(crate) fn any_open(&self) -> bool {
-        !self.open.is_empty()
-    }
-
     /// True if a rollback has passed its checks and is to be closed by the next pass.
     pub(crate) fn any_verified(&self) -> bool {
         self.open.values().any(|open| open.health == Health::Verified)

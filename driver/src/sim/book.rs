@@ -49,6 +49,8 @@ pub(crate) struct Book {
     pub(crate) causes: BTreeSet<Uuid>,
     /// Attempts whose outcome is in doubt, and since when.
     pub(crate) doubts: BTreeMap<Uuid, u64>,
+    /// How many inspections of each attempt gave no answer.
+    pub(crate) unanswered: BTreeMap<Uuid, u32>,
     /// When a look last told something of an attempt.
     pub(crate) looks: BTreeMap<Uuid, u64>,
     /// When complete listings began to lack an attempt.

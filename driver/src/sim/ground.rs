@@ -327,6 +327,7 @@ fn ended(scene: &Scene, id: &str, session: u64) -> Option<ExitStatus> {
 fn look(scene: &mut Scene, attempt: AttemptId) -> Look {
     if scene.land.blind_looks > 0 {
         scene.land.blind_looks -= 1;
+        *scene.book.unanswered.entry(attempt.uuid).or_default() += 1;
         return Look::Unknown { why: Redacted::new("as the story has it") };
     }
     let now = scene.now();

@@ -100,7 +100,10 @@ pub(super) fn doubt_looked_at(scene: &Scene, event: &Event<'_>) -> Verdict {
     let doubt = scene.book.doubts.get(&call.attempt.uuid).filter(|since| **since < call.at);
     // A driver whose run was taken cannot know of the doubts of the next.
     let stale = call.life + 1 < scene.lives.len();
-    unless(doubt.is_some() && !stale, || {
+    // A cleanup continues after three inspections without an answer.
+    let cleans_up = matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease)
+        && scene.book.unanswered.get(&call.attempt.uuid).is_some_and(|tries| *tries >= 3);
+    unless(doubt.is_some() && !stale && !cleans_up, || {
         let since = doubt.copied().unwrap_or_default();
         format!("{} of {} although nobody looked since {since}", call.kind.as_str(), call.slot)
     })
