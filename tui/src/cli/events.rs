@@ -34,7 +34,7 @@ pub(crate) async fn run(
     }
     let mut stops = Stops::listen()?;
     let mut page = driver::events(&context.paths, after, limit).map_err(Failure::from)?;
-    let mut seen = after.or(start_of(&page, limit));
+    let mut seen = after.or(start_of(context, &page, limit));
     if let Some(after) = after.filter(|_| page.is_empty()) {
         let newest = driver::events(&context.paths, None, 1).map_err(Failure::from)?;
         let newest = newest.last().map_or(0, |event| event.seq);
@@ -59,7 +59,7 @@ pub(crate) async fn run(
 async fn elsewhere(context: &Context, client: &Client, limit: u32, follow: bool) -> Outcome {
     let mut stops = Stops::listen()?;
     let mut page = client.events(None, limit, false).await?;
-    let mut seen = start_of(&page.events, limit);
+    let mut seen = start_of(context, &page.events, limit);
     loop {
         if let Some(gap) = page.gap.as_ref().filter(|_| page.events.is_empty()) {
             out::note(format!("warning: {gap}"));
@@ -78,8 +78,12 @@ async fn elsewhere(context: &Context, client: &Client, limit: u32, follow: bool)
 }
 
 /// The number before the first event that a page of the newest `limit` events should have.
-fn start_of(page: &[EventView], limit: u32) -> Option<u64> {
-    page.last().map(|newest| newest.seq.saturating_sub(limit.into()))
+///
+/// A program that gives no `--after` has missed nothing, so its JSON begins with the oldest event that is kept.
+fn start_of(context: &Context, page: &[EventView], limit: u32) -> Option<u64> {
+    page.last()
+        .filter(|_| !context.global.json)
+        .map(|newest| newest.seq.saturating_sub(limit.into()))
 }
 
 /// Prints the events that follow number `seen`, and a `gap` event wherever some were removed.

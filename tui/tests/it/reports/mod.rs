@@ -42,7 +42,9 @@ fn events_reports_the_gap_that_a_compaction_leaves() {
     world.expect(0, &[&compact[..], &["--confirm", &hash]].concat());
 
     let removed = before.len() - 2;
-    let gap = &world.events()[0];
+    assert!(world.expect(0, &["events", "FILE"]).out.contains(" gap "));
+    let json = world.expect(0, &["events", "--after", "1", "--json", "FILE"]).out;
+    let gap: serde_json::Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
     assert_eq!((gap["kind"].as_str(), gap["seq"].as_u64()), (Some("gap"), Some(removed as u64)));
     let after = |seq: usize| world.expect(0, &["events", "--after", &seq.to_string(), "FILE"]).out;
     assert!(after(1).contains(&format!("events 2 to {removed} are not kept")), "{}", after(1));
