@@ -24,6 +24,19 @@ use crate::{
 const ORPHAN_PERIOD: Duration = Duration::from_secs(5);
 
 impl Loop {
+    /// Tells the providers that `slot` is gone, or which attempt serves it.
+    pub(crate) fn notify_provider(&self, slot: &LogicalNodeId) {
+        let fence = self.state.fence;
+        match self.state.cluster.record(slot) {
+            None => self.dispatcher.forget(slot, fence),
+            // A slot that has had only one attempt has had no surge.
+            Some(one) if one.is_ready() && one.next_ordinal().get() > 2 => {
+                self.dispatcher.serves(slot, one.attempt, &one.spec.provider, fence);
+            }
+            Some(_) => {}
+        }
+    }
+
     /// Asks every provider at once.
     pub(crate) fn list_all(&mut self) {
         for name in self.listings.providers() {

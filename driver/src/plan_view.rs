@@ -1,9 +1,10 @@
 //! A plan as faces see it: what happens to each node, in which steps, and what its hash is bound to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
     canonical::Canon,
+    effect::CommandKind,
     id::GroupId,
     plan::{Change, ChangeKind as CoreKind, LifecyclePlan, PlanStep},
 };
@@ -69,6 +70,35 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> PlanView {
     view.unchanged = groups.values().map(|group| group.unchanged).sum();
     view.groups = groups.into_values().collect();
     view
+}
+
+/// Says of each surge replacement in the groups `with_data` which data the new node gets.
+pub(crate) fn note_surge_data(
+    view: &mut PlanView,
+    plan: &LifecyclePlan,
+    with_data: &BTreeSet<GroupId>,
+    goes_back: bool,
+) {
+    // In a surge the new lease is created while the old one still exists.
+    let (mut created, mut surging) = (BTreeMap::new(), BTreeSet::new());
+    for step in plan.steps.iter().filter(|step| with_data.contains(&step.slot.group)) {
+        if step.action == CommandKind::CreateLease {
+            created.insert(&step.slot, step.attempt);
+        } else if step.action == CommandKind::DestroyLease
+            && created.get(&step.slot).is_some_and(|new| *new != step.attempt)
+        {
+            surging.insert(&step.slot);
+        }
+    }
+    let note = if goes_back {
+        "; surge: the restored node gets its earlier data back, and the newer data is set aside"
+    } else {
+        "; surge: the new node starts with empty data, and any old data is set aside"
+    };
+    let changes = view.groups.iter_mut().flat_map(|group| &mut group.changes);
+    for change in changes.filter(|change| surging.contains(&change.slot)) {
+        change.why.push_str(note);
+    }
 }
 
 /// What is held or waits stands in place of what would be done.

@@ -1,6 +1,9 @@
 //! Edits become plans, plans become confirmed shapes: the one way by which desired state changes.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use checkpoint::{
     event::Subject,
@@ -14,7 +17,7 @@ use executor::{
 use reconciler_core::{
     desired::ClusterShape,
     drift::{Drift, classify},
-    id::{Fence, Generation, PlanHash, PlanSerial, ProviderName},
+    id::{Fence, Generation, GroupId, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
     plan::{
         Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
@@ -30,14 +33,14 @@ use crate::{
     consent::Consent,
     guarding,
     images::Images,
-    plan_view::plan_view,
+    plan_view::{note_surge_data, plan_view},
     recovering::{Recovers, closes_only},
     refusing::refuse,
     reverting::pauses,
     secrets::Needs,
     source::Source,
     state::{Mode, State},
-    view::{DriftView, Edit, PlanView, Refusal, RefusalKind},
+    view::{DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind},
     warnings,
 };
 
@@ -85,6 +88,10 @@ pub(crate) struct Planner {
     recovers: Option<Recovers>,
     /// True if guardrails judge it.
     is_judged: bool,
+    /// True for a rollback.
+    goes_back: bool,
+    /// The groups whose nodes may have slot data.
+    with_data: BTreeSet<GroupId>,
     /// The images that it needs; what is known of them is part of its hash.
     pub(crate) images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
@@ -150,6 +157,7 @@ impl Planner {
         let warnings = warnings::as_drift(&self.warnings, &self.cluster, &self.target);
         let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
+        note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);
         // A recovery is worth carrying out also where no step follows.
         view.empty &= self.recovers.is_none();
@@ -182,7 +190,13 @@ impl State {
         for need in &mut needs {
             need.is_in_use |= matches!(edit, Edit::Recover { .. });
         }
+        let with_data = target.groups().filter(|group| self.fit.keeps_data(group));
         Ok(Planner {
+            with_data: with_data.map(|group| group.group.clone()).collect(),
+            goes_back: matches!(
+                edit,
+                Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
+            ),
             images: Images::new(needs),
             warnings: Vec::new(),
             target,

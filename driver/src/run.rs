@@ -275,15 +275,7 @@ impl Loop {
         }
         self.run_checks();
         for slot in &output.changed {
-            let fence = self.state.fence;
-            match self.state.cluster.record(slot) {
-                None => self.dispatcher.forget(slot, fence),
-                // The first attempt of a slot is never a surge candidate.
-                Some(one) if one.is_ready() && one.next_ordinal().get() > 2 => {
-                    self.dispatcher.serves(slot, one.attempt, &one.spec.provider, fence);
-                }
-                Some(_) => {}
-            }
+            self.notify_provider(slot);
             self.watch(slot, now);
             self.judge_waiting(slot);
         }

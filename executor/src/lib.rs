@@ -11,6 +11,8 @@ mod descendants;
 pub mod dispatch;
 pub mod output;
 mod pause;
+#[doc(hidden)]
+pub mod placeholder;
 mod probe;
 mod program;
 pub mod provider;

@@ -1,7 +1,7 @@
 //! Reads how a node comes up: its command, environment, ports and the commands that must succeed first.
 
 use executor::{
-    provider::placeholder::{uses_data, uses_port},
+    placeholder::{uses_data, uses_port},
     seam::Capabilities,
 };
 use reconciler_core::{

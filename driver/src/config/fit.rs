@@ -41,6 +41,13 @@ impl Fit {
         self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect()
     }
 
+    /// True if the nodes of `group` may have slot data.
+    pub(crate) fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
+        let decl = self.providers.get(&group.spec.provider);
+        let factory = decl.and_then(|decl| self.catalogue.get(&decl.kind));
+        factory.is_some_and(|factory| factory.keeps_data(group))
+    }
+
     /// What keeps each of `groups` from working, alone or beside those before it; `loopback` if agents are sent there.
     pub(crate) fn problems<'g>(
         &self,

@@ -1,7 +1,7 @@
 //! Rejects placeholders that cannot be filled when a node starts.
 
 use executor::{
-    provider::placeholder::{DATA, PORT, Placeholder, below_data, find},
+    placeholder::{DATA, PORT, Placeholder, below_data, find},
     seam::Capabilities,
 };
 

@@ -6,8 +6,6 @@ pub mod exec;
 pub(crate) mod last_lines;
 mod ledger;
 pub(crate) mod lock;
-#[doc(hidden)]
-pub mod placeholder;
 pub mod process;
 pub(crate) mod program;
 pub(crate) mod template;

@@ -13,7 +13,7 @@ use reconciler_core::{
     id::{LogicalNodeId, Uuid},
 };
 
-use super::placeholder::{self, DATA, PORT, Placeholder};
+use crate::placeholder::{self, DATA, PORT, Placeholder};
 
 /// Tells a node where its data directory is.
 pub(crate) const DATA_VAR: &str = "LEVELHEAD_DATA";

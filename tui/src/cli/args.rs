@@ -7,7 +7,7 @@ use reconciler_core::id::{GroupId, PlanHash};
 
 use super::{
     config::ConfigVerb,
-    flags::{Confirming, FileArg, FileFlag, Going, Powering, Updating},
+    flags::{Confirming, FileArg, FileFlag, Going, Powering, Updating, Volumes},
     global::Global,
     journal::JournalVerb,
     ownership::OwnershipVerb,
@@ -133,20 +133,15 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         going: Going,
     },
-    /// Take everything down and leave nothing behind.
-    Down {
-        #[command(flatten)]
-        file: FileArg,
-        #[command(flatten)]
-        how: Confirming,
-        #[command(flatten)]
-        going: Going,
-    },
+    /// Stop and remove every node. Data is kept unless --volumes is given.
+    Down(super::down::Down),
     /// Change how many nodes groups have, without touching the file.
     Scale {
         /// Counts to set, such as `web=5`.
         #[arg(value_name = "GROUP=N", required = true, value_parser = count)]
         counts: Vec<(GroupId, u32)>,
+        #[command(flatten)]
+        data: Volumes,
         #[command(flatten)]
         rest: Powering,
     },
@@ -187,6 +182,8 @@ pub(crate) enum RunVerb {
         /// The groups.
         #[arg(value_name = "GROUP", required = true)]
         groups: Vec<GroupId>,
+        #[command(flatten)]
+        data: Volumes,
         #[command(flatten)]
         rest: Powering,
     },

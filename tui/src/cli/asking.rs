@@ -7,15 +7,17 @@ use driver::view::PlanView;
 use super::{exit::Failure, out, visible};
 
 /// Asks the person; gives what was said if it confirms the plan, and anything but a plain yes does not.
-pub(crate) async fn ask(plan: &PlanView) -> Result<Option<String>, Failure> {
+pub(crate) async fn ask(plan: &PlanView, deletes_data: bool) -> Result<Option<String>, Failure> {
     if !io::stdin().is_terminal() {
         out::note("nobody can be asked here");
         return Ok(None);
     }
     let named = plan.demand.as_ref().filter(|demand| demand.confirm == "name");
-    let risky = plan.destroy.max(plan.replace) > 0 || plan.stop.max(plan.restart) > 0;
+    let risky =
+        deletes_data || plan.destroy.max(plan.replace) > 0 || plan.stop.max(plan.restart) > 0;
     let question = match named {
         Some(demand) => format!("Go on? Type {}: ", demand.name),
+        None if deletes_data => "This deletes data. Go on? Type yes: ".to_owned(),
         None if risky => "This ends what runs. Go on? Type yes: ".to_owned(),
         None if plan.demand.is_some() => "Go on? Type yes: ".to_owned(),
         None => "Go on? [y/N] ".to_owned(),

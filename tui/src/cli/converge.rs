@@ -20,6 +20,7 @@ use super::{
     kills::Kills,
     logging, out, plan, plan_text,
     signals::Stops,
+    volumes::Deletion,
     way::Way,
 };
 
@@ -31,10 +32,16 @@ struct Shown {
 }
 
 /// Plans `edit`, has it confirmed by the person, and carries it out. `words` are the verb and what it names.
+/// The data of the slots that `volumes` removes is deleted.
 ///
 /// The plan is made before the run is taken: a change that is not confirmed leaves no trace, and the hash that was
 /// shown stays good. Who said yes beforehand said it to whatever it takes, so that is planned anew while there is time.
-pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome {
+pub(crate) async fn change(
+    mut way: Way<'_>,
+    edit: Edit,
+    words: &str,
+    volumes: Option<&Edit>,
+) -> Outcome {
     let mut log = None;
     loop {
         let plan = match way.planned(&edit).await {
@@ -44,13 +51,18 @@ pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome
         if let Some(path) = plan::applied_elsewhere(way.context) {
             out::note(plan::path_note(way.context, &path));
         }
-        for line in plan_text::lines(&plan) {
+        let deletion = match volumes {
+            Some(removal) => Deletion::of(way.context, removal).await?,
+            None => Deletion::default(),
+        };
+        let (hash, plan) = (plan.hash, deletion.bind(plan));
+        for line in deletion.lines(&plan) {
             out::note(line);
         }
         let mut said = way.going.said();
         if !way.going.yes && !plan.empty {
             let begun = Instant::now();
-            said = ask(&plan).await?;
+            said = ask(&plan, !deletion.is_empty()).await?;
             way.patience = way.patience.without(begun);
             if said.is_none() {
                 let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
@@ -66,7 +78,7 @@ pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome
         {
             demand.check(going.said().as_deref())?;
         }
-        let shown = Shown { hash: plan.hash, since };
+        let shown = Shown { hash, since };
         match carry_out(&told, edit.clone(), shown, &mut log).await {
             Err(failure) if failure.exit == Exit::Stale && way.going.yes => {
                 if way.patience.is_over() {
@@ -75,7 +87,7 @@ pub(crate) async fn change(mut way: Way<'_>, edit: Edit, words: &str) -> Outcome
                 }
                 out::note("what is wanted moved meanwhile; planning anew");
             }
-            outcome => return outcome,
+            outcome => return deletion.finish(way.context, &edit, outcome?).await,
         }
     }
 }
@@ -89,7 +101,18 @@ pub(crate) async fn confirmed(way: &Way<'_>, edit: Edit, hash: PlanHash) -> Outc
         out::note("already succeeded: this plan was carried out before; nothing was changed");
         return Ok(Exit::Done);
     }
-    carry_out(way, edit, Shown { hash, since: None }, &mut None).await
+    confirmed_deleting(way, edit, hash, &Deletion::default()).await
+}
+
+/// Carries out the plan `hash`, and then deletes the data that was confirmed with it.
+pub(crate) async fn confirmed_deleting(
+    way: &Way<'_>,
+    edit: Edit,
+    hash: PlanHash,
+    deletion: &Deletion,
+) -> Outcome {
+    let outcome = carry_out(way, edit.clone(), Shown { hash, since: None }, &mut None).await?;
+    deletion.finish(way.context, &edit, outcome).await
 }
 
 /// The same, with the log that was begun by an earlier try: a process has one.

@@ -142,6 +142,12 @@ async fn battery(context: &Context, name: &str) -> Outcome {
         .build(&declared, &place)
         .map_err(|error| Failure::new(Exit::Unavailable, super::exit::chain(&error)))?;
     let report = conformance::run(provider, options).await;
+    // The volumes of the trial's image would outlive its nodes.
+    if let Ok(Some(store)) = factory.data_store(&declared, &place, run)
+        && let Err(error) = async { store.delete(&store.list().await?).await }.await
+    {
+        out::note(format!("warning: cannot delete the data of the trial: {error}"));
+    }
     show(context, &report)
 }
 

@@ -67,6 +67,14 @@ pub(crate) struct Confirming {
     pub(crate) confirm: Option<PlanHash>,
 }
 
+/// Whether slot data is deleted with the nodes.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Volumes {
+    /// Also delete the data directories and volumes of the removed slots, including data kept earlier.
+    #[arg(long, conflicts_with = "detach")]
+    pub(crate) volumes: bool,
+}
+
 /// What a verb of power needs beside its names.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Powering {

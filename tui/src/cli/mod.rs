@@ -70,6 +70,7 @@ mod update;
 mod validate;
 mod values;
 mod visible;
+mod volumes;
 mod wait;
 mod watch;
 mod way;

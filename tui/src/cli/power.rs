@@ -3,7 +3,12 @@
 use driver::view::Edit;
 use reconciler_core::id::GroupId;
 
-use super::{change, context::Context, exit::Outcome, flags::Powering};
+use super::{
+    change,
+    context::Context,
+    exit::Outcome,
+    flags::{Powering, Volumes},
+};
 
 /// What is asked for.
 pub(crate) enum Ask {
@@ -16,7 +21,7 @@ pub(crate) enum Ask {
     /// Jobs run again.
     Run(Vec<GroupId>),
     /// Groups go.
-    Remove(Vec<GroupId>),
+    Remove(Vec<GroupId>, Volumes),
 }
 
 /// Shows it, or carries it out.
@@ -26,7 +31,10 @@ pub(crate) async fn run(context: &Context, ask: Ask, rest: &Powering) -> Outcome
         Ask::Start(subjects) => (words("start", &subjects), Edit::Start { subjects }),
         Ask::Restart(subjects) => (words("restart", &subjects), Edit::Restart { subjects }),
         Ask::Run(groups) => (words("run", &groups), Edit::Run { groups }),
-        Ask::Remove(groups) => (words("rm", &groups), Edit::Remove { groups }),
+        Ask::Remove(groups, data) => {
+            let (words, edit) = (words("rm", &groups), Edit::Remove { groups });
+            return change::removing(context, edit, &words, data, &rest.how, &rest.going).await;
+        }
     };
     change::run(context, edit, &words, &rest.how, &rest.going).await
 }

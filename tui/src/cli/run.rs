@@ -164,7 +164,7 @@ fn file_of(verb: &RunVerb) -> &Path {
         RunVerb::Plan { file, .. }
         | RunVerb::Apply { file, .. }
         | RunVerb::Up { file, .. }
-        | RunVerb::Down { file, .. }
+        | RunVerb::Down(down::Down { file, .. })
         | RunVerb::Status { file, .. }
         | RunVerb::Watch { file }
         | RunVerb::Wait { file, .. }
@@ -223,7 +223,7 @@ const fn here_alone(verb: &RunVerb) -> Option<&'static str> {
         RunVerb::Plan { .. }
         | RunVerb::Apply { .. }
         | RunVerb::Up { .. }
-        | RunVerb::Down { .. }
+        | RunVerb::Down(_)
         | RunVerb::Scale { .. }
         | RunVerb::Stop { .. }
         | RunVerb::Start { .. }
@@ -278,15 +278,15 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
             apply::run(&context(&file.file)?, apply::Confirm { hash: confirm, plan }, &going).await
         }
         RunVerb::Up { file, how, going } => up::run(&context(&file.file)?, &how, &going).await,
-        RunVerb::Down { file, how, going } => down::run(&context(&file.file)?, &how, &going).await,
-        RunVerb::Scale { counts, rest } => {
-            scale::run(&context(&rest.file.file)?, counts, &rest.how, &rest.going).await
+        RunVerb::Down(args) => down::run(&context(&args.file.file)?, &args).await,
+        RunVerb::Scale { counts, data, rest } => {
+            scale::run(&context(&rest.file.file)?, counts, data, &rest).await
         }
         RunVerb::Stop { subjects, rest } => asked(Ask::Stop(subjects), rest).await,
         RunVerb::Start { subjects, rest } => asked(Ask::Start(subjects), rest).await,
         RunVerb::Restart { subjects, rest } => asked(Ask::Restart(subjects), rest).await,
         RunVerb::Run { groups, rest } => asked(Ask::Run(groups), rest).await,
-        RunVerb::Rm { groups, rest } => asked(Ask::Remove(groups), rest).await,
+        RunVerb::Rm { groups, data, rest } => asked(Ask::Remove(groups, data), rest).await,
         RunVerb::Status { all: true, .. } => runs::run(global).await,
         RunVerb::Ownership(verb) => ownership::run(&look(verb.file())?, &verb),
         RunVerb::Status { file, fixture, problems, watch, .. } => {

@@ -7,15 +7,15 @@ use super::{
     change,
     context::Context,
     exit::{Exit, Failure, Outcome},
-    flags::{Confirming, Going},
+    flags::{Powering, Volumes},
 };
 
 /// Sets `counts`.
 pub(crate) async fn run(
     context: &Context,
     counts: Vec<(GroupId, u32)>,
-    how: &Confirming,
-    going: &Going,
+    data: Volumes,
+    rest: &Powering,
 ) -> Outcome {
     let words: Vec<String> = counts.iter().map(|(group, n)| format!("{group}={n}")).collect();
     let mut names: Vec<&GroupId> = counts.iter().map(|(group, _)| group).collect();
@@ -25,5 +25,5 @@ pub(crate) async fn run(
     }
     let edit = Edit::Counts { counts: counts.into_iter().collect() };
     let words = format!("scale {}", words.join(" "));
-    change::run(context, edit, &words, how, going).await
+    change::removing(context, edit, &words, data, &rest.how, &rest.going).await
 }

@@ -22,6 +22,7 @@ mod console_time;
 mod console_tmux;
 mod console_told;
 mod console_tty;
+mod data;
 #[cfg(feature = "docker")]
 mod docker;
 mod e2e_agent;

@@ -18,13 +18,17 @@ use reconciler_core::{
 
 use super::{
     blueprint::Blueprint,
+    data::NodeData,
     labels::{self, Labels, Role},
     mounts,
     ports::PortPair,
     problem::Problem,
     wrap,
 };
-use crate::{provider::template::Values, secret::Missing};
+use crate::{
+    provider::template::{DATA_VAR, Values},
+    secret::Missing,
+};
 
 /// The longest name that a machine may have.
 const HOSTNAME_MAX: usize = 63;
@@ -117,6 +121,8 @@ impl Blueprint<'_> {
         labels
             .insert(labels::IMAGE.to_owned(), request.spec.shape.image.clone().unwrap_or_default());
         labels.insert(labels::PORTS.to_owned(), ports);
+        let data = self.data.and_then(|data| serde_json::to_string(data).ok());
+        labels.extend(data.map(|data| (labels::DATA.to_owned(), data)));
         labels.insert(labels::MOUNTS.to_owned(), mounts::told(options).join("\n"));
         if options.volumes.iter().any(|volume| !volume.keep) {
             labels.insert(labels::VOLUMES.to_owned(), "own".to_owned());
@@ -135,6 +141,7 @@ impl Blueprint<'_> {
         let inside = self.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
         let boot = &request.spec.boot;
         let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
+        let values = values.with_data(self.data.and_then(NodeData::dir));
         let argv = argv.iter().map(|text| values.fill(text)).collect::<Result<Vec<_>, _>>()?;
         let is_node = labels.get(labels::ROLE).is_some_and(|role| role == Role::Node.as_str());
         if argv.first().map_or(!is_node, String::is_empty) {
@@ -153,7 +160,7 @@ impl Blueprint<'_> {
             entrypoint,
             cmd,
             env: Some(self.env(&values, &inside, hook)?),
-            working_dir: boot.workdir.clone(),
+            working_dir: boot.workdir.as_deref().map(|dir| values.workdir(dir)).transpose()?,
             user: request.spec.settings().user.or_else(|| options.user.clone()),
             labels: Some(labels),
             host_config: Some(HostConfig {
@@ -164,7 +171,7 @@ impl Blueprint<'_> {
                 }),
                 init: options.init.then_some(true),
                 readonly_rootfs: Some(options.read_only),
-                mounts: Some(mounts::mounts(options, request.attempt.uuid, &volumes)),
+                mounts: Some(mounts::mounts(options, request.attempt.uuid, &volumes, self.data)),
                 log_config: self.ground.log_limit.config(),
                 ..resources(&request.spec.shape, options.gpu_driver.as_deref())
             }),
@@ -201,6 +208,7 @@ impl Blueprint<'_> {
             ("LEVELHEAD_ORDINAL", request.attempt.ordinal.to_string()),
         ];
         env.extend(identity.map(|(name, value)| (name.to_owned(), value)));
+        env.extend(values.data.clone().map(|dir| (DATA_VAR.to_owned(), dir)));
         env.extend(hook.map(|point| ("LEVELHEAD_HOOK".to_owned(), point.as_str().to_owned())));
         Ok(env.into_iter().map(|(name, value)| format!("{name}={value}")).collect())
     }

@@ -2,9 +2,10 @@
 
 use std::{ffi::OsStr, sync::Arc};
 
-use reconciler_core::{desired::RunNodeGroupSpec, redact::Redacted};
+use reconciler_core::{desired::RunNodeGroupSpec, id::Uuid, redact::Redacted};
 
 use super::{
+    data::Store,
     engine::Engine,
     ground::Ground,
     host::{self, CliEnv},
@@ -12,8 +13,8 @@ use super::{
     provider::{DockerProvider, capabilities},
 };
 use crate::seam::{
-    BuildError, Capabilities, OptionProblem, OutputAsk, OutputSink, Provider, ProviderFactory,
-    ProviderOptions, ProviderPlace, Work,
+    BuildError, Capabilities, DataStore, OptionProblem, OutputAsk, OutputSink, Provider,
+    ProviderFactory, ProviderOptions, ProviderPlace, Work,
 };
 
 /// Makes providers of kind `docker`.
@@ -49,6 +50,7 @@ impl ProviderFactory for DockerFactory {
             misfit::fixed_port(&options, group),
             misfit::unreachable_probe(&options, group),
             misfit::stop_target(&options, group),
+            misfit::program(&options, group),
         ];
         problems.into_iter().flatten().collect()
     }
@@ -78,6 +80,20 @@ impl ProviderFactory for DockerFactory {
             let ground = ground.map_err(|error| Redacted::new(&error.to_string()))?;
             logs::output(&ground, ask, sink).await
         })
+    }
+
+    /// Only the engine knows whether the image has a `VOLUME`.
+    fn keeps_data(&self, _group: &RunNodeGroupSpec) -> bool {
+        true
+    }
+
+    fn data_store(
+        &self,
+        options: &ProviderOptions,
+        place: &ProviderPlace,
+        run: Uuid,
+    ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
+        Ok(Some(Box::new(Store { ground: ground(options, place)?, run })))
     }
 
     fn build(

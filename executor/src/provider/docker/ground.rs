@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 
 use super::{
     batch::Gathering,
+    data::Claims,
     engine::Engine,
     images::{Images, Pins},
     kept::KeptFence,
@@ -50,6 +51,7 @@ pub(super) struct Ground {
     pub(super) pins: Pins,
     /// Notified when the warnings may have changed.
     pub(super) warnings_stale: Arc<Notify>,
+    pub(super) data: Claims,
     pub(super) fence: KeptFence,
     pub(super) log_limit: LogLimit,
     pub(super) lone: Lone,
@@ -98,6 +100,7 @@ impl Ground {
         let (ports, wakes) = (Ports::default(), Wakes::default());
         Self {
             log_limit: LogLimit::new(options.log_max_bytes),
+            data: Claims::new(&place.state_dir),
             engine,
             last_engine_id: Mutex::default(),
             options,

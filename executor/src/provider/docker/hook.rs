@@ -46,6 +46,7 @@ pub(super) async fn run(
         request: &hook.request,
         fence: ctx.fence,
         ports: &mark.ports,
+        data: mark.data.as_ref(),
         image: &image,
     };
     let runs = matches!(node.run, Run::Running { .. });

@@ -10,7 +10,7 @@ use reconciler_core::{
     id::{AttemptId, AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},
 };
 
-use super::ports::PortPair;
+use super::{data::NodeData, ports::PortPair};
 
 pub(super) const RUN: &str = "levelhead.run";
 pub(super) const PROVIDER: &str = "levelhead.provider";
@@ -29,6 +29,8 @@ pub(super) const PORTS: &str = "levelhead.ports";
 pub(super) const MOUNTS: &str = "levelhead.mounts";
 /// Stands on a node that has volumes of its own, which go with it.
 pub(super) const VOLUMES: &str = "levelhead.volumes";
+/// On a container, the slot volumes that it mounts. On a slot volume, the data set that it is part of.
+pub(super) const DATA: &str = "levelhead.data";
 /// Which hook, on the container of one.
 pub(super) const HOOK: &str = "levelhead.hook";
 
@@ -70,6 +72,8 @@ pub(super) struct Mark {
     pub(super) revision: Option<MadeOf>,
     pub(super) ports: BTreeMap<String, PortPair>,
     pub(super) mounts: Option<String>,
+    /// `None` on a container made by release 0.1.
+    pub(super) data: Option<NodeData>,
 }
 
 impl Mark {
@@ -86,6 +90,8 @@ impl Mark {
         })?;
         let key = labels.get(KEY).map(|text| text.parse().map_err(|_odd| odd(KEY)));
         let revision = labels.get(REVISION).map(|text| text.parse().map_err(|_odd| odd(REVISION)));
+        let data =
+            labels.get(DATA).map(|text| serde_json::from_str(text).map_err(|_odd| odd(DATA)));
         Ok(Self {
             run: text(RUN)?.parse().map_err(|_odd| odd(RUN))?,
             provider: text(PROVIDER)?.clone(),
@@ -103,6 +109,7 @@ impl Mark {
             revision: revision.transpose()?,
             ports,
             mounts: labels.get(MOUNTS).cloned(),
+            data: data.transpose()?,
         })
     }
 

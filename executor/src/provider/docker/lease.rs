@@ -14,6 +14,7 @@ use reconciler_core::{
 
 use super::{
     blueprint::Blueprint,
+    data::{self, Claim},
     ground::{Container, Ground, lease},
     labels::{self, Mark, Role},
     logs, mounts,
@@ -37,8 +38,10 @@ pub(super) async fn create(
     request: &NodeRequest,
 ) -> Result<Leased, EffectFailure> {
     let prepared = prepare(ground, ctx, request).await.map_err(|problem| problem.failure())?;
-    let (image, ports) = prepared;
-    let blueprint = Blueprint { ground, request, fence: ctx.fence, ports: &ports, image: &image };
+    let (image, ports, claim) = prepared;
+    let data = Some(&claim.data);
+    let blueprint =
+        Blueprint { ground, request, fence: ctx.fence, ports: &ports, data, image: &image };
     let name = labels::node_name(&request.slot, request.attempt.uuid);
     let body = blueprint.node(ctx.key).map_err(|problem| problem.failure())?;
     let lone = body.labels.clone().filter(|_| request.spec.boot.verify.is_empty());
@@ -50,6 +53,8 @@ pub(super) async fn create(
         Ok(made) => {
             // From here on there is something, so whatever fails is for a look to judge.
             join(ground, ctx, &blueprint, &made.id, &[]).await.map_err(|p| p.half_done())?;
+            let initialized = claim.initialize(ground, ctx, &made.id).await;
+            initialized.map_err(|problem| problem.half_done())?;
             if let Some(labels) = lone {
                 ground.lone.note(&made.id, name, labels);
             }
@@ -59,7 +64,9 @@ pub(super) async fn create(
         }
         Err(error) if error.is_name_in_use() => {
             ground.ports.free(&ports);
-            adopt(ground, ctx, &blueprint, &name).await.map_err(|problem| problem.failure())
+            let adopted = adopt(ground, ctx, &blueprint, &name).await.map_err(|p| p.failure())?;
+            claim.initialize(ground, ctx, &name).await.map_err(|problem| problem.half_done())?;
+            Ok(adopted)
         }
         Err(error) => {
             let failure = unmade(ground, ctx, request, (&name, error)).await.failure();
@@ -98,12 +105,16 @@ async fn prepare(
     ground: &Ground,
     ctx: &EffectContext,
     request: &NodeRequest,
-) -> Result<(String, BTreeMap<String, PortPair>), Problem> {
+) -> Result<(String, BTreeMap<String, PortPair>, Claim), Problem> {
     let boot = &request.spec.boot;
     let Some(image) = &request.spec.shape.image else {
         return Err(Problem::Invalid("a node of this provider needs `shape.image`".to_owned()));
     };
     let id = ground.images.locked(&ground.engine, request.revision, image, ctx.deadline).await?;
+    let claim = match data::claim(ground, ctx, request, &id).await {
+        Err(Problem::Engine(error)) if error.is_absence() => return Err(refused(error, request)),
+        claim => claim?,
+    };
     let names = port_names(boot)?;
     if !names.is_empty() && ground.ports.are_unread() {
         let all = ground.list([(labels::ROLE, Role::Node.as_str().to_owned())], ctx.deadline);
@@ -117,8 +128,9 @@ async fn prepare(
     let here = ground.engine.host.is_here();
     let ports = ground.ports.reserve(&names, request.attempt.uuid, &ground.options, here)?;
     let inside = ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
-    check(boot, &Values::new(&request.slot, request.attempt.uuid, boot, &inside))?;
-    Ok((id, ports))
+    let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
+    check(boot, &values.with_data(claim.data.dir()))?;
+    Ok((id, ports, claim))
 }
 
 /// A creation that was refused for its image says so in words that help.
@@ -190,7 +202,11 @@ pub(super) async fn destroy(
     }
     logs::archive(ground, ctx, &found).await;
     for one in &found {
-        remove(ground, ctx, &one.id).await.map_err(|problem| problem.half_done())?;
+        let empty = data::release(ground, ctx, one).await.map_err(|problem| problem.half_done())?;
+        // The anonymous volumes of a node are its slot's data.
+        let removed = remove_with(ground, ctx, &one.id, !one.is(Role::Node)).await;
+        removed.map_err(|problem| problem.half_done())?;
+        data::remove_empty(ground, empty, ctx.deadline).await;
     }
     // Where nothing is left to say whether there were volumes, the engine is asked.
     if found.is_empty() || found.iter().any(|one| one.labels.contains_key(labels::VOLUMES)) {
@@ -206,7 +222,16 @@ pub(super) async fn destroy(
 
 /// Removes one container by its id, by force.
 pub(super) async fn remove(ground: &Ground, ctx: &EffectContext, id: &str) -> Result<(), Problem> {
-    let options = RemoveContainerOptions { v: true, force: true, link: false };
+    remove_with(ground, ctx, id, true).await
+}
+
+async fn remove_with(
+    ground: &Ground,
+    ctx: &EffectContext,
+    id: &str,
+    anonymous_volumes: bool,
+) -> Result<(), Problem> {
+    let options = RemoveContainerOptions { v: anonymous_volumes, force: true, link: false };
     let take =
         |client: bollard::Docker| async move { client.remove_container(id, Some(options)).await };
     match ground.engine.ask(ctx.deadline, take).await {

@@ -1,12 +1,14 @@
 //! Groups that can never come up under the options of their provider.
 
+use std::path::Path;
+
 use reconciler_core::desired::{JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
 
 use super::{
     host::{self, CliEnv},
     options::Options,
 };
-use crate::seam::OptionProblem;
+use crate::{placeholder::below_data, seam::OptionProblem};
 
 /// The loopback address of a container is its own.
 pub(super) fn agent(
@@ -23,6 +25,34 @@ pub(super) fn agent(
             hint: Some(hint.to_owned()),
         }
     })
+}
+
+/// A program that the container cannot have, or that would come from the slot's data.
+pub(super) fn program(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
+    let boot = &group.spec.boot;
+    let in_data = boot.workdir.as_deref().and_then(below_data).is_some();
+    let is_relative = |program: &str| program.contains('/') && !program.starts_with(['/', '{']);
+    let commands = boot.verify.iter().map(|verify| &verify.argv).chain([&boot.command]);
+    let (message, hint) = commands.filter_map(|argv| argv.first()).find_map(|program| {
+        if program == "{levelhead}" && !may_have_own_binary(options) {
+            let hint =
+                "name a program in the image, or mount this one at the same path with `binds`";
+            return Some(("`{levelhead}` is a path on this machine, not in the container", hint));
+        }
+        let message = "a relative program is never looked for in `{data}`, which is the workdir";
+        (in_data && is_relative(program))
+            .then_some((message, "give its absolute path in the image"))
+    })?;
+    let (key, message) = ("boot".to_owned(), message.to_owned());
+    Some(OptionProblem { key, message, hint: Some(hint.to_owned()) })
+}
+
+/// True if a container may have this program at the path that it has here: mounted, or installed in the image.
+fn may_have_own_binary(options: &Options) -> bool {
+    let Ok(own) = std::env::current_exe() else { return true };
+    let mounted = options.binds.iter().map(|bind| &bind.path).chain(&options.agent_path);
+    let installed = ["/usr/bin", "/usr/local/bin"].map(Path::new);
+    mounted.map(Path::new).chain(installed).any(|dir| own.starts_with(dir))
 }
 
 /// A port of the machine serves one container at a time.

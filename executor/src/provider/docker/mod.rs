@@ -10,6 +10,7 @@ mod backend;
 mod batch;
 mod blueprint;
 mod body;
+mod data;
 mod engine;
 mod errand;
 mod factory;

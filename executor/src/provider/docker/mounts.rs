@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use bollard::models::{Mount, MountType, MountVolumeOptions};
 
-use super::{options::Options, volumes::Volume};
+use super::{data::NodeData, options::Options, volumes::Volume};
 use reconciler_core::id::Uuid;
 
 /// The engine's name of a volume of one attempt.
@@ -21,6 +21,7 @@ pub(super) fn mounts(
     options: &Options,
     attempt: Uuid,
     labels: &HashMap<String, String>,
+    data: Option<&NodeData>,
 ) -> Vec<Mount> {
     let volumes = options.volumes.iter().map(|volume| Mount {
         target: Some(volume.path.clone()),
@@ -40,7 +41,7 @@ pub(super) fn mounts(
         read_only: Some(bind.read_only),
         ..Mount::default()
     });
-    volumes.chain(binds).collect()
+    volumes.chain(binds).chain(data.into_iter().flat_map(NodeData::mounts)).collect()
 }
 
 /// What is declared, a line each: source, path, and what is special about it.

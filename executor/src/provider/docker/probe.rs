@@ -93,8 +93,10 @@ async fn filled(ground: &Ground, ask: &ProbeAsk, limit: Instant) -> Result<Vec<S
     let container = found.ok_or_else(|| Problem::NoLease(id.to_owned()))?;
     let request = &ask.request;
     let mark = container.mark_of(request.run, &request.slot, request.attempt.uuid)?;
+    let data = mark.data.and_then(|data| data.dir());
     let ports = mark.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect();
     let values = Values::new(&request.slot, request.attempt.uuid, &request.spec.boot, &ports);
+    let values = values.with_data(data);
     Ok(ask.argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)
 }
 

@@ -207,6 +207,10 @@ impl Provider for DockerProvider {
         Box::pin(super::port_address::find(&self.ground, lease, endpoint, port))
     }
 
+    fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {
+        self.ground.data.promote(slot, attempt.uuid);
+    }
+
     fn relay(&self) -> Option<Duration> {
         (!self.ground.options.is_on_host()).then_some(RELAY)
     }

@@ -142,8 +142,14 @@ async fn verify(
     }
     let image = request.spec.shape.image.as_deref().unwrap_or_default();
     let image = ground.images.locked(&ground.engine, request.revision, image, ctx.deadline).await?;
-    let blueprint =
-        Blueprint { ground, request, fence: ctx.fence, ports: &mark.ports, image: &image };
+    let blueprint = Blueprint {
+        ground,
+        request,
+        fence: ctx.fence,
+        ports: &mark.ports,
+        data: mark.data.as_ref(),
+        image: &image,
+    };
     let limit = ctx.deadline.min(Instant::now() + start.timeout);
     for command in all {
         let program = command.argv.first().map(String::as_str).unwrap_or_default();

@@ -28,8 +28,9 @@ use super::{
     user::{self, Credentials, User},
 };
 use crate::{
+    placeholder,
     provider::{
-        placeholder, program,
+        program,
         template::{DATA_VAR, Values},
     },
     seam::ProviderPlace,

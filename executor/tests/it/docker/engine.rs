@@ -120,3 +120,25 @@ pub(crate) async fn remove(docker: &Docker, id: &str) {
     let options = RemoveContainerOptions { force: true, v: true, link: false };
     docker.remove_container(id, Some(options)).await.unwrap();
 }
+
+/// Makes an image with `VOLUME /cache`, and returns its name.
+pub(crate) async fn image_with_a_volume(docker: &Docker, tag: &str) -> String {
+    use bollard::{models, query_parameters as query};
+    let body = models::ContainerCreateBody {
+        image: Some(IMAGE.to_owned()),
+        cmd: Some(vec!["true".to_owned()]),
+        ..Default::default()
+    };
+    let made = docker.create_container(None::<query::CreateContainerOptions>, body).await.unwrap();
+    let repo = "levelhead-test/volume";
+    let options = query::CommitContainerOptions {
+        container: Some(made.id.clone()),
+        repo: Some(repo.to_owned()),
+        tag: Some(tag.to_owned()),
+        changes: Some("VOLUME /cache".to_owned()),
+        ..Default::default()
+    };
+    docker.commit_container(options, models::ContainerConfig::default()).await.unwrap();
+    remove(docker, &made.id).await;
+    format!("{repo}:{tag}")
+}

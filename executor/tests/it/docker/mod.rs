@@ -3,6 +3,7 @@
 mod by_hand;
 mod calls;
 mod conformance;
+mod data;
 #[cfg(test)]
 mod door;
 #[cfg(test)]

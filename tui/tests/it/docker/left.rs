@@ -3,37 +3,14 @@
 use std::collections::BTreeMap;
 
 use bollard::{
-    models::{ContainerConfig, ContainerCreateBody, MountPoint},
-    query_parameters::{
-        CommitContainerOptions, CreateContainerOptions, RemoveImageOptions, RemoveVolumeOptions,
-    },
+    models::MountPoint,
+    query_parameters::{RemoveImageOptions, RemoveVolumeOptions},
 };
 
 use super::{
-    engine::remove,
+    engine::image_with_a_volume,
     fleet::{Fleet, IMAGE, group, provider},
 };
-
-/// Makes an image that asks for a volume itself, at `/cache`.
-fn with_a_volume(fleet: &Fleet, image: &str) {
-    let body = ContainerCreateBody {
-        image: Some(IMAGE.to_owned()),
-        cmd: Some(vec!["true".to_owned()]),
-        ..ContainerCreateBody::default()
-    };
-    let made = fleet.docker.create_container(None::<CreateContainerOptions>, body);
-    let made = fleet.ask(made).unwrap().id;
-    let (repo, tag) = image.split_once(':').unwrap();
-    let options = CommitContainerOptions {
-        container: Some(made.clone()),
-        repo: Some(repo.to_owned()),
-        tag: Some(tag.to_owned()),
-        changes: Some("VOLUME /cache".to_owned()),
-        ..CommitContainerOptions::default()
-    };
-    fleet.ask(fleet.docker.commit_container(options, ContainerConfig::default())).unwrap();
-    fleet.ask(remove(&fleet.docker, &made));
-}
 
 /// The names of the volumes of all nodes, each with the place where it is mounted.
 fn volumes(fleet: &Fleet) -> BTreeMap<String, String> {
@@ -46,15 +23,14 @@ fn volumes(fleet: &Fleet) -> BTreeMap<String, String> {
     found
 }
 
-/// D8: after `down` the engine, asked for each by its name, has neither the volumes of the attempts nor those that their
+/// D8: after `down` the engine, asked for each by its name, has neither the volumes of the attempts nor the empty ones that their
 /// image asked for, those of a node that was replaced included; what is declared as kept is there.
 #[test]
 fn down_leaves_the_volumes_that_are_kept_and_no_other() {
     let test = "down_leaves_the_volumes_that_are_kept_and_no_other";
     let Some(mut fleet) = Fleet::new(test, "") else { return };
-    let image = format!("levelhead-test/volume:{}", fleet.world.uuid());
+    let image = fleet.ask(image_with_a_volume(&fleet.docker, fleet.world.uuid()));
     let kept = format!("levelhead-test-{}", fleet.world.uuid());
-    with_a_volume(&fleet, &image);
     let options = format!(
         "networks = [\"none\"]\nvolumes = [{{ name = \"{kept}\", path = \"/kept\", keep = true }}, \
          {{ name = \"own\", path = \"/own\" }}]"
@@ -71,7 +47,7 @@ fn down_leaves_the_volumes_that_are_kept_and_no_other() {
     fleet.world.until_state("converged");
     all.extend(volumes(&fleet));
     let at = |place: &str| all.values().filter(|at| *at == place).count();
-    assert_eq!((at("/own"), at("/cache"), at("/kept")), (3, 3, 1), "{all:?}");
+    assert_eq!((at("/own"), at("/cache"), at("/kept")), (3, 2, 1), "{all:?}");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();
     for (name, place) in &all {

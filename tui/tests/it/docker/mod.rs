@@ -6,6 +6,7 @@ mod agent_static;
 mod back;
 mod by_hand;
 mod connection;
+mod data;
 #[path = "../../../../executor/tests/it/docker/engine.rs"]
 mod engine;
 mod engines;

@@ -87,7 +87,11 @@ pub(in crate::provider::process) fn release(
     let ledgers = &ground.data.ledgers;
     let path = |set: DataSet| ledgers.dir().join(set.name(&owner.slot));
     if let Some(set) = owner.data {
-        directory::remove_if_empty(&path(set));
+        let path = path(set);
+        directory::remove_if_empty(&path);
+        if path.exists() {
+            tracing::info!(slot = %owner.slot, directory = %path.display(), "data is kept");
+        }
         return Ok(false);
     }
     if !legacy::has_data(dir.path()).map_err(Problem::io("list", dir.path()))? {

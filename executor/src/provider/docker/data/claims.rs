@@ -1,0 +1,190 @@
+//! Chooses and creates the slot volumes of a new container, so that no two attempts share them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    path::Path,
+    sync::{Arc, Mutex},
+};
+
+use bollard::{Docker, models::VolumeCreateRequest};
+use reconciler_core::{
+    effect::NodeRequest,
+    id::{LogicalNodeId, Uuid},
+};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+
+use super::{
+    archive,
+    node::{DATA_MOUNT, NodeData, normalized, volume_name},
+};
+use crate::{
+    provider::{
+        docker::{
+            ground::Ground,
+            images,
+            labels::{self, Mark, Role},
+            problem::{EngineError, Problem},
+        },
+        ledger::{DataSet, Holder, Ledger, Ledgers},
+        lock::locked,
+        template::uses_data,
+    },
+    seam::EffectContext,
+};
+
+/// The provider's state for slot volumes.
+#[derive(Debug)]
+pub(in crate::provider::docker) struct Claims {
+    pub(super) ledgers: Ledgers,
+    /// By image id, whose content never changes.
+    images: AsyncMutex<BTreeMap<String, ImageConfig>>,
+    /// Locked while a container of the slot is created.
+    slots: Mutex<BTreeMap<LogicalNodeId, Arc<AsyncMutex<()>>>>,
+}
+
+#[derive(Clone, Debug)]
+struct ImageConfig {
+    volumes: Vec<String>,
+    user: Option<String>,
+}
+
+/// The volumes of a container that is being created. Keep it until the container exists.
+#[derive(Debug, Default)]
+pub(in crate::provider::docker) struct Claim {
+    pub(in crate::provider::docker) data: NodeData,
+    user: Option<String>,
+    _slot: Option<OwnedMutexGuard<()>>,
+}
+
+impl Claims {
+    pub(in crate::provider::docker) fn new(state_dir: &Path) -> Self {
+        let ledgers = Ledgers::new(state_dir);
+        Self { ledgers, images: AsyncMutex::default(), slots: Mutex::default() }
+    }
+
+    /// Makes the volumes of `attempt` the slot's data.
+    pub(in crate::provider::docker) fn promote(&self, slot: &LogicalNodeId, attempt: Uuid) {
+        self.ledgers.promote(slot, attempt);
+    }
+
+    pub(super) fn update<T>(
+        &self,
+        slot: &LogicalNodeId,
+        change: impl FnOnce(&mut Ledger) -> T,
+    ) -> Result<T, Problem> {
+        let failed = |error| Problem::Away(format!("cannot record the volumes of {slot}: {error}"));
+        self.ledgers.update(slot, change).map_err(failed)
+    }
+}
+
+impl Claim {
+    /// Creates the directory `{data}` in the new container, unless its volume has content already.
+    pub(in crate::provider::docker) async fn initialize(
+        &self,
+        ground: &Ground,
+        ctx: &EffectContext,
+        container: &str,
+    ) -> Result<(), Problem> {
+        if self.data.dir().is_none()
+            || !archive::is_empty(ground, container, DATA_MOUNT, ctx.deadline).await?
+        {
+            return Ok(());
+        }
+        Ok(archive::create_data_dir(ground, container, self.user.as_deref(), ctx.deadline).await?)
+    }
+}
+
+/// Chooses the volumes for the container of `request`, and creates those that do not exist.
+pub(in crate::provider::docker) async fn claim(
+    ground: &Ground,
+    ctx: &EffectContext,
+    request: &NodeRequest,
+    image: &str,
+) -> Result<Claim, Problem> {
+    let config = image_config(ground, ctx, image).await?;
+    let paths = mount_paths(ground, request, &config);
+    if paths.is_empty() {
+        return Ok(Claim::default());
+    }
+    let slot = Arc::clone(locked(&ground.data.slots).entry(ctx.slot.clone()).or_default());
+    let slot = slot.lock_owned().await;
+    let holders = holders(ground, ctx).await?;
+    let (set, mut adopted) = ground.data.update(&ctx.slot, |ledger| {
+        let set = ledger.assign(ctx, request.revision, &holders);
+        (set, ledger.adopted.get(&set).cloned().unwrap_or_default())
+    })?;
+    let mut data = NodeData { set, volumes: BTreeMap::new() };
+    for path in paths {
+        let name = adopted.remove(&path);
+        let name = name.unwrap_or_else(|| volume_name(ctx.run, &ctx.slot, set, &path));
+        create_volume(ground, ctx, set, &name).await?;
+        data.volumes.insert(path, name);
+    }
+    let user = request.spec.settings().user.or_else(|| ground.options.user.clone()).or(config.user);
+    Ok(Claim { data, user, _slot: Some(slot) })
+}
+
+async fn image_config(
+    ground: &Ground,
+    ctx: &EffectContext,
+    image: &str,
+) -> Result<ImageConfig, EngineError> {
+    let mut images = ground.data.images.lock().await;
+    if let Some(known) = images.get(image) {
+        return Ok(known.clone());
+    }
+    let config =
+        images::inspect(&ground.engine, image, ctx.deadline).await?.config.unwrap_or_default();
+    let config = ImageConfig { volumes: config.volumes.unwrap_or_default(), user: config.user };
+    images.insert(image.to_owned(), config.clone());
+    Ok(config)
+}
+
+/// The paths that get a slot volume. A mount in the provider's options takes precedence over the image's `VOLUME`.
+fn mount_paths(ground: &Ground, request: &NodeRequest, image: &ImageConfig) -> BTreeSet<String> {
+    let mut paths: BTreeSet<String> = image.volumes.iter().map(|path| normalized(path)).collect();
+    let volumes = ground.options.volumes.iter().map(|volume| &volume.path);
+    for mounted in volumes.chain(ground.options.binds.iter().map(|bind| &bind.path)) {
+        paths.remove(&normalized(mounted));
+    }
+    paths.extend(uses_data(&request.spec.boot).then(|| DATA_MOUNT.to_owned()));
+    paths
+}
+
+/// The other nodes of the slot that may write to their volumes.
+pub(super) async fn holders(ground: &Ground, ctx: &EffectContext) -> Result<Vec<Holder>, Problem> {
+    let slot = [(labels::RUN, ctx.run.to_string()), (labels::SLOT, ctx.slot.to_string())];
+    let listed = ground.list(slot, ctx.deadline).await?;
+    let nodes = listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us());
+    let holders = nodes.filter_map(|one| {
+        let Mark { attempt, revision, data, .. } = Mark::read(&one.labels).ok()?;
+        let set = data
+            .map_or(Some(DataSet::FIRST), |data| (!data.volumes.is_empty()).then_some(data.set))?;
+        // A later attempt that has ended is left over from a journal that was restored or lost.
+        let may_write = one.runs || attempt.ordinal < ctx.attempt.ordinal;
+        (may_write && attempt.uuid != ctx.attempt.uuid).then_some(Holder {
+            attempt: attempt.uuid,
+            revision,
+            set,
+        })
+    });
+    Ok(holders.collect())
+}
+
+/// Creates a volume unless it exists. It has no attempt label, so no cleanup of an attempt finds it.
+async fn create_volume(
+    ground: &Ground,
+    ctx: &EffectContext,
+    set: DataSet,
+    name: &str,
+) -> Result<(), EngineError> {
+    let labels = HashMap::from([
+        (labels::RUN.to_owned(), ctx.run.to_string()),
+        (labels::SLOT.to_owned(), ctx.slot.to_string()),
+        (labels::DATA.to_owned(), set.name(&ctx.slot)),
+    ]);
+    let name = Some(name.to_owned());
+    let volume = VolumeCreateRequest { name, labels: Some(labels), ..Default::default() };
+    let create = |client: Docker| async move { client.create_volume(volume).await };
+    ground.engine.ask(ctx.deadline, create).await.map(drop)
+}

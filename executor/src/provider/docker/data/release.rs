@@ -1,0 +1,125 @@
+//! Decides which volumes stay when a node's container is removed: all that are not proven empty.
+
+use std::{collections::BTreeMap, time::Instant};
+
+use bollard::{Docker, query_parameters::RemoveVolumeOptions};
+
+use super::{archive, claims::holders, node::normalized};
+use crate::{
+    provider::{
+        docker::{
+            ground::{Ground, Listed},
+            labels::{Mark, Role},
+            problem::{EngineError, Problem},
+            state::Run,
+        },
+        ledger::DataSet,
+    },
+    seam::EffectContext,
+};
+
+/// Prepares the removal of `container`. Returns its empty volumes, for [`remove_empty`] afterwards.
+///
+/// The anonymous volumes of a container made by release 0.1 are recorded as the slot's own.
+pub(in crate::provider::docker) async fn release(
+    ground: &Ground,
+    ctx: &EffectContext,
+    container: &Listed,
+) -> Result<Vec<String>, Problem> {
+    let mark = Mark::read(&container.labels).ok().filter(|mark| mark.role == Role::Node);
+    let Some(mark) = mark else { return Ok(Vec::new()) };
+    let mut volumes = match &mark.data {
+        Some(data) => data.volumes.clone(),
+        None => anonymous_volumes(ground, &container.id, &mark, ctx.deadline).await?,
+    };
+    let mut empty = Vec::new();
+    for path in empty_paths(ground, &container.id, &volumes, ctx.deadline).await? {
+        empty.extend(volumes.remove(&path));
+    }
+    for volume in volumes.values() {
+        tracing::info!(slot = %ctx.slot, volume, "data is kept");
+    }
+    if mark.data.is_none() && !volumes.is_empty() {
+        let holders = holders(ground, ctx).await?;
+        ground.data.update(&ctx.slot, |ledger| {
+            if !ledger.adopted.values().any(|known| *known == volumes) {
+                let set = ledger.adopt(&holders, ledger.adopted.contains_key(&DataSet::FIRST));
+                ledger.adopted.insert(set, volumes);
+            }
+        })?;
+    }
+    Ok(empty)
+}
+
+/// The mount paths of the volumes that are empty and can no longer be written.
+async fn empty_paths(
+    ground: &Ground,
+    container: &str,
+    volumes: &BTreeMap<String, String>,
+    limit: Instant,
+) -> Result<Vec<String>, EngineError> {
+    let mut empty = Vec::new();
+    if volumes.is_empty() {
+        return Ok(empty);
+    }
+    let run = ground.inspect(container, limit).await?.map(|found| found.run);
+    if !matches!(run, Some(Run::Never | Run::Ended { .. })) {
+        return Ok(empty);
+    }
+    for path in volumes.keys() {
+        match archive::is_empty(ground, container, path, limit).await {
+            Ok(is_empty) => empty.extend(is_empty.then(|| path.clone())),
+            Err(error) => tracing::debug!(%error, path, "cannot tell whether a volume is empty"),
+        }
+    }
+    Ok(empty)
+}
+
+/// Removes empty volumes. One that stays does no harm.
+pub(in crate::provider::docker) async fn remove_empty(
+    ground: &Ground,
+    names: Vec<String>,
+    limit: Instant,
+) {
+    for name in names {
+        if let Err(error) = remove_volume(ground, &name, limit).await {
+            tracing::debug!(%error, name, "cannot remove an empty volume");
+        }
+    }
+}
+
+/// Succeeds if there is no such volume. The engine refuses while a container mounts it.
+pub(super) async fn remove_volume(
+    ground: &Ground,
+    name: &str,
+    limit: Instant,
+) -> Result<(), EngineError> {
+    let remove = |client: Docker| async move {
+        client.remove_volume(name, None::<RemoveVolumeOptions>).await
+    };
+    match ground.engine.ask(limit, remove).await {
+        Err(error) if !error.is_absence() => Err(error),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// The volumes that the engine made for the `VOLUME`s of a container's image, by mount path.
+pub(super) async fn anonymous_volumes(
+    ground: &Ground,
+    container: &str,
+    mark: &Mark,
+    limit: Instant,
+) -> Result<BTreeMap<String, String>, EngineError> {
+    let mounts = match ground.engine.inspect_container(container, limit).await {
+        Err(error) if error.is_absence() => None,
+        found => found?.mounts,
+    };
+    let declared = mark.mounts.as_deref().unwrap_or_default();
+    let is_anonymous = |name: &String| {
+        name.len() == 64 && name.bytes().all(|c| c.is_ascii_hexdigit()) && !declared.contains(name)
+    };
+    let volumes = mounts.into_iter().flatten().filter_map(|mount| {
+        Some((normalized(&mount.destination?), mount.name.filter(is_anonymous)?))
+    });
+    Ok(volumes.collect())
+}
