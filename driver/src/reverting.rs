@@ -7,13 +7,16 @@ use checkpoint::store::Commit;
 use reconciler_core::{
     desired::ClusterShape,
     fold::Fact,
+    hold::HoldCode,
     id::GroupId,
     observed::{NoWayBack, Rollout},
+    reconcile::RolloutChange,
     redact::Redacted,
     time::Timestamp,
 };
 
 use crate::{
+    looping::Loop,
     pass::Tally,
     refusing::refuse,
     source::{Face, Source},
@@ -131,5 +134,28 @@ impl State {
         let mut commit = self.confirm_own(&Edit::Rollback { groups }, &source, now)?.commit;
         self.note_failed_updates(failed, &mut commit);
         Ok(commit)
+    }
+}
+
+impl Loop {
+    /// Takes back updates that failed; one that cannot be taken back is held as it stands.
+    pub(crate) fn take_back(&mut self, failed: Vec<(GroupId, Redacted)>) {
+        if failed.is_empty() {
+            return;
+        }
+        let now = self.now();
+        match self.state.revert(&failed, now) {
+            Ok(commit) => drop(self.submit(commit)),
+            Err(refusal) => {
+                let text =
+                    format!("the update failed, and cannot be taken back: {}", refusal.message);
+                let text = Redacted::new(&text);
+                for (group, _) in failed {
+                    let change =
+                        RolloutChange::Fail { code: HoldCode::UpdateStalled, text: text.clone() };
+                    self.facts.push(Fact::Rollout { group, change });
+                }
+            }
+        }
     }
 }

@@ -12,9 +12,6 @@
 use std::{sync::Arc, time::Duration};
 
 use checkpoint::{paths::StatePaths, store::StoreError};
-use reconciler_core::{
-    fold::Fact, hold::HoldCode, id::GroupId, reconcile::RolloutChange, redact::Redacted,
-};
 use tokio::{
     sync::{mpsc, oneshot},
     time::Instant,
@@ -291,27 +288,6 @@ impl Loop {
         self.news.file |= std::mem::take(&mut self.state.taken_back) && self.follow.is_some();
         self.finish_releases();
         self.unpublished = true;
-    }
-
-    /// Takes back updates that failed; one that cannot be taken back is held as it stands.
-    fn take_back(&mut self, failed: Vec<(GroupId, Redacted)>) {
-        if failed.is_empty() {
-            return;
-        }
-        let now = self.now();
-        match self.state.revert(&failed, now) {
-            Ok(commit) => drop(self.submit(commit)),
-            Err(refusal) => {
-                let text =
-                    format!("the update failed, and cannot be taken back: {}", refusal.message);
-                let text = Redacted::new(&text);
-                for (group, _) in failed {
-                    let change =
-                        RolloutChange::Fail { code: HoldCode::UpdateStalled, text: text.clone() };
-                    self.facts.push(Fact::Rollout { group, change });
-                }
-            }
-        }
     }
 
     /// Decides every slot anew now and then: the worklist is an optimisation, and this is its check.
