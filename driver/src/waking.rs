@@ -9,7 +9,7 @@ use crate::{looping::Loop, state::Mode};
 /// Longest sleep: a clock that jumped is noticed within it, and costs one comparison.
 const CHECK_PERIOD: Duration = Duration::from_secs(5);
 
-/// Longest sleep shortly before a deadline. A stop of this process is noticed only if it outlasts the sleep.
+/// Until a deadline is this near, the loop sleeps only halfway to it: a stop is noticed only if it outlasts the sleep.
 const NEAR_DEADLINE: Duration = Duration::from_secs(1);
 
 /// With so many effects under way the providers have work for longer than a commit takes.
@@ -70,7 +70,7 @@ impl Loop {
         match due {
             Some(at) => {
                 let wait = Duration::from_millis(at.since(now).get());
-                let wait = if wait < 2 * CHECK_PERIOD { wait.min(NEAR_DEADLINE) } else { wait };
+                let wait = wait.min(NEAR_DEADLINE.max(wait / 2));
                 earliest.min((Instant::now() + wait).max(self.earliest_pass()))
             }
             None => earliest,

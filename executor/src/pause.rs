@@ -7,7 +7,8 @@ use std::{future::Future, pin::pin, time::Duration};
 
 use tokio::time::{Instant, error::Elapsed, timeout_at};
 
-/// A timeout is waited out in slices of this length. A slice that ends later by as much again is not counted.
+/// A timeout is waited out in slices of half the remaining time, and at least this long. A slice that ends later than
+/// planned by more than this is not counted, so a stop that goes unnoticed costs at most half of what was left.
 const SLICE: Duration = Duration::from_millis(500);
 
 /// Like [`tokio::time::timeout`], but counts only the time in which this process ran.
@@ -16,7 +17,7 @@ pub(crate) async fn timeout<F: Future>(limit: Duration, work: F) -> Result<F::Ou
     let mut deadline = Instant::now() + limit;
     loop {
         let begun = Instant::now();
-        let until = deadline.min(begun + SLICE);
+        let until = deadline.min(begun + SLICE.max(deadline.saturating_duration_since(begun) / 2));
         let elapsed = match timeout_at(until, &mut work).await {
             Ok(output) => return Ok(output),
             Err(elapsed) => elapsed,

@@ -4,8 +4,9 @@ use reconciler_core::{
     desired::ProbeKind,
     effect::CommandKind,
     fold::Transition,
-    observed::{NodeStage, StageName},
+    observed::{NodeStage, Retry, StageName},
     reconcile::reconcile,
+    redact::Redacted,
     time::Millis,
 };
 
@@ -21,8 +22,10 @@ fn a_gap_postpones_the_deadlines_of_a_node() {
     let shape = web(1, &probed(&[ProbeKind::Startup]));
     let node = |stage| in_stage(&shape, "web-0", stage);
     let joining = node(stage(StageName::BootstrapRunning));
-    let probe_at = Some(at(300_000));
-    let no_endpoint = node(NodeStage::LeaseCreated { lease: lease("a"), endpoint: None, probe_at });
+    let leased = NodeStage::LeaseCreated { lease: lease("a"), endpoint: None, probe_at: None };
+    let no_endpoint = with(node(leased), |record| {
+        record.retry = Some(Box::new(Retry { tries: 1, at: at(0), message: Redacted::default() }));
+    });
     let creating = with(node(NodeStage::LeaseRequested), |record| {
         record.pending = Some(pending(CommandKind::CreateLease, 1, at(120_000)));
     });

@@ -40,6 +40,7 @@ class Server(http.server.ThreadingHTTPServer):
 server = Server((sys.argv[1], int(sys.argv[2])), Handler)
 if len(sys.argv) > 3:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(sys.argv[3])
     server.socket = context.wrap_socket(server.socket, server_side=True)
 server.serve_forever()
