@@ -9,7 +9,4 @@ pub(crate) use archive::Archive;
 pub use reader::{More, OutputReader};
 pub use turn::older;
 pub(crate) use turn::{begins_within_a_line, rotate, turn_file};
-pub(crate) use writer::{append, open_log};
-
-/// The size at which an output file is rotated, unless `log_max_bytes` is set.
-pub(crate) const LOG_BYTES_DEFAULT: u64 = 10 * 1024 * 1024;
+pub(crate) use writer::{LOG_BYTES_DEFAULT, append, open_log};

@@ -9,6 +9,9 @@ use std::{
 
 use super::turn::{Turn, WARY, older, suffixed, turn_file};
 
+/// The size at which an output file is rotated, unless `log_max_bytes` is set.
+pub(crate) const LOG_BYTES_DEFAULT: u64 = 10 * 1024 * 1024;
+
 /// Opens a log for appending, and creates it if needed.
 pub(crate) fn open_log(path: &Path) -> io::Result<File> {
     File::options().append(true).create(true).mode(0o600).custom_flags(WARY).open(path)
