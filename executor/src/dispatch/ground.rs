@@ -1,12 +1,15 @@
 //! One provider as the dispatcher sees it: its bucket, its lanes, and its share of the permits (P4).
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicUsize},
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, AtomicUsize},
+    },
 };
 
-use reconciler_core::id::ProviderName;
-use tokio::sync::Semaphore;
+use reconciler_core::id::{GroupId, ProviderName};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{bucket::Bucket, job::LaneKind, lane::Lane};
 use crate::seam::Provider;
@@ -14,8 +17,11 @@ use crate::seam::Provider;
 /// Looks under way at one provider at most: enough to hide its latency, too few to be a herd.
 const LOOKS_MAX: usize = 8;
 
-/// Probes under way at one provider at most: many nodes are asked, and few of them at once.
-const PROBES_MAX: usize = 16;
+/// Probes that run at once for one group.
+const GROUP_PROBES_MAX: usize = 16;
+
+/// Probes that run at once at one provider. A group whose probes hang can take only half of them.
+const PROBES_MAX: usize = 2 * GROUP_PROBES_MAX;
 
 /// A provider and what limits the calls to it.
 pub(super) struct Ground {
@@ -27,7 +33,8 @@ pub(super) struct Ground {
     /// Effects that were taken for here and not yet reported.
     pub(super) in_flight: AtomicUsize,
     pub(super) looks: Arc<Semaphore>,
-    pub(super) probes: Arc<Semaphore>,
+    probes: Arc<Semaphore>,
+    group_probes: Mutex<BTreeMap<GroupId, Arc<Semaphore>>>,
     /// True while a listing is under way.
     pub(super) listing: AtomicBool,
     make: Lane,
@@ -46,11 +53,23 @@ impl Ground {
             in_flight: AtomicUsize::new(0),
             looks: Arc::new(Semaphore::new(LOOKS_MAX)),
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
+            group_probes: Mutex::default(),
             listing: AtomicBool::new(false),
             make: Lane::default(),
             tend: Lane::default(),
             look: Lane::default(),
         }
+    }
+
+    /// Waits until a probe of `group` may run. The semaphores are never closed, so this never returns `None`.
+    pub(super) async fn probe_permits(&self, group: &GroupId) -> Option<[OwnedSemaphorePermit; 2]> {
+        let of_group = {
+            let mut groups = self.group_probes.lock().unwrap_or_else(PoisonError::into_inner);
+            let new = || Arc::new(Semaphore::new(GROUP_PROBES_MAX));
+            Arc::clone(groups.entry(group.clone()).or_insert_with(new))
+        };
+        let of_group = of_group.acquire_owned().await.ok()?;
+        Some([of_group, Arc::clone(&self.probes).acquire_owned().await.ok()?])
     }
 
     /// One lane.

@@ -87,8 +87,7 @@ async fn asked(
     probing: &Probing,
     options: Option<(Arc<ProbeOptions>, Secrets)>,
 ) -> ProbeAnswer {
-    // No semaphore is ever closed.
-    let Ok(_place) = Arc::clone(&ground.probes).acquire_owned().await else {
+    let Some(_permits) = ground.probe_permits(&probing.request.slot.group).await else {
         return unknown("the controller is stopping");
     };
     let timeout = Duration::from_millis(probing.probe.timeout.get());

@@ -12,7 +12,7 @@ use executor::{
 };
 use reconciler_core::{
     desired::{BootSpec, Probe, ProbeCheck, ProbeKind},
-    id::SessionId,
+    id::{LogicalNodeId, SessionId},
     observed::{Endpoint, Handle, ProbeAnswer},
     time::Millis,
 };
@@ -46,6 +46,30 @@ async fn serves(answers: &'static [(&'static str, &'static str)]) -> u16 {
         }
     });
     port
+}
+
+#[tokio::test]
+async fn hanging_probes_of_one_group_do_not_delay_another_group() {
+    let mut rig = Rig::over(&Fake::new(Behaviour::Succeed, None), 4);
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let ports =
+        Arc::new(BTreeMap::from([("http".to_owned(), silent.local_addr().unwrap().port())]));
+    let hanging = (0..40).map(|index| (fake::slot(index), http("/")));
+    let other: LogicalNodeId = "other-0".parse().unwrap();
+    for (slot, check) in hanging.chain([(other.clone(), tcp("http"))]) {
+        rig.dispatcher.probe(Probing {
+            provider: fake::name("fake"),
+            request: fake::request(&slot),
+            lease: fake::lease(),
+            endpoint: Endpoint { host: "127.0.0.1".into(), ports: Arc::clone(&ports) },
+            session: SessionId::new(1),
+            workload: Handle::default(),
+            kind: ProbeKind::Readiness,
+            probe: Arc::new(Probe { timeout: Millis::from_secs(20), ..Probe::new(check) }),
+        });
+    }
+    let Report::Probed { slot, answer, .. } = rig.next().await else { panic!("an answer") };
+    assert_eq!((slot, answer), (other, ProbeAnswer::Passed));
 }
 
 async fn asked(port: u16, check: ProbeCheck) -> ProbeAnswer {

@@ -28,7 +28,10 @@ const ROOM_MIN: u64 = 256 * 1024;
 pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
     match provider {
         Some(name) => battery(context, name).await,
-        None => surroundings(context),
+        None => {
+            let exit = surroundings(context)?;
+            super::provider::check(context).await.map(|()| exit)
+        }
     }
 }
 

@@ -33,6 +33,7 @@ pub(crate) async fn run(
         Failure::new(Exit::Invalid, error.to_string())
     })?;
     let secrets = known_secrets(context, &slot)?;
+    super::provider::warn(context).await;
     let mut stops = Stops::listen()?;
     let mut files = Files::new(context, &secrets);
     let found = Paths::find(context, &slot);

@@ -66,3 +66,11 @@ pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
     let Ok(offline) = Offline::open(&context.paths) else { return Ok(()) };
     Ok(offline.check_backends(&context.options(Begin::Waiting, Duration::ZERO)).await?)
 }
+
+/// The same check for a command that only reads, and so goes on after a warning.
+pub(crate) async fn warn(context: &Context) {
+    if let Err(failure) = check(context).await {
+        let message = failure.message.trim_end_matches("; nothing was changed");
+        out::note(format!("warning: {message}"));
+    }
+}

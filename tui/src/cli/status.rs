@@ -50,6 +50,9 @@ pub(crate) async fn run(
         return watch(context, problems).await;
     }
     let (view, stale) = inspected(context).await?;
+    if view.driver.is_none() {
+        super::provider::warn(context).await;
+    }
     if context.global.json {
         out::json(&StatusJson { view: &view, stale: &stale })?;
     } else {

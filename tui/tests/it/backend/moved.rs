@@ -23,6 +23,8 @@ fn other_arguments_are_refused_until_the_leases_are_gone() {
         let refused = world.expect(71, words);
         assert!(refused.err.contains("2 leases on program `python3 -IS account.py first`"));
     }
+    world.expect(71, &["doctor", "--file", "FILE"]);
+    assert!(world.expect(0, &["status", "FILE"]).err.contains("warning: provider `cloud` now"));
     let confirm = world.paste(world.run(&DOWN).next());
     assert!(confirm.code == 71 && confirm.err.contains("has none of them"), "{confirm:?}");
     assert_eq!((first.machines().len(), second.machines().len()), (2, 0));
