@@ -39,7 +39,7 @@ fn a_foreign_directory_does_not_hide_a_lost_process() {
 #[test]
 fn identifiers_that_look_like_secrets_are_never_rewritten() {
     let secret = "boot.secret_env = { PASSWORD = \"file:password\" }\n";
-    let world = World::new(&(file("first", "passbolt") + secret));
+    let mut world = World::new(&(file("first", "passbolt") + secret));
     fs::write(world.dir().join("password"), "passbolt").unwrap();
     fs::set_permissions(world.dir().join("password"), fs::Permissions::from_mode(0o600)).unwrap();
     let account = Account::new(&world, "first");
@@ -48,7 +48,10 @@ fn identifiers_that_look_like_secrets_are_never_rewritten() {
         "lease": {"id": "arn:secrets:orphan"}}]);
     world.expect(0, &UP);
     account.set("extra", &orphan.to_string());
-    world.run(&["up", "FILE", "--yes", "--timeout", "2s"]);
+    world.drive();
+    until_true("the orphan is reported", || !world.events_of("orphan", "passbolt-7").is_empty());
+    // Without a driver, `status` reads the orphan back from that event.
+    world.end_driver(rustix::process::Signal::TERM);
 
     let machine: Value =
         serde_json::from_slice(&fs::read(&account.machines()[0]).unwrap()).unwrap();
