@@ -6,7 +6,7 @@ use reconciler_core::{id::ProviderName, redact::Redacted};
 use serde::Serialize;
 
 use super::{
-    guard::{Guard, leases},
+    guard::{Guard, force_hint, leases},
     set::{check_declared, guard_of},
 };
 use crate::{
@@ -80,10 +80,9 @@ impl Offline {
         if changed && count == 0 && !force {
             let leases = leases(guard.binding().held().len());
             let message = format!(
-                "provider `{provider}` has {leases}, and {backend} has none of them, so it looks like another \
-                 backend. Point the provider back. Use --force only if the nodes are gone: they will be forgotten"
+                "provider `{provider}` has {leases}, and {backend} has none of them, so it looks like another backend"
             );
-            let hint = Some(format!("levelhead provider confirm {provider} --force"));
+            let hint = Some(force_hint(provider));
             return Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) }.into());
         }
         let generation = if changed {

@@ -202,35 +202,50 @@ impl Guard {
     pub(super) fn refusal(&self, mismatch: &Mismatch) -> Option<Refusal> {
         let (name, binding) = (&self.name, self.binding());
         let (current, leases) = (&binding.current, leases(binding.held().len()));
-        let (message, flag) = match mismatch {
+        let (message, hint) = match mismatch {
             Mismatch::Unverified => return None,
             Mismatch::Moved(home) => (
                 format!(
                     "provider `{name}` now points to {current}, but it still has {leases} on {home}. \
                      Point it back, or confirm that both are the same backend"
                 ),
-                "",
+                format!("levelhead provider confirm {name}"),
             ),
             Mismatch::NoneFound => (
                 format!(
                     "provider `{name}` has {leases} from a release that recorded no backend, and {current} has none \
-                     of them. Point it back if it was changed, or confirm that the nodes are gone"
+                     of them"
                 ),
-                " --force",
+                force_hint(name),
             ),
         };
-        let hint = Some(format!("levelhead provider confirm {name}{flag}"));
-        Some(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+        Some(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) })
     }
 
     /// `mismatch` in one line, for the status of the provider.
     pub(super) fn reason(&self, mismatch: &Mismatch) -> Redacted {
         Redacted::from(match self.refusal(mismatch) {
-            Some(Refusal { message, hint, .. }) => {
-                format!("{message} with `{}`", hint.unwrap_or_default())
-            }
+            Some(refusal) => one_line(&refusal),
             None => format!("cannot verify that provider `{}` reaches its leases", self.name),
         })
+    }
+}
+
+/// The hint for a backend that has none of the leases. It is not a bare command, because pasting it may leak machines.
+pub(super) fn force_hint(provider: &ProviderName) -> String {
+    format!(
+        "point the provider back; only if its nodes are gone for good, forget them with \
+         `levelhead provider confirm {provider} --force`"
+    )
+}
+
+/// The message and the hint of `refusal` in one line.
+pub(super) fn one_line(refusal: &Refusal) -> String {
+    let (message, hint) = (&refusal.message, refusal.hint.as_deref().unwrap_or_default());
+    if hint.starts_with("levelhead ") {
+        format!("{message} with `{hint}`")
+    } else {
+        format!("{message}; {hint}")
     }
 }
 

@@ -18,7 +18,7 @@ use reconciler_core::{
 
 use super::{
     binding::Held,
-    guard::{Guard, leases},
+    guard::{Guard, leases, one_line},
     guarded::Guarded,
 };
 use crate::{
@@ -87,8 +87,7 @@ impl Backends {
     pub(crate) fn check_reload(&self, cluster: &ClusterState) -> Result<(), Refusal> {
         self.check(cluster).map_err(|refusal| {
             self.refused_reload.store(true, Ordering::Relaxed);
-            let hint = refusal.hint.as_deref().unwrap_or_default();
-            Refusal { message: format!("{} with `{hint}`", refusal.message), ..refusal }
+            Refusal { message: one_line(&refusal), ..refusal }
         })
     }
 

@@ -92,6 +92,7 @@ fn old_leases_are_adopted_by_the_backend_that_has_them() {
 fn old_leases_that_are_all_gone_can_be_given_up() {
     let (world, first) = old_fleet();
     first.machines().iter().for_each(|machine| fs::remove_file(machine).unwrap());
-    assert_eq!(world.paste(world.expect(71, &["driver", "FILE"]).next()).code, 0);
+    let refused = world.expect(71, &["driver", "FILE"]);
+    assert_eq!(world.paste(refused.next().split('`').nth(1).unwrap()).code, 0);
     world.expect(0, &DOWN);
 }
