@@ -23,7 +23,11 @@ impl Loop {
         // A driver that waits has only just listed its providers.
         let State { mode, backends, cluster, .. } = &self.state;
         if plans && *mode == Mode::Driving && backends.can_refresh(cluster) {
-            return self.refresh_backends(ask);
+            let (backends, wake) = (backends.clone(), self.wake.clone());
+            return Self::spawn_bounded(async move {
+                backends.refresh().await;
+                drop(wake.send(Wake::Refreshed(ask)));
+            });
         }
         self.answer_refreshed(ask);
     }

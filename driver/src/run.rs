@@ -20,7 +20,7 @@ use tokio::{
 use crate::{
     api,
     handle::Handle,
-    inbox::{Ask, StopReason, Wake},
+    inbox::{StopReason, Wake},
     looping::Loop,
     pass::PassInput,
     publish::Published,
@@ -202,14 +202,10 @@ impl Loop {
         }
     }
 
-    /// Identifies the backends beside the loop, then hands `ask` back to it.
+    /// Runs `work` beside the loop. It must have a timeout of its own.
     #[expect(clippy::disallowed_methods, reason = "the task ends within its own timeout")]
-    pub(crate) fn refresh_backends(&self, ask: Ask) {
-        let (backends, wake) = (self.state.backends.clone(), self.wake.clone());
-        tokio::spawn(async move {
-            backends.refresh().await;
-            drop(wake.send(Wake::Refreshed(ask)));
-        });
+    pub(crate) fn spawn_bounded(work: impl Future<Output = ()> + Send + 'static) {
+        tokio::spawn(work);
     }
 
     /// Everything that can be done without waiting.
