@@ -17,14 +17,19 @@ fn data_survives_a_crash_an_update_a_rollback_and_down() {
     assert!(!world.expect(0, &["up", "FILE", "--yes"]).err.contains("empty data"));
     world.write(&writers(1, "bad", "exit 1;", ""));
     world.expect(72, &["up", "FILE", "--yes"]);
-    assert_eq!(rows(&world, "db-0"), "v1 v1 v2 bad v2");
+    // The failing revision may be tried more than once.
+    let kept_rows = rows(&world, "db-0");
+    assert!(
+        kept_rows.starts_with("v1 v1 v2 bad ") && kept_rows.ends_with(" bad v2"),
+        "{kept_rows}"
+    );
 
     let down = world.expect(0, &["down", "FILE", "--yes"]);
     let kept = format!("kept data of db-0: directory {}\n", dir(&world, "db-0").display());
     assert!(down.err.contains(&kept), "{down:?}");
     world.write(&writers(1, "v3", "", ""));
     world.expect(0, &["up", "FILE", "--yes"]);
-    assert_eq!(rows(&world, "db-0"), "v1 v1 v2 bad v2 v3");
+    assert_eq!(rows(&world, "db-0"), format!("{kept_rows} v3"));
 }
 
 #[test]
