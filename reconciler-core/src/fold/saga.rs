@@ -5,7 +5,7 @@
 use crate::{
     desired::{GroupKind, OnFailure},
     effect::FailureClass,
-    id::{LogicalNodeId, RevisionDigest},
+    id::{LogicalNodeId, RevisionDigest, SessionId},
     observed::{ClusterState, Failing, NodeRecord, NodeStage, Rollout},
     redact::Redacted,
     saga::{Answer, Sight, decide},
@@ -17,6 +17,7 @@ pub(super) struct Before {
     failures: u32,
     was_failed: bool,
     had_workload: bool,
+    next_session: SessionId,
     was_proven: bool,
 }
 
@@ -26,6 +27,7 @@ impl Before {
             failures: record.backoff.failures,
             was_failed: has_failed(record),
             had_workload: record.stage.has_workload(),
+            next_session: record.next_session,
             was_proven: record.stage.is_ready() && !record.is_unready() && !record.never_lived(),
         }
     }
@@ -55,7 +57,9 @@ impl Before {
                 (FailureClass::TimedOut, Redacted::new("the lease could not be made"))
             }
         };
-        let sight = if self.had_workload { Sight::Unmet } else { Sight::NoEffect };
+        // One fold can see a workload both start and end.
+        let ran = self.had_workload || record.next_session > self.next_session;
+        let sight = if ran { Sight::Unmet } else { Sight::NoEffect };
         let decision = decide(Answer::failed(class), sight, record.backoff.failures);
         decision.turns_back().then_some(message)
     }

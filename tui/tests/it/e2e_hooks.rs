@@ -187,7 +187,7 @@ fn a_completed_hook_keeps_a_failed_update_from_going_back() {
     until_true("it went back", || {
         let told = world.events_of("update", "group/web");
         let back = |event: &Value| event["text"].as_str().unwrap().contains("; back to ");
-        told.iter().any(back) && world.status()["state"] == "converged"
+        told.iter().any(back) && world.status()["state"] == "held"
     });
     assert_eq!(world.pids(), serving);
 
