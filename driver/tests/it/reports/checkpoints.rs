@@ -7,7 +7,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::{operation_reaches, probe, step_reaches};
+use super::support::{operation_reaches, probe, step_reaches};
 use crate::{
     slow::Valve,
     stand::{Run, Stand, counts, eventually},

@@ -3,7 +3,7 @@
 use driver::Begin;
 use reconciler_core::{desired::ProbeKind, hold::HoldCode};
 
-use super::{fail_update, held, operation_reaches, probe};
+use super::support::{fail_update, held, operation_reaches, probe};
 use crate::{
     stand::{Stand, counts},
     updating::stand,

@@ -9,7 +9,7 @@ use reconciler_core::{
 };
 use rusqlite::Connection;
 
-use super::{fail_update, held, operation_reaches, probe, step_reaches, steps};
+use super::support::{fail_update, held, operation_reaches, probe, step_reaches, steps};
 use crate::{
     stand::{Run, Stand},
     updating::{other, stand},

@@ -7,7 +7,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::held;
+use super::support::held;
 use crate::{
     stand::{Run, Stand},
     world::{Act, Land},
