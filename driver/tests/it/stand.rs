@@ -313,7 +313,9 @@ impl Run {
 
     /// A client of the control socket.
     pub(crate) fn client(&self) -> Client {
-        eventually("the socket is served", || self.socket.exists());
+        eventually("the socket is served", || {
+            std::os::unix::net::UnixStream::connect(&self.socket).is_ok()
+        });
         Client::new(&self.socket)
     }
 

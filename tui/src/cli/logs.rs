@@ -40,7 +40,12 @@ pub(crate) async fn run(
     if previous {
         if !files.print(&found.previous, lines, true)? {
             let text = format!("{slot} has no output of a previous attempt");
-            return Err(Failure::new(Exit::Invalid, text).hint(format!("levelhead logs {slot}")));
+            let hint = if found.current.is_empty() {
+                "levelhead status".to_owned()
+            } else {
+                format!("levelhead logs {slot}")
+            };
+            return Err(Failure::new(Exit::Invalid, text).hint(hint));
         }
         return Ok(Exit::Done);
     }

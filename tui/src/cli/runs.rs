@@ -24,6 +24,8 @@ struct Line {
     driver: Option<u32>,
     state: String,
     counts: Option<(u32, u32, usize)>,
+    /// True if no driver vouches for a count of ready nodes.
+    stale: bool,
     dir: String,
     /// Why it cannot be read.
     problem: Option<String>,
@@ -61,6 +63,11 @@ pub(crate) async fn run(global: &Global) -> Outcome {
     for line in &lines {
         out::line(visible::line(&line.text()));
     }
+    if lines.iter().any(|line| line.stale) {
+        out::line(
+            "* stale: from the journal, not inspected; `levelhead status FILE` inspects one run",
+        );
+    }
     lines.iter().filter_map(|line| line.problem.as_ref()).for_each(out::note);
     Ok(Exit::Done)
 }
@@ -75,6 +82,7 @@ async fn line(paths: &StatePaths) -> Line {
             driver: None,
             state: state.to_owned(),
             counts: None,
+            stale: false,
             problem,
             dir: dir.clone(),
         }
@@ -105,6 +113,7 @@ async fn line(paths: &StatePaths) -> Line {
         driver: view.driver.as_ref().map(|driver| driver.pid).or(owner),
         state: state.to_owned(),
         counts: Some((view.ready, view.want, view.holds.len())),
+        stale: view.driver.is_none() && view.ready > 0,
         dir,
         problem: None,
     }
@@ -136,9 +145,10 @@ impl Line {
     fn text(&self) -> String {
         let uuid: String = self.uuid.chars().take(8).collect();
         let driver = self.driver.map_or_else(|| "-".to_owned(), |pid| pid.to_string());
+        let mark = if self.stale { "*" } else { "" };
         let (ready, held) = self.counts.map_or_else(
             || ("-".to_owned(), "-".to_owned()),
-            |(ready, want, held)| (format!("{ready}/{want}"), held.to_string()),
+            |(ready, want, held)| (format!("{ready}/{want}{mark}"), held.to_string()),
         );
         let Self { run, state, dir, .. } = self;
         format!("{run:<20} {uuid:<10} {driver:>8} {state:<12} {ready:>11} {held:>6}  {dir}")
@@ -151,6 +161,7 @@ impl Line {
         json!({
             "run": self.run, "uuid": self.uuid, "driver": self.driver, "state": self.state,
             "ready": ready, "want": want, "held": held, "dir": self.dir, "problem": self.problem,
+            "stale": self.stale,
         })
     }
 }

@@ -237,7 +237,10 @@ fn show(context: &Context, view: &RunView, problems: bool) {
     };
     out::line(format!("{word}: {} of {} nodes ready", view.ready, view.want));
     if view.state == RunState::Unattended {
-        out::line(format!("next: {}", context.command("driver")));
+        // A driver neither undoes `down` nor settles a rolled-back update.
+        let is_down = view.want == 0 && view.file.iter().any(|file| !file.differs.is_empty());
+        let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
+        out::line(format!("next: {}", context.command(if needs_up { "up" } else { "driver" })));
     }
 }
 
@@ -259,6 +262,9 @@ fn node_line(view: &RunView, node: &NodeView) -> String {
     let due = node.due.filter(|_| next_retry(node).is_none());
     let wait = due.map(|at| format!(" ({} left)", style::length(at.since(view.at).get())));
     let mark = if node.deleting { "deleting, " } else { "" };
+    // Without a driver a failed node stays as it is, and its cause is in no event.
+    let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();
+    let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
     format!(
         "{:<20} {:<18} {:>4} {:<24} {mark}{}{}",
         node.slot,
@@ -266,7 +272,7 @@ fn node_line(view: &RunView, node: &NodeView) -> String {
         node.attempt,
         node.endpoint.as_deref().unwrap_or("-"),
         node.reason,
-        wait.unwrap_or_default()
+        cause.or(wait).unwrap_or_default()
     )
 }
 

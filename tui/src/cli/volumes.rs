@@ -125,7 +125,12 @@ impl Deletion {
                 Failure::new(Exit::Partial, text).hint("fix that and run the command again")
             );
         }
-        match self.places().len() {
+        let (links, others): (Vec<_>, Vec<_>) =
+            self.places().into_iter().partition(|(_, location)| location.starts_with("link "));
+        for (_, link) in links {
+            out::note(format!("deleted the {link}"));
+        }
+        match others.len() {
             0 => {}
             1 => out::note("deleted 1 data directory or volume"),
             count => out::note(format!("deleted {count} data directories or volumes")),

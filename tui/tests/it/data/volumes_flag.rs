@@ -62,3 +62,17 @@ fn a_directory_that_the_user_linked_is_used_and_never_deleted() {
     world.expect(0, &["down", "FILE", "--volumes", "--yes"]);
     assert_eq!(fs::read_to_string(disk.join("rows")).unwrap(), "v1\n");
 }
+
+#[test]
+fn the_target_of_a_link_is_kept_and_the_command_says_so() {
+    let world = crate::world::World::new(&crate::world::group("db", 1, r#"["sleep", "600"]"#));
+    let (disk, data) = (world.dir().join("disk"), world.state().join("providers/process/data"));
+    world.expect(0, &["up", "FILE", "--yes"]);
+    world.expect(0, &["down", "FILE", "--yes"]);
+    std::fs::create_dir(&disk).unwrap();
+    std::fs::write(disk.join("rows"), "accounts").unwrap();
+    std::os::unix::fs::symlink(&disk, data.join("db-0")).unwrap();
+    let told = world.expect(0, &["down", "FILE", "--yes", "--volumes"]).err;
+    assert!(told.contains("deleted the link") && told.contains("disk is kept"), "{told}");
+    assert!(disk.join("rows").exists() && !data.join("db-0").is_symlink());
+}

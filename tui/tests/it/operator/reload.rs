@@ -143,6 +143,7 @@ fn after_down_the_console_brings_the_file_up_and_a_driver_does_not() {
     let mut world = World::new(&sleepers("web", 2));
     world.expect(0, &["up", "FILE", "--yes"]);
     world.expect(0, &["down", "FILE", "--yes"]);
+    assert!(world.expect(0, &["status", "FILE"]).out.contains("next: levelhead up"));
     world.drive();
     until_ready(&world, 0);
     world.end_driver(Signal::TERM);

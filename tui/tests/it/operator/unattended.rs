@@ -19,6 +19,7 @@ fn dead_processes_are_not_shown_as_ready() {
 
     pids.values().skip(1).copied().for_each(kill);
     until_true("all deaths are seen", || world.status()["ready"] == 0);
+    assert!(world.expect(0, &["status", "FILE"]).out.contains("signal 9"));
     assert_eq!(world.events(), events, "status writes nothing");
 }
 
@@ -32,4 +33,16 @@ fn nodes_that_cannot_be_inspected_are_marked_as_stale() {
     assert_eq!(world.status()["stale"], json!(["web-0"]));
     assert!(world.expect(0, &["status", "FILE"]).out.contains("stale, not inspected"));
     world.write_raw(&valid);
+}
+
+#[test]
+fn the_list_of_all_runs_marks_counts_without_a_driver_as_stale() {
+    let dir = tempfile::tempdir().unwrap();
+    let state = dir.path().join("levelhead/it");
+    let world = World::at(dir, state, &group("web", 1, r#"["sleep", "600"]"#));
+    world.expect(0, &["up", "FILE", "--yes"]);
+    let mut all = world.command(&["status", "--all"]);
+    let listed = all.env("XDG_STATE_HOME", world.dir()).output().unwrap();
+    let listed = String::from_utf8(listed.stdout).unwrap();
+    assert!(listed.contains("1/1*") && listed.contains("* stale"), "{listed}");
 }

@@ -56,7 +56,13 @@ fn list(state_dir: &Path) -> io::Result<Vec<SlotData>> {
     }
     let describe = |((slot, set), (location, in_use)): ((_, DataSet), (PathBuf, bool))| {
         let set_aside = !in_use && ledgers.read(&slot)?.current != set;
-        let (id, location) = (set.name(&slot), format!("directory {}", location.display()));
+        let location = match std::fs::read_link(&location) {
+            Ok(target) => {
+                format!("link {}, whose target {} is kept", location.display(), target.display())
+            }
+            Err(_) => format!("directory {}", location.display()),
+        };
+        let id = set.name(&slot);
         Ok(SlotData { in_use, set_aside, ..SlotData::new(slot, id, location) })
     };
     found.into_iter().map(describe).collect()
