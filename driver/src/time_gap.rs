@@ -61,7 +61,8 @@ impl Loop {
 
     fn skip(&mut self, gap: Duration, now: Timestamp) {
         let millis = Millis::new(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX));
-        self.state.cluster.skip_time(millis, now);
+        let moved = self.state.cluster.skip_time(millis, now);
+        self.state.unwritten.extend(moved);
         self.prober.distrust_running();
         // A pass journals the new deadlines.
         self.news.next_step = true;

@@ -44,6 +44,12 @@ fn the_last_quarter_of_fixed_seeds_breaks_no_law() {
     lawful(192..256);
 }
 
+/// This seed stalls a driver while a step is ambiguous.
+#[test]
+fn deadlines_that_move_after_a_stall_are_journaled() {
+    lawful([1_798_233_462_004]);
+}
+
 /// Seeds that nobody played before: from the seed of the properties where one is given, or else from the clock.
 #[test]
 fn fresh_seeds_break_no_law() {

@@ -6,13 +6,16 @@
 use alloc::vec::Vec;
 
 use super::{ClusterState, NodeRecord, NodeStage};
-use crate::time::{Millis, Timestamp};
+use crate::{
+    id::LogicalNodeId,
+    time::{Millis, Timestamp},
+};
 
 impl ClusterState {
     /// Postpones every deadline by `gap`, the time up to `now` in which the driver did not run.
     ///
-    /// Call it before anything is folded or decided at `now`.
-    pub fn skip_time(&mut self, gap: Millis, now: Timestamp) {
+    /// Call it before anything is folded or decided at `now`. Returns the slots whose records have changed.
+    pub fn skip_time(&mut self, gap: Millis, now: Timestamp) -> Vec<LogicalNodeId> {
         for (group, rollout) in &mut self.rollouts {
             if let Some(deadline) = &mut rollout.deadline {
                 *deadline = deadline.after(gap).min(now.after(rollout.patience));
@@ -30,9 +33,12 @@ impl ClusterState {
             postpone(&mut moved, gap, updating, now);
             (moved != **record).then_some(moved)
         });
-        for record in changed.collect::<Vec<_>>() {
+        let changed: Vec<_> = changed.collect();
+        let slots = changed.iter().map(|record| record.slot.clone()).collect();
+        for record in changed {
             self.put(record, now);
         }
+        slots
     }
 }
 
