@@ -14,7 +14,7 @@ use crate::{
     descendants::descendants,
     provider::process::{
         files::{LeaseDir, Owner, STREAMS, lease_name},
-        identity::{Standing, standing},
+        identity::{Standing, standing, stat},
         owners::owners,
         ports,
     },
@@ -34,6 +34,11 @@ impl Server {
             return None;
         };
         let (facts, main) = (started.shim?, Pid::from_raw(started.process.pid)?);
+        // Its own shim is alive if this is a copy of the state directory. A second reader would steal output.
+        let parent = Pid::from_raw(stat(main).ok()??.parent)?;
+        if facts.pipes.iter().any(|inode| find_pipe(parent, *inode).is_some()) {
+            return None;
+        }
         let mut ports =
             Some(ports::hold_for_node(&owner.ports.values().copied().collect::<Vec<_>>()));
         for (name, inode) in STREAMS.into_iter().zip(facts.pipes) {
