@@ -56,7 +56,8 @@ impl Shown {
 /// What happened lately, by `events` from the newest on: of the run, and of each of a few others, the last.
 pub(crate) fn news(events: impl Iterator<Item = EventView>) -> Vec<String> {
     let mut last: Vec<EventView> = Vec::new();
-    for event in events {
+    // Convergence follows every change, and would hide what the change was.
+    for event in events.filter(|event| event.kind != "converged") {
         let known = last.iter().any(|known| known.subject == event.subject);
         let is_of_run = event.subject == Subject::Run.to_string();
         if !known && (is_of_run || last.len() < NEWS_MAX) {
