@@ -26,13 +26,11 @@ const ROOM_MIN: u64 = 256 * 1024;
 
 /// Checks the run's surroundings, or one provider.
 pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
-    match provider {
-        Some(name) => battery(context, name).await,
-        None => {
-            let exit = surroundings(context)?;
-            super::provider::check(context).await.map(|()| exit)
-        }
+    if let Some(name) = provider {
+        return battery(context, name).await;
     }
+    let exit = surroundings(context)?;
+    super::provider::check(context).await.map(|()| exit)
 }
 
 /// Whether something could be written in `dir`, or where it would be made; asked without writing.

@@ -79,7 +79,6 @@ struct Custom;
 #[expect(
     unused,
     clippy::all,
-    clippy::pedantic,
     clippy::let_underscore_must_use,
     reason = "this code is type-checked and never run"
 )]

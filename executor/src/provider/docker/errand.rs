@@ -56,7 +56,7 @@ pub(super) async fn make(
     let options = CreateContainerOptions { name: Some(name), platform };
     let make =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
-    Ok(ground.engine.ask(limit, make).await?.id)
+    Ok(Box::pin(ground.engine.ask(limit, make)).await?.id)
 }
 
 /// Starts it and waits for its end, but not longer than `time`, nor up to `limit`.
