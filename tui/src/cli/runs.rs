@@ -64,7 +64,7 @@ pub(crate) async fn run(global: &Global) -> Outcome {
         out::line(visible::line(&line.text()));
     }
     if lines.iter().any(|line| line.stale) {
-        out::line(
+        out::note(
             "* stale: from the journal, not inspected; `levelhead status FILE` inspects one run",
         );
     }

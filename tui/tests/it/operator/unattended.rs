@@ -43,6 +43,6 @@ fn the_list_of_all_runs_marks_counts_without_a_driver_as_stale() {
     world.expect(0, &["up", "FILE", "--yes"]);
     let mut all = world.command(&["status", "--all"]);
     let listed = all.env("XDG_STATE_HOME", world.dir()).output().unwrap();
-    let listed = String::from_utf8(listed.stdout).unwrap();
+    let listed = String::from_utf8([listed.stdout, listed.stderr].concat()).unwrap();
     assert!(listed.contains("1/1*") && listed.contains("* stale"), "{listed}");
 }
