@@ -38,7 +38,18 @@ pub(crate) fn requested(words: &[OsString]) -> ColorChoice {
         "" => words.get(at + 1)?.parse().ok(),
         rest => rest.strip_prefix('=')?.parse().ok(),
     };
-    words.iter().enumerate().rev().find_map(value).unwrap_or(ColorChoice::Auto)
+    words
+        .iter()
+        .enumerate()
+        .rev()
+        .find_map(value)
+        .filter(|choice| *choice != ColorChoice::Auto)
+        .unwrap_or_else(|| {
+            // clap would use colour on a dumb terminal whenever `CI` is set.
+            let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+            let is_forced = std::env::var_os("CLICOLOR_FORCE").is_some();
+            if is_dumb && !is_forced { ColorChoice::Never } else { ColorChoice::Auto }
+        })
 }
 
 /// True if stderr shows styles: by `--color`, else by `NO_COLOR`, else by `CLICOLOR_FORCE`, else on a terminal that has them.

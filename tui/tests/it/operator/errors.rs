@@ -64,7 +64,11 @@ fn a_terminal_gets_no_colour_when_it_is_dumb_or_colour_is_off() {
         let line = format!("'{}' {words}", env!("CARGO_BIN_EXE_levelhead"));
         // script(1) gives the command a terminal.
         let mut script = Command::new("script");
-        script.args(["-qc", &line, "/dev/null"]).current_dir(world.dir()).env("TERM", term);
+        script
+            .args(["-qc", &line, "/dev/null"])
+            .current_dir(world.dir())
+            .env("TERM", term)
+            .env("CI", "true");
         let output = script.env_remove("NO_COLOR").env_remove("CLICOLOR_FORCE").output().unwrap();
         assert!(!output.stdout.is_empty(), "{output:?}");
         output.stdout.contains(&0x1b)
