@@ -27,7 +27,13 @@ pub(crate) fn web(count: u32, command: &str, policy: &str) -> String {
 
 /// The agent of a slot and its workload.
 fn pair(world: &World, slot: &str) -> Option<(i32, i32)> {
-    let pids = world.alive().remove(slot)?;
+    let mut pids = world.alive().remove(slot)?;
+    // Oldest first: process ids wrap around, so a probe can have a lower one than the workload.
+    pids.sort_by_cached_key(|pid| {
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        let start = stat.rsplit(") ").next().and_then(|rest| rest.split(' ').nth(19));
+        start.and_then(|ticks| ticks.parse().ok()).unwrap_or(u64::MAX)
+    });
     let is_agent = |pid: &i32| {
         let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         line.split(|byte| *byte == 0).nth(1) == Some(b"agent")

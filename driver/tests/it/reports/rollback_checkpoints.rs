@@ -22,6 +22,8 @@ fn rolling_back(times: usize, act: Act) -> (Stand, Run) {
     let run = stand.up(&[("web", 2)]);
     stand.world.script(CommandKind::DestroyLease, None, times, act);
     fail_update(&stand, &run);
+    // The stop before it is a pending compensation too.
+    stand.world.until("the destroy is sent", |land| land.count(CommandKind::DestroyLease) > 0);
     (stand, run)
 }
 
