@@ -36,8 +36,8 @@ pub mod desired;
 pub mod drift;
 pub mod durable;
 pub mod effect;
-#[cfg(feature = "fixture")]
 mod excerpt;
+#[cfg(feature = "fixture")]
 pub mod fixture;
 pub mod fold;
 mod hex;
