@@ -30,8 +30,8 @@ fn pair(world: &World, slot: &str) -> Option<(i32, i32)> {
     let mut pids = world.alive().remove(slot)?;
     // Oldest first: process ids wrap around, so a probe can have a lower one than the workload.
     pids.sort_by_cached_key(|pid| {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        let start = stat.rsplit(") ").next().and_then(|rest| rest.split(' ').nth(19));
+        let line = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        let start = line.rsplit(") ").next().and_then(|rest| rest.split(' ').nth(19));
         start.and_then(|ticks| ticks.parse().ok()).unwrap_or(u64::MAX)
     });
     let is_agent = |pid: &i32| {
