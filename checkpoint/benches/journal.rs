@@ -20,17 +20,19 @@ use std::{
 };
 
 use checkpoint::{
-    care::{finding::Integrity, verify},
-    event::Subject,
-    operation::{OperationWrite, Outcome},
-    step::StepWrite,
+    model::{
+        event::Subject,
+        operation::{OperationWrite, Outcome},
+        step::StepWrite,
+    },
+    sqlite::maintenance::{finding::Integrity, verify},
     store::{Commit, Journal, Store},
 };
 use reconciler_core::{
     checkpoint::StepMark,
     effect::{Action, Intent, NodeManagerCommand, idempotency_key},
     id::{OperationId, SessionId, StepId},
-    observed::{Endpoint, Handle, LeaseFacts, LeaseId},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
     time::{Millis, Timestamp},
 };
 use rustix::time::{ClockId, clock_gettime};
@@ -145,7 +147,7 @@ fn link(journal: &Journal, step: u64, operation: u64, lane: u32, wave: u64) -> I
     if wave == 0 {
         return first;
     }
-    let handle = Handle::default;
+    let handle = ProviderMetadata::default;
     let lease = LeaseFacts { id: LeaseId::new("lease"), fence: first.fence, handle: handle() };
     let session = SessionId::new(wave);
     let command = if wave.is_multiple_of(2) {

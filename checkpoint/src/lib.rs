@@ -15,23 +15,12 @@
 //! Not here: decisions (`reconciler-core`), providers (`executor`), the loop (`driver`).
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-pub mod care;
-mod codec;
-pub mod event;
-pub mod handoff;
-pub mod lease;
-pub mod operation;
-mod operation_scan;
-mod oplock;
-pub mod owner;
-pub mod ownership;
-pub mod paths;
-pub mod reader;
-pub mod record;
-pub mod retention;
-pub mod scan;
-mod schema;
-pub mod step;
+mod compat;
+pub mod local;
+mod memory;
+pub mod model;
+pub mod sqlite;
 pub mod store;
-mod sum;
-pub mod unreadable;
+
+#[doc(hidden)]
+pub use crate::compat::root::*;

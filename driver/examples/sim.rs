@@ -9,7 +9,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use driver::sim::{Story, run, shrink, tell};
+use driver::sim::{Scenario, run, shrink, tell};
 
 const USAGE: &str = "usage: sim --seeds N | --seed S | --replay FILE";
 
@@ -59,12 +59,12 @@ fn seeds(seeds: impl IntoIterator<Item = u64>) -> Done {
 }
 
 fn replay(file: &Path) -> Done {
-    let story = Story::read(&fs::read_to_string(file)?)?;
+    let story = Scenario::read(&fs::read_to_string(file)?)?;
     show(&story, false)
 }
 
 /// Prints what happens in a story, and what broke; keeps the story where that is asked for.
-fn show(story: &Story, keep: bool) -> Done {
+fn show(story: &Scenario, keep: bool) -> Done {
     let outcome = run(story);
     if keep {
         let place = PathBuf::from("target/sim");

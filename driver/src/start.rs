@@ -3,14 +3,16 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use checkpoint::{
-    owner::{OwnerClaim, this_machine},
-    paths::StatePaths,
-    scan::Recovered,
+    local::{
+        paths::StatePaths,
+        run_lock::{OwnerClaim, this_machine},
+    },
+    model::recovered::Recovered,
     store::{Journal, OpenError, Store},
 };
 use executor::{
     dispatch::{Dispatcher, FenceReader, Settings},
-    seam::{BuildError, Capabilities, Provider, ProviderPlace},
+    plugin::{BuildError, Capabilities, Provider, ProviderEnv},
     secret::Secrets,
 };
 use reconciler_core::{
@@ -23,32 +25,33 @@ use tokio::{
 };
 
 use crate::{
-    agents::{AgentPlace, Agents},
-    answers::Answers,
     api::Listen,
-    backend::Backends,
-    capacity,
-    clock::Clock,
-    config::{Catalogue, Fit, ProviderDecl},
-    follow::{Follow, Load},
-    handle::Handle,
-    inbox::Wake,
-    joining::Joining,
-    listings::Listings,
-    looping::{Loop, News},
-    prober::Prober,
-    resume::Given,
-    run::{DriveError, Ended},
-    secrets,
-    state::{Mode, State},
-    time_gap::LastRun,
+    backend::ProviderGuards,
+    config::{Fit, ProviderDecl, ProviderRegistry},
+    controller::{
+        capacity,
+        plan::secrets,
+        restore::Given,
+        state::{Controller, Mode},
+        time_gap::LastRun,
+    },
+    mailbox::{handle::Handle, message::Wake},
+    runtime::{
+        agents::registry::{AgentListenConfig, Agents},
+        event_loop::{EventLoop, News},
+        inventory::{fact_queue::Waiting, schedule::Listings},
+        pending_replies::Answers,
+        probes::{join::Joining, schedule::Prober},
+        reload::watched_file::{Follow, Load},
+        run::{DriveError, Ended},
+    },
+    util::clock::Clock,
     view::DriverView,
-    waiting::Waiting,
 };
 
 /// How a driver begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Begin {
+pub enum StartMode {
     /// It drives towards the live shape at once.
     Driving,
     /// It observes, and decides nothing before a plan is confirmed.
@@ -57,7 +60,7 @@ pub enum Begin {
 
 /// A desired-state file that a driver follows.
 #[derive(Clone)]
-pub struct Followed {
+pub struct ConfigWatch {
     /// Where it is.
     pub path: PathBuf,
     /// Reads it anew.
@@ -76,7 +79,7 @@ pub struct Options {
     /// The providers that it may use.
     pub providers: BTreeMap<ProviderName, ProviderDecl>,
     /// Who makes them.
-    pub catalogue: Catalogue,
+    pub catalogue: ProviderRegistry,
     /// Where relative paths of providers start.
     pub base_dir: PathBuf,
     /// The secrets of nodes; shared with the providers.
@@ -86,11 +89,11 @@ pub struct Options {
     /// Least time between two passes.
     pub pace: Duration,
     /// Where it listens to agents; without one, none can join.
-    pub agents: Option<AgentPlace>,
+    pub agents: Option<AgentListenConfig>,
     /// The file to follow.
-    pub follow: Option<Followed>,
+    pub follow: Option<ConfigWatch>,
     /// How it begins.
-    pub begin: Begin,
+    pub begin: StartMode,
     /// The time.
     pub clock: Clock,
 }
@@ -125,7 +128,7 @@ pub struct Driver {
     handle: Handle,
     inbox: mpsc::UnboundedSender<Wake>,
     paths: StatePaths,
-    looping: Loop,
+    looping: EventLoop,
     listen: Option<Listen>,
 }
 
@@ -150,7 +153,7 @@ impl Driver {
 
     /// The loop itself and the way into it, for who steps it on simulated time.
     #[cfg(feature = "sim")]
-    pub(crate) fn into_parts(self) -> (Loop, mpsc::UnboundedSender<Wake>) {
+    pub(crate) fn into_parts(self) -> (EventLoop, mpsc::UnboundedSender<Wake>) {
         (self.looping, self.inbox)
     }
 
@@ -174,9 +177,9 @@ pub(crate) fn build_providers(
     options: &Options,
     records: &[NodeRecord],
     may_write: bool,
-) -> Result<(Providers, Backends), StartError> {
+) -> Result<(Providers, ProviderGuards), StartError> {
     let mut providers = build_unguarded(options)?;
-    let backends = Backends::guard(options, &mut providers, records, may_write);
+    let backends = ProviderGuards::guard(options, &mut providers, records, may_write);
     Ok((providers, backends))
 }
 
@@ -197,7 +200,7 @@ pub(crate) fn build_provider(
         .catalogue
         .get(&decl.kind)
         .ok_or_else(|| StartError::UnknownKind { name: name.clone(), kind: decl.kind.clone() })?;
-    let place = ProviderPlace {
+    let place = ProviderEnv {
         state_dir: options.paths.provider(name),
         base_dir: options.base_dir.clone(),
         secrets: options.secrets.clone(),
@@ -214,7 +217,7 @@ pub(crate) fn capabilities(
 }
 
 /// What a driver stands on.
-pub struct Ground {
+pub struct Backends {
     /// Where its journal goes.
     pub store: Box<dyn Store>,
     /// What the journal held.
@@ -234,7 +237,7 @@ pub type StoreWake = Box<dyn Fn() + Send>;
 /// Refuses a run that another driver has, a journal that is damaged or of another run, and providers that cannot
 /// be made.
 pub fn start(options: Options) -> Result<Driver, StartError> {
-    let mut backends = Backends::default();
+    let mut backends = ProviderGuards::default();
     let mut driver = start_on(options, |options, wake| {
         let claim = OwnerClaim {
             run: options.uuid,
@@ -248,7 +251,7 @@ pub fn start(options: Options) -> Result<Driver, StartError> {
         let providers;
         (providers, backends) = build_providers(options, &recovered.records, true)?;
         let fence = journal.fence_reader();
-        Ok::<_, StartError>(Ground { store: Box::new(journal), recovered, fence, providers })
+        Ok::<_, StartError>(Backends { store: Box::new(journal), recovered, fence, providers })
     })?;
     driver.looping.state.backends = backends;
     Ok(driver)
@@ -260,12 +263,12 @@ pub fn start(options: Options) -> Result<Driver, StartError> {
 /// Fails if `make` does.
 pub fn start_on<E>(
     options: Options,
-    make: impl FnOnce(&Options, StoreWake) -> Result<Ground, E>,
+    make: impl FnOnce(&Options, StoreWake) -> Result<Backends, E>,
 ) -> Result<Driver, E> {
     let (inbox, queue) = mpsc::unbounded_channel();
     let wake = inbox.clone();
     let wake = Box::new(move || drop(wake.send(Wake::Committed)));
-    let Ground { store, recovered, fence, providers } = make(&options, wake)?;
+    let Backends { store, recovered, fence, providers } = make(&options, wake)?;
     secrets::expect(&recovered, &options.secrets);
     let state = resume(&options, recovered, capabilities(&providers));
     let now = (options.clock)();
@@ -277,7 +280,7 @@ pub fn start_on<E>(
     };
     let first = Arc::new(state.published(&driver, None, now));
     let (publisher, receiver) = watch::channel(first);
-    let looping = Loop {
+    let looping = EventLoop {
         dispatcher: dispatcher(&options, providers, fence, inbox.clone()),
         listings: Listings::new(&state.capabilities),
         state,
@@ -301,7 +304,7 @@ pub fn start_on<E>(
         early: Vec::new(),
         open_commits: 0,
         barrier: None,
-        untold: crate::journaling::Untold::default(),
+        untold: crate::controller::commit::Untold::default(),
         unpublished: false,
         trigger: "start",
         news: News::default(),
@@ -340,13 +343,13 @@ fn resume(
     options: &Options,
     recovered: Recovered,
     capabilities: BTreeMap<ProviderName, Capabilities>,
-) -> State {
+) -> Controller {
     // A driver that waits for one plan binds it to the fence that was durable when the plan was made, which is
     // the one before its own; a driver that stays makes its plans under its own.
     let before = recovered.previous_owner.as_ref().map_or(Fence::default(), |owner| owner.fence);
     let (mode, plan_fence) = match options.begin {
-        Begin::Driving => (Mode::Driving, recovered.fence),
-        Begin::Waiting => (Mode::Waiting, before),
+        StartMode::Driving => (Mode::Driving, recovered.fence),
+        StartMode::Waiting => (Mode::Waiting, before),
     };
     let given = Given {
         run: options.run.clone(),
@@ -359,7 +362,7 @@ fn resume(
         plan_fence,
         mode,
     };
-    State::resume(given, recovered, true, (options.clock)())
+    Controller::resume(given, recovered, true, (options.clock)())
 }
 
 fn host() -> String {

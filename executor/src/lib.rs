@@ -6,6 +6,7 @@
 //! is `reconciler-core`.
 
 pub mod agent;
+mod compat;
 pub mod conformance;
 mod descendants;
 pub mod dispatch;
@@ -13,8 +14,11 @@ pub mod output;
 mod pause;
 #[doc(hidden)]
 pub mod placeholder;
+pub mod plugin;
 mod probe;
 mod program;
 pub mod provider;
-pub mod seam;
 pub mod secret;
+
+#[doc(hidden)]
+pub use crate::compat::root::*;

@@ -28,35 +28,24 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod action;
 pub mod canonical;
 pub mod checkpoint;
-mod command;
+mod compat;
 pub mod desired;
 pub mod drift;
 pub mod durable;
 pub mod effect;
-mod excerpt;
 #[cfg(feature = "fixture")]
 pub mod fixture;
 pub mod fold;
-mod hex;
 pub mod hold;
-mod hook;
 pub mod id;
-mod key;
-mod kind;
-mod lease;
 pub mod limits;
-mod list;
-mod made_of;
 pub mod observed;
 pub mod ownership;
 pub mod plan;
 pub mod reconcile;
 pub mod redact;
-mod request;
 pub mod saga;
-mod slot;
 pub mod time;
-mod workload;
+mod util;

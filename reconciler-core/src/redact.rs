@@ -10,8 +10,8 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::excerpt::excerpt;
 use crate::limits;
+pub use crate::util::excerpt::excerpt;
 
 /// Stands where a secret stood.
 pub const MARK: &str = "[redacted]";

@@ -1,6 +1,10 @@
 //! The front end of Levelhead as a library, so that its parts can be tested without a terminal.
 
 pub mod cli;
+pub mod command_hint;
+mod compat;
 pub mod console;
-mod explained;
-pub mod place;
+mod explain_rows;
+
+#[doc(hidden)]
+pub use crate::compat::root::*;

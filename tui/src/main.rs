@@ -2,12 +2,12 @@
 
 use std::{process::ExitCode, sync::Arc};
 
-use driver::config::Catalogue;
+use driver::config::ProviderRegistry;
 use executor::provider::{exec::ExecFactory, process::ProcessFactory};
 
 fn main() -> ExitCode {
-    let catalogue = Catalogue::new([
-        Arc::new(ProcessFactory) as Arc<dyn executor::seam::ProviderFactory>,
+    let catalogue = ProviderRegistry::new([
+        Arc::new(ProcessFactory) as Arc<dyn executor::plugin::ProviderFactory>,
         Arc::new(ExecFactory),
         #[cfg(feature = "docker")]
         Arc::new(executor::provider::docker::DockerFactory),

@@ -2,9 +2,12 @@
 //!
 //! What a bench measures, and the floor it prints beside it, stands in that crate's `benches/`.
 
-use crate::metadata::{self, Metadata};
-use crate::shell::{Plain, Shell};
 use anyhow::{Result, bail};
+
+use crate::{
+    metadata::{self, Metadata},
+    shell::{Plain, Shell},
+};
 
 /// One bench: what it is called here, and the bench target that it runs.
 struct Bench {
@@ -65,8 +68,7 @@ fn exists(metadata: &Metadata, bench: &Bench) -> bool {
 #[cfg(test)]
 mod tests {
     use super::chosen;
-    use crate::metadata::tests::graph;
-    use crate::metadata::{Metadata, Target};
+    use crate::metadata::{Metadata, Target, tests::graph};
 
     fn with_benches(benches: &[(&str, &str)]) -> Metadata {
         let mut metadata = graph(&[("reconciler-core", &[]), ("checkpoint", &[])]);

@@ -2,10 +2,15 @@
 //!
 //! The cheap checks come first, so that most mistakes are told within seconds.
 
-use crate::shell::{Plain, Shell};
-use crate::{counts, deps, seed, sim, test, tidy};
-use anyhow::{Context, Result};
 use std::path::Path;
+
+use anyhow::{Context, Result};
+
+use crate::{
+    counts, deps, seed,
+    shell::{Plain, Shell},
+    sim, test, tidy,
+};
 
 /// The target that has no operating system: what builds for it cannot read a clock or a file.
 const BARE_TARGET: &str = "x86_64-unknown-none";

@@ -2,8 +2,9 @@
 //!
 //! What each verb does stands in its own file.
 
-use clap::{Parser, Subcommand};
 use std::path::PathBuf;
+
+use clap::{Parser, Subcommand};
 
 /// Development verbs; each prints the plain command that it runs.
 #[derive(Debug, Parser)]
@@ -95,8 +96,9 @@ pub(crate) enum Verb {
 
 #[cfg(test)]
 mod tests {
-    use super::Cli;
     use clap::{CommandFactory, Parser};
+
+    use super::Cli;
 
     #[test]
     fn the_command_line_is_well_formed() {

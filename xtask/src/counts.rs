@@ -5,10 +5,12 @@
 //! A bound leaves room for another compiler or memory allocator; what fails it is a change of the kind, such as a
 //! walk over the fleet for each node.
 
-use crate::shell::{Plain, Shell};
+use std::{fs, path::Path};
+
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
-use std::{fs, path::Path};
+
+use crate::shell::{Plain, Shell};
 
 /// The function of the bench in which is counted.
 const COUNTED: &str = "*count::counted*";

@@ -1,7 +1,8 @@
 //! `cargo xtask demo`: the console on the local example, slowed down so that an eye can follow.
 
-use crate::shell::{Plain, Shell};
 use anyhow::Result;
+
+use crate::shell::{Plain, Shell};
 
 /// Opens the console; needs a terminal.
 pub(crate) fn run(shell: &Shell) -> Result<()> {

@@ -3,9 +3,12 @@
 //! The picture stacks the crates: each may name everything on the shelves below its own.
 //! A test here holds the law to that, so the picture cannot lie.
 
-use crate::law::{CRATES, CrateLaw};
-use crate::shell::Shell;
 use anyhow::{Context, Result, bail};
+
+use crate::{
+    law::{CRATES, CrateLaw},
+    shell::Shell,
+};
 
 /// Where the generated block begins.
 pub(crate) const BEGIN: &str = "<!-- generated: crate law -->";

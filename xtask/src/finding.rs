@@ -1,8 +1,10 @@
 //! What a check found: a value that is printed in one shape and counted in one place.
 
-use crate::shell::Shell;
-use anyhow::{Result, bail};
 use std::fmt;
+
+use anyhow::{Result, bail};
+
+use crate::shell::Shell;
 
 /// One violation of one rule.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

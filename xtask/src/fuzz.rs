@@ -1,9 +1,13 @@
 //! `cargo xtask fuzz`: every property of the core, over many more cases than the tests try, and over fresh ones.
 
-use crate::seed;
-use crate::shell::{Plain, Shell};
-use anyhow::Result;
 use std::time::SystemTime;
+
+use anyhow::Result;
+
+use crate::{
+    seed,
+    shell::{Plain, Shell},
+};
 
 /// Tries `cases` of each property whose name has one of `names` in it.
 pub(crate) fn run(shell: &Shell, cases: u32, names: &[String]) -> Result<()> {

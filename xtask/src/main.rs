@@ -24,11 +24,12 @@ mod sweep;
 mod test;
 mod tidy;
 
+use std::process::ExitCode;
+
 use anyhow::Result;
 use clap::Parser;
 use cli::{Cli, Verb};
 use shell::Shell;
-use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let Cli { verb } = Cli::parse();

@@ -2,9 +2,10 @@
 //!
 //! Only the fields that a check needs; what they must say is decided in `law.rs` and `deps/`.
 
-use crate::shell::{Plain, Shell};
 use anyhow::{Context, Result};
 use serde::Deserialize;
+
+use crate::shell::{Plain, Shell};
 
 /// The product is for Linux; without the filter, cargo would fetch crates of other systems.
 const PLATFORM: &str = "x86_64-unknown-linux-gnu";

@@ -1,8 +1,11 @@
 //! `cargo xtask race`: the long form of the race of two drivers, which the tests run in a short one.
 
-use crate::shell::{Plain, Shell};
-use crate::test::has_nextest;
 use anyhow::Result;
+
+use crate::{
+    shell::{Plain, Shell},
+    test::has_nextest,
+};
 
 /// Read by the race's test: how many rounds it runs.
 const ROUNDS: &str = "LEVELHEAD_RACE_ROUNDS";

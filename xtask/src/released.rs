@@ -1,8 +1,9 @@
 //! `cargo xtask semver` and `cargo xtask upgrade`: checks against the last release. Both build that release, which
 //! is too slow for CI; the tests check fixtures that it made instead.
 
-use crate::shell::{Plain, Shell};
 use anyhow::{Result, ensure};
+
+use crate::shell::{Plain, Shell};
 
 /// The released commit.
 const RELEASE: &str = "7a3f68c";

@@ -1,8 +1,9 @@
 //! Where properties and the simulator take their cases from: each change looks somewhere else, and the same files get
 //! the same verdict on every machine.
 
-use crate::shell::{Plain, Shell};
 use anyhow::Result;
+
+use crate::shell::{Plain, Shell};
 
 /// Read by every property, and by the simulator's fresh seeds.
 pub(crate) const VARIABLE: &str = "PROPTEST_RNG_SEED";

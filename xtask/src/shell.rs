@@ -3,11 +3,14 @@
 //! The only file that spawns a process or writes to the terminal.
 //! Progress goes to standard error, results to standard output.
 
+use std::{
+    fmt,
+    io::{Write, stderr, stdout},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
 use anyhow::{Context, Result, bail};
-use std::fmt;
-use std::io::{Write, stderr, stdout};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 /// A command as a person would type it.
 #[derive(Clone, Debug, PartialEq, Eq)]

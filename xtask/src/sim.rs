@@ -1,8 +1,10 @@
 //! `cargo xtask sim` and `cargo xtask replay`: the simulator's own program, which is an example of the driver.
 
-use crate::shell::{Plain, Shell};
-use anyhow::{Result, bail};
 use std::path::Path;
+
+use anyhow::{Result, bail};
+
+use crate::shell::{Plain, Shell};
 
 /// Plays `seed`, or so many fresh ones.
 pub(crate) fn run(shell: &Shell, seeds: u64, seed: Option<u64>) -> Result<()> {

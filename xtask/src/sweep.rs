@@ -1,8 +1,11 @@
 //! `cargo xtask sweep`: the long form of the kill -9 sweep, which the tests run in a short one.
 
-use crate::shell::{Plain, Shell};
-use crate::test::has_nextest;
 use anyhow::Result;
+
+use crate::{
+    shell::{Plain, Shell},
+    test::has_nextest,
+};
 
 /// Read by the sweep's tests: how many kill points they try.
 const POINTS: &str = "LEVELHEAD_SWEEP_POINTS";

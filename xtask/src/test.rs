@@ -2,9 +2,12 @@
 //!
 //! Needs nothing but Rust and git: nextest is used where it is there and never required.
 
-use crate::seed::seeded;
-use crate::shell::{Plain, Shell};
 use anyhow::Result;
+
+use crate::{
+    seed::seeded,
+    shell::{Plain, Shell},
+};
 
 /// Runs the tests; `args` narrow the run and are passed to the runner as they are.
 pub(crate) fn run(shell: &Shell, args: &[String]) -> Result<()> {

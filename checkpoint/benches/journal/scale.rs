@@ -9,7 +9,7 @@ use std::{
 };
 
 use checkpoint::{
-    operation::{OperationWrite, Outcome},
+    model::operation::{OperationWrite, Outcome},
     store::{Commit, Journal, Store},
 };
 use reconciler_core::{id::OperationId, time::Timestamp};

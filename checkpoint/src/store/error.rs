@@ -10,9 +10,9 @@ use reconciler_core::id::Uuid;
 use rusqlite::ErrorCode;
 
 use crate::{
-    codec::{is_of_row, why},
-    lease::LeaseRow,
-    owner::OwnerRecord,
+    local::run_lock::OwnerRecord,
+    model::operation_lease::LeaseRow,
+    sqlite::codec::{is_of_row, why},
 };
 
 /// Why a journal cannot be opened.

@@ -3,7 +3,7 @@
 use reconciler_core::{durable::Durable, effect::Intent};
 
 /// Vouches that `intents` stand on disk.
-pub(super) fn seal(intents: Vec<Intent>) -> Vec<Durable<Intent>> {
+pub(crate) fn seal(intents: Vec<Intent>) -> Vec<Durable<Intent>> {
     let seal_one = |intent: Intent| {
         let (operation, step, fence) = (intent.operation, intent.step, intent.fence);
         Durable::seal(intent, operation, step, fence)

@@ -3,12 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use checkpoint::{
-    care::{
-        PartError,
-        backup::{self, BackupError},
-        finding::Integrity,
-        verify,
-    },
+    sqlite::maintenance::{PartError, backup, backup::BackupError, finding::Integrity, verify},
     store::OpenError,
 };
 use reconciler_core::time::Timestamp;
@@ -107,6 +102,6 @@ fn a_backup_is_no_journal() {
     let target = home.path().join("copy.db");
     backup::make(&dir, &target, NOW).unwrap();
     fs::copy(&target, dir.join("journal.db")).unwrap();
-    let refused = checkpoint::reader::Reader::open(&dir).err().unwrap();
+    let refused = checkpoint::sqlite::reader::Reader::open(&dir).err().unwrap();
     assert!(refused.to_string().contains("journal restore"), "{refused}");
 }

@@ -3,17 +3,21 @@
 use std::fs;
 
 use checkpoint::{
-    care::{
-        backup,
-        compact::{CompactError, Compaction},
-        finding::Integrity,
-        verify,
+    model::{
+        event::Subject,
+        operation::{OperationWrite, Outcome},
+        recovered::Recovered,
+        step::StepWrite,
     },
-    event::Subject,
-    operation::{OperationWrite, Outcome},
-    reader::Reader,
-    scan::Recovered,
-    step::StepWrite,
+    sqlite::{
+        maintenance::{
+            backup,
+            compact::{CompactError, Compaction},
+            finding::Integrity,
+            verify,
+        },
+        reader::Reader,
+    },
     store::{Commit, OpenError, Store},
 };
 use reconciler_core::{

@@ -8,11 +8,12 @@ use std::{
 };
 
 use checkpoint::{
-    care::{finding::Integrity, verify},
-    reader::Reader,
-    scan::Recovered,
+    model::{recovered::Recovered, unreadable::RowKind},
+    sqlite::{
+        maintenance::{finding::Integrity, verify},
+        reader::Reader,
+    },
     store::{Commit, Journal, OpenError},
-    unreadable::RowKind,
 };
 
 use crate::world::{claim, facts, files, first_commit, home, keep, open, opened, put, step_commit};

@@ -8,12 +8,14 @@ use std::{
 };
 
 use checkpoint::{
-    event::Subject,
-    operation::{OperationWrite, Outcome},
-    reader::Reader,
-    record::RecordWrite,
-    scan::Recovered,
-    step::StepWrite,
+    model::{
+        event::Subject,
+        operation::{OperationWrite, Outcome},
+        record::RecordWrite,
+        recovered::Recovered,
+        step::StepWrite,
+    },
+    sqlite::reader::Reader,
     store::{Commit, MemoryStore, Store},
 };
 use reconciler_core::{

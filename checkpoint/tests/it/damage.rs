@@ -3,13 +3,16 @@
 use std::{fs, path::Path};
 
 use checkpoint::{
-    care::{
-        backup,
-        finding::Integrity,
-        inspect::{self, Kind, Which},
-        verify,
+    sqlite::{
+        maintenance::{
+            backup,
+            finding::Integrity,
+            inspect,
+            inspect::{Kind, Which},
+            verify,
+        },
+        reader::Reader,
     },
-    reader::Reader,
     store::{Journal, OpenError},
 };
 use reconciler_core::time::Timestamp;

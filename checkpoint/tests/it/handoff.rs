@@ -3,12 +3,12 @@
 use std::{path::Path, sync::Barrier, thread};
 
 use checkpoint::{
-    handoff::{HandedOff, Handoff, HandoffError},
-    lease::LeaseRow,
-    operation::OperationWrite,
-    owner::{OwnerClaim, this_machine},
-    reader::Reader,
-    step::StepWrite,
+    local::run_lock::{OwnerClaim, this_machine},
+    model::{operation::OperationWrite, operation_lease::LeaseRow, step::StepWrite},
+    sqlite::{
+        handoff::{HandedOff, Handoff, HandoffError},
+        reader::Reader,
+    },
     store::{Commit, Journal, StoreError},
 };
 use reconciler_core::{

@@ -1,11 +1,13 @@
 //! Events fold their repeats, and history has bounds that recovery does not feel.
 
 use checkpoint::{
-    event::Subject,
-    operation::{OperationWrite, Outcome},
-    reader::Reader,
-    retention::History,
-    step::StepWrite,
+    model::{
+        event::Subject,
+        operation::{OperationWrite, Outcome},
+        retention::History,
+        step::StepWrite,
+    },
+    sqlite::reader::Reader,
     store::{Commit, Store},
 };
 use reconciler_core::{

@@ -3,12 +3,12 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
 use checkpoint::{
-    care::{
-        inspect::{self, Kind, Which},
+    model::{record::RecordWrite, step::StepWrite},
+    sqlite::maintenance::{
+        inspect,
+        inspect::{Kind, Which},
         verify,
     },
-    record::RecordWrite,
-    step::StepWrite,
     store::Commit,
 };
 use reconciler_core::{

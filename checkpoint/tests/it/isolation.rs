@@ -1,6 +1,6 @@
 //! One bad row never hides the others.
 
-use checkpoint::{reader::Reader, store::Commit, unreadable::RowKind};
+use checkpoint::{model::unreadable::RowKind, sqlite::reader::Reader, store::Commit};
 use reconciler_core::checkpoint::CheckpointError;
 use rusqlite::Connection;
 

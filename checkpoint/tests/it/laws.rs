@@ -1,12 +1,14 @@
 //! The journal and the plain model agree, commit for commit, on thousands of random commits.
 
 use checkpoint::{
-    event::Subject,
-    lease::LeaseRow,
-    operation::{OperationWrite, Outcome},
-    reader::Reader,
-    record::{GroupWrite, RecordWrite, RolloutWrite},
-    step::StepWrite,
+    model::{
+        event::Subject,
+        operation::{OperationWrite, Outcome},
+        operation_lease::LeaseRow,
+        record::{GroupWrite, RecordWrite, RolloutWrite},
+        step::StepWrite,
+    },
+    sqlite::reader::Reader,
     store::{Commit, MemoryStore, Store},
 };
 use reconciler_core::{
@@ -15,7 +17,7 @@ use reconciler_core::{
     effect::{Certainty, FailureClass, FailureKind},
     hold::{Hold, HoldCode},
     id::{Fence, OperationId, RevisionDigest, StepId},
-    observed::{Hooked, Respite, Rollout},
+    observed::{DeadlinePause, Hooked, Rollout},
     ownership::Ownership,
     time::{Millis, Timestamp},
 };
@@ -137,7 +139,7 @@ fn rollout_write(n: u64) -> Option<RolloutWrite> {
         patience: Millis::from_secs(n),
         deadline: n.is_multiple_of(3).then(|| Timestamp::from_millis(n)),
         paused: n.is_multiple_of(4),
-        respite: Respite::default(),
+        respite: DeadlinePause::default(),
         failing: None,
         hooked: n.is_multiple_of(2).then(|| Hooked { slot: slot(0), point: HookPoint::PostStart }),
     };

@@ -1,11 +1,15 @@
 //! The lease on an open operation: finite, renewed by writes, and taken by nobody before its end.
 
+use std::path::Path;
+
 use checkpoint::{
-    lease::LeaseRow,
-    operation::{OperationWrite, Outcome},
-    owner::OwnerClaim,
-    reader::Reader,
-    step::StepWrite,
+    local::run_lock::OwnerClaim,
+    model::{
+        operation::{OperationWrite, Outcome},
+        operation_lease::LeaseRow,
+        step::StepWrite,
+    },
+    sqlite::reader::Reader,
     store::{Commit, Journal, OpenError, Store as _},
 };
 use reconciler_core::{
@@ -13,7 +17,6 @@ use reconciler_core::{
     id::{OperationId, StepId},
     time::Timestamp,
 };
-use std::path::Path;
 
 use crate::world::{claim, first_commit, home, keep, open, opened, step_commit};
 
@@ -243,7 +246,7 @@ pub(crate) fn is_locked(dir: &Path, operation: u64) -> bool {
     flock(&file, FlockOperation::NonBlockingLockExclusive).is_err()
 }
 
-fn open_as(dir: &Path, claim: &OwnerClaim) -> (Journal, checkpoint::scan::Recovered) {
+fn open_as(dir: &Path, claim: &OwnerClaim) -> (Journal, checkpoint::model::recovered::Recovered) {
     Journal::open(dir, claim, Box::new(|| {})).unwrap()
 }
 

@@ -7,12 +7,13 @@ use std::{
 };
 
 use checkpoint::{
-    event::Subject,
-    operation::{OperationWrite, Outcome},
-    owner::OwnerClaim,
-    paths::StatePaths,
-    record::{GroupWrite, RecordWrite},
-    step::StepWrite,
+    local::{paths::StatePaths, run_lock::OwnerClaim},
+    model::{
+        event::Subject,
+        operation::{OperationWrite, Outcome},
+        record::{GroupWrite, RecordWrite},
+        step::StepWrite,
+    },
     store::{Commit, Journal, OpenError, StoreError},
 };
 use reconciler_core::{

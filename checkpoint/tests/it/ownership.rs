@@ -1,20 +1,20 @@
 //! What attempts own: written before the first effect, given back in order, and forgotten only when its absence was seen.
 
 use checkpoint::{
-    care::{finding::Integrity, verify},
-    reader::Reader,
-    record::RecordWrite,
-    step::StepWrite,
+    model::{record::RecordWrite, step::StepWrite, unreadable::RowKind},
+    sqlite::{
+        maintenance::{finding::Integrity, verify},
+        reader::Reader,
+    },
     store::{Commit, Journal, Shortfall, Store, StoreError},
-    unreadable::RowKind,
 };
 use reconciler_core::{
     checkpoint::{RecoveryLane, StepMark},
     effect::{CommandKind, Intent, NodeManagerCommand, idempotency_key},
     id::{Fence, OperationId, StepId},
     observed::{
-        DeleteReason, Deletion, Endpoint, Handle, LeaseFacts, LeaseId, MemberFacts, NodeRecord,
-        NodeStage,
+        DeleteReason, Deletion, Endpoint, LeaseFacts, LeaseId, MemberFacts, NodeRecord, NodeStage,
+        ProviderMetadata,
     },
     ownership::{
         Admission, Capacity, Demand, Finalizer, FinalizerState, Ledger, OwnershipError, Resource,
@@ -25,13 +25,13 @@ use reconciler_core::{
 use crate::world::{first_commit, home, intent, keep, open, opened, record, slot};
 
 fn lease() -> LeaseFacts {
-    LeaseFacts { id: LeaseId::new("l"), fence: Fence::new(1), handle: Handle::default() }
+    LeaseFacts { id: LeaseId::new("l"), fence: Fence::new(1), handle: ProviderMetadata::default() }
 }
 
 fn serving() -> NodeRecord {
     let member = MemberFacts {
         session: reconciler_core::id::SessionId::new(1),
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
         joined_at: Timestamp::from_millis(1),
         ready_at: Timestamp::from_millis(1),
     };

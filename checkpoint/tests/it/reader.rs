@@ -3,8 +3,8 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, time::SystemTime};
 
 use checkpoint::{
-    paths::StatePaths,
-    reader::{Reader, is_locked},
+    local::paths::StatePaths,
+    sqlite::reader::{Reader, is_locked},
     store::OpenError,
 };
 use reconciler_core::id::Fence;

@@ -1,9 +1,11 @@
 //! What the store refuses without ending: the commit is undone alone, and the next one is taken.
 
 use checkpoint::{
-    operation::{OperationWrite, Outcome},
-    reader::Reader,
-    step::StepWrite,
+    model::{
+        operation::{OperationWrite, Outcome},
+        step::StepWrite,
+    },
+    sqlite::reader::Reader,
     store::{Commit, Journal, Store, StoreError},
 };
 use reconciler_core::{

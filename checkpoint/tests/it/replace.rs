@@ -9,14 +9,17 @@ use std::{
 };
 
 use checkpoint::{
-    care::{
-        backup::{self, BackupError},
-        finding::Integrity,
-        replace::{ReplaceError, Replaced, Replacement, Source},
-        verify,
+    model::recovered::Recovered,
+    sqlite::{
+        maintenance::{
+            backup,
+            backup::BackupError,
+            finding::Integrity,
+            restore::{ReplaceError, Replaced, Replacement, Source},
+            verify,
+        },
+        reader::Reader,
     },
-    reader::Reader,
-    scan::Recovered,
     store::OpenError,
 };
 use reconciler_core::{

@@ -3,10 +3,12 @@
 use std::{fs, sync::Arc};
 
 use checkpoint::{
-    event::Subject,
-    operation::{OperationWrite, Outcome},
-    record::RecordWrite,
-    step::StepWrite,
+    model::{
+        event::Subject,
+        operation::{OperationWrite, Outcome},
+        record::RecordWrite,
+        step::StepWrite,
+    },
     store::{Commit, Journal, Store},
 };
 use reconciler_core::{

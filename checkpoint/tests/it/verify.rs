@@ -3,13 +3,14 @@
 use std::{fs, path::Path};
 
 use checkpoint::{
-    care::{
-        finding::Integrity,
-        verify::{self, Report},
+    model::{
+        operation::{OperationStatus, OperationWrite, Outcome},
+        recovered::Recovered,
     },
-    operation::{OperationStatus, OperationWrite, Outcome},
-    reader::Reader,
-    scan::Recovered,
+    sqlite::{
+        maintenance::{finding::Integrity, verify, verify::Report},
+        reader::Reader,
+    },
     store::{Commit, Journal, OpenError},
 };
 use reconciler_core::id::OperationId;
@@ -110,7 +111,7 @@ fn a_refusal_changes_nothing_in_the_directory() {
         let driver = Journal::open(dir, &claim(), Box::new(|| {})).err().unwrap();
         assert!(matches!(driver, OpenError::Damaged { .. }), "{driver:?}");
         let reader =
-            checkpoint::reader::Reader::open(dir).and_then(|mut reader| reader.recovered());
+            checkpoint::sqlite::reader::Reader::open(dir).and_then(|mut reader| reader.recovered());
         let reader = reader.err().unwrap();
         assert!(
             matches!(reader, OpenError::Damaged { .. } | OpenError::Missing { .. }),
@@ -163,8 +164,8 @@ fn older(dir: &Path) {
     fs::rename(&path, &new).unwrap();
     let db = Connection::open(&path).unwrap();
     let migrations = [
-        include_str!("../../src/schema/0001_journal.sql"),
-        include_str!("../../src/schema/0002_rollout.sql"),
+        include_str!("../../src/sqlite/schema/0001_journal.sql"),
+        include_str!("../../src/sqlite/schema/0002_rollout.sql"),
     ];
     db.pragma_update(None, "application_id", 0x4c76_4864).unwrap();
     db.execute_batch("CREATE TABLE migration (\n    version INTEGER PRIMARY KEY,\n    digest TEXT NOT NULL\n) STRICT")

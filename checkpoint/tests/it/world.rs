@@ -8,12 +8,14 @@ use std::{
 };
 
 use checkpoint::{
-    event::{EventWrite, PassRow, Subject},
-    operation::OperationWrite,
-    owner::OwnerClaim,
-    reader::Reader,
-    record::{RecordWrite, ShapeRow, ShapeSource, UsedPlan},
-    scan::Recovered,
+    local::run_lock::OwnerClaim,
+    model::{
+        event::{EventWrite, PassRow, Subject},
+        operation::OperationWrite,
+        record::{RecordWrite, ShapeRow, ShapeSource, UsedPlan},
+        recovered::Recovered,
+    },
+    sqlite::reader::Reader,
     store::{Commit, Journal, Store, StoreError},
 };
 use reconciler_core::{

@@ -11,8 +11,8 @@ use std::{
 };
 
 use checkpoint::{
-    owner::OwnerClaim,
-    record::{RecordWrite, ShapeRow, ShapeSource},
+    local::run_lock::OwnerClaim,
+    model::record::{RecordWrite, ShapeRow, ShapeSource},
     store::{Commit, Committed, Journal, Store, Ticket},
 };
 use driver::{StoreWake, system_clock};

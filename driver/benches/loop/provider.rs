@@ -9,15 +9,17 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use executor::seam::{
-    Capabilities, EffectContext, Exit, Fencing, Leased, Provider, SessionSink, StartRequest, Work,
+use executor::plugin::{
+    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, Provider, SessionSink,
+    StartRequest,
 };
 use reconciler_core::{
     effect::{
-        Certainty, EffectFailure, ExitStatus, FailureClass, Listing, Look, NodeRequest, OwnedLease,
+        Certainty, EffectFailure, ExitStatus, FailureClass, Inspection, Listing, NodeRequest,
+        OwnedLease,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
-    observed::{Endpoint, Handle, LeaseFacts, LeaseId},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -110,7 +112,7 @@ impl Provider for Instantly {
         &'a self,
         ctx: &'a EffectContext,
         _request: &'a NodeRequest,
-    ) -> Work<'a, Result<Leased, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         self.called();
         if self.refuses() {
             let failure = EffectFailure {
@@ -124,7 +126,7 @@ impl Provider for Instantly {
         leased.insert(ctx.slot.clone(), SystemTime::now());
         drop(leased);
         let id = lease_id(&ctx.slot, ctx.attempt);
-        let lease = LeaseFacts { id, fence: ctx.fence, handle: Handle::default() };
+        let lease = LeaseFacts { id, fence: ctx.fence, handle: ProviderMetadata::default() };
         Box::pin(async move { Ok(Leased { lease, endpoint: Some(Endpoint::default()) }) })
     }
 
@@ -132,11 +134,11 @@ impl Provider for Instantly {
         &'a self,
         _ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<Option<Endpoint>, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         Box::pin(async { Ok(Some(Endpoint::default())) })
     }
 
-    fn list_owned(&self, _run: Uuid) -> Work<'_, Listing> {
+    fn list_owned(&self, _run: Uuid) -> BoxFuture<'_, Listing> {
         Box::pin(async { Listing::Complete(self.owned.clone()) })
     }
 
@@ -146,15 +148,15 @@ impl Provider for Instantly {
         _slot: &'a LogicalNodeId,
         _attempt: AttemptId,
         _lease: Option<&'a LeaseFacts>,
-    ) -> Work<'a, Look> {
-        Box::pin(async { Look::Absent })
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(async { Inspection::Absent })
     }
 
     fn destroy_lease<'a>(
         &'a self,
         _ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         self.called();
         Box::pin(async { Ok(()) })
     }
@@ -164,18 +166,18 @@ impl Provider for Instantly {
         ctx: &'a EffectContext,
         _start: &'a StartRequest,
         _sink: SessionSink,
-    ) -> Work<'a, Result<Handle, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         let facts = BTreeMap::from([("of".to_owned(), ctx.attempt.uuid.to_string())]);
-        Box::pin(async { Ok(Handle::new(facts)) })
+        Box::pin(async { Ok(ProviderMetadata::new(facts)) })
     }
 
     fn cancel_bootstrap<'a>(
         &'a self,
         _ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
+        _workload: &'a ProviderMetadata,
         _grace: Duration,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -183,12 +185,16 @@ impl Provider for Instantly {
         &'a self,
         _ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+        _workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async { Ok(()) })
     }
 
-    fn watch(&self, lease: &LeaseFacts, _workload: &Handle) -> Option<Work<'static, Exit>> {
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        _workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
         let (end, ended) = oneshot::channel();
         self.watched().insert(lease.id.clone(), end);
         Some(Box::pin(async move {

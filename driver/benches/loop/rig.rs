@@ -12,16 +12,16 @@ use std::{
 };
 
 use checkpoint::{
-    paths::StatePaths,
+    local::paths::StatePaths,
     store::{Journal, MemoryStore},
 };
 use driver::{
-    Begin, DriveError, Driver, Ended, Ground, Handle, Options, config::Catalogue, start_on,
-    system_clock,
+    Backends, DriveError, Driver, Ended, Handle, Options, StartMode, config::ProviderRegistry,
+    start_on, system_clock,
 };
-use executor::{dispatch::FenceReader, seam::Provider, secret::Secrets};
+use executor::{dispatch::FenceReader, plugin::Provider, secret::Secrets};
 use reconciler_core::{
-    effect::{MadeOf, OwnedLease, Site, WorkloadState},
+    effect::{LeaseRevision, OwnedLease, Site, WorkloadState},
     id::{LogicalNodeId, ProviderName},
     observed::{NodeRecord, NodeStage, Shared},
     time::{Millis, Timestamp},
@@ -63,14 +63,14 @@ fn options(dir: &Path) -> io::Result<Options> {
         run: run_name()?,
         uuid: RUN,
         providers: BTreeMap::new(),
-        catalogue: Catalogue::new([]),
+        catalogue: ProviderRegistry::new([]),
         base_dir: dir.to_owned(),
         secrets: Secrets::default(),
         parallelism: 32,
         pace: Duration::ZERO,
         agents: None,
         follow: None,
-        begin: Begin::Driving,
+        begin: StartMode::Driving,
         clock: system_clock(),
     })
 }
@@ -92,7 +92,12 @@ impl Rig {
             recovered.shape = Some(shape_row(n)?);
             let (store, fence) = (Box::new(Forgetful::new(wake, counted)), recovered.fence);
             let fence: FenceReader = Arc::new(move || fence);
-            Ok::<_, io::Error>(Ground { store, recovered, fence, providers: providers(&provider)? })
+            Ok::<_, io::Error>(Backends {
+                store,
+                recovered,
+                fence,
+                providers: providers(&provider)?,
+            })
         })?;
         let handle = driver.handle();
         let task = tokio::spawn(driver.run());
@@ -245,7 +250,7 @@ fn owned(records: &[Shared<NodeRecord>]) -> Vec<OwnedLease> {
             slot: record.slot.clone(),
             attempt: record.attempt.uuid,
             fence: lease.fence,
-            revision: Some(MadeOf::new(record.revision)),
+            revision: Some(LeaseRevision::new(record.revision)),
             lease: lease.clone(),
             endpoint: Some(endpoint.clone()),
             workload: WorkloadState::Running { workload: member.workload.clone() },
@@ -270,7 +275,12 @@ pub(crate) fn restart(home: &Path, records: &[Shared<NodeRecord>], n: u32) -> io
             let (journal, recovered) = opened.map_err(io::Error::other)?;
             let fence = journal.fence_reader();
             let store = Box::new(journal);
-            Ok::<_, io::Error>(Ground { store, recovered, fence, providers: providers(&provider)? })
+            Ok::<_, io::Error>(Backends {
+                store,
+                recovered,
+                fence,
+                providers: providers(&provider)?,
+            })
         })?;
         let task = tokio::spawn(driver.run());
         let called = tokio::time::timeout(PATIENCE, calls.recv()).await?;

@@ -13,7 +13,7 @@ use std::{
 };
 
 use driver::{
-    Link,
+    DriverClient,
     api::{Client, Seen},
 };
 use tokio::{
@@ -105,7 +105,7 @@ async fn measure(rig: &Rig, consoles: usize, idle: usize) -> io::Result<Load> {
 }
 
 fn console(socket: &Path) -> Console {
-    let link = Link::Attached(Client::new(socket));
+    let link = DriverClient::Attached(Client::new(socket));
     let (pass, gaps) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
     let (seen, missed) = (Arc::clone(&pass), Arc::clone(&gaps));
     let task = tokio::spawn(async move {

@@ -3,30 +3,30 @@
 use reconciler_core::id::{Generation, LogicalNodeId, PassNumber, PlanHash};
 use serde::{Deserialize, Serialize};
 
-use crate::{source::Source, view::Edit};
+use crate::view::{Edit, requester::Requester};
 
 /// `POST /v1/plan`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct PlanCall {
+pub(crate) struct PlanCall {
     pub(super) edit: Edit,
 }
 
 /// `POST /v1/apply`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ApplyCall {
+pub(crate) struct ApplyCall {
     pub(super) edit: Edit,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,
-    pub(super) source: Source,
+    pub(super) source: Requester,
 }
 
 /// `POST /v1/release`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ReleaseCall {
+pub(crate) struct ReleaseCall {
     pub(super) subject: String,
     pub(super) confirm: Option<PlanHash>,
 }
@@ -34,28 +34,28 @@ pub(super) struct ReleaseCall {
 /// The query of `GET /v1/explain`: a slot or a group.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ExplainQuery {
+pub(crate) struct ExplainQuery {
     pub(super) subject: String,
 }
 
 /// The query of `GET /v1/output`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct OutputQuery {
+pub(crate) struct OutputQuery {
     pub(super) slot: LogicalNodeId,
 }
 
 /// The query of `GET /v1/watch`: with `cursor`, it goes on from there.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct WatchQuery {
+pub(crate) struct WatchQuery {
     pub(super) cursor: Option<String>,
 }
 
 /// The query of `GET /v1/events`: those after a cursor, or the newest; with `wait`, the answer waits for one.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct EventsQuery {
+pub(crate) struct EventsQuery {
     pub(super) after: Option<String>,
     pub(super) limit: Option<u32>,
     #[serde(default)]
@@ -65,13 +65,13 @@ pub(super) struct EventsQuery {
 /// The query of `GET /v1/operations`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct OperationsQuery {
+pub(crate) struct OperationsQuery {
     pub(super) limit: Option<u32>,
 }
 
 /// The query of `GET /v1/snapshot`: with `after`, the answer waits until a later pass did something.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct SnapshotQuery {
+pub(crate) struct SnapshotQuery {
     pub(super) after: Option<PassNumber>,
 }

@@ -10,10 +10,9 @@ use super::{
     set::{check_declared, guard_of},
 };
 use crate::{
-    offline::{Offline, OfflineError},
-    refusing::refuse,
+    client::offline::{Offline, OfflineError},
     start::{Options, build_providers, build_unguarded},
-    view::{Refusal, RefusalKind},
+    view::{Refusal, RefusalKind, refusal::refuse},
 };
 
 /// The result of [`Offline::confirm_backend`].

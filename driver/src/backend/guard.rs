@@ -8,9 +8,9 @@ use std::{
     time::Instant,
 };
 
-use executor::seam::Provider;
+use executor::plugin::Provider;
 use reconciler_core::{
-    effect::{Listing, Look},
+    effect::{Inspection, Listing},
     id::{ProviderName, Uuid},
     observed::LeaseFacts,
     redact::Redacted,
@@ -20,10 +20,7 @@ use super::{
     binding::{Binding, Held, Mismatch},
     record::{Identity, Record, unstamped},
 };
-use crate::{
-    refusing::refuse,
-    view::{Refusal, RefusalKind},
-};
+use crate::view::{Refusal, RefusalKind, refusal::refuse};
 
 /// Leases that are inspected one by one when the listing is incomplete.
 const INSPECTED_MAX: usize = 8;
@@ -162,9 +159,9 @@ impl Guard {
         for one in held.iter().take(INSPECTED_MAX) {
             let lease = one.lease.as_ref().map(unstamped);
             match self.provider.inspect(self.run, &one.slot, one.attempt, lease.as_ref()).await {
-                Look::Present { .. } => return Ok(1),
-                Look::Absent => {}
-                Look::Unknown { why } => return Err(why),
+                Inspection::Present { .. } => return Ok(1),
+                Inspection::Absent => {}
+                Inspection::Unknown { why } => return Err(why),
             }
         }
         Ok(0)

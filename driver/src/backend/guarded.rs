@@ -9,16 +9,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor::seam::{
-    Backend, Capabilities, EffectContext, Exit, ImageAnswer, ImageAsk, Leased, ProbeAsk, Provider,
-    SessionSink, StartRequest, Stopped, Warning, Work,
+use executor::plugin::{
+    Backend, BoxFuture, Capabilities, EffectContext, Exit, ImageRequest, ImageResponse, Leased,
+    ProbeCall, Provider, SessionSink, StartRequest, Stopped, Warning,
 };
 use reconciler_core::{
     effect::{
-        Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Listing, Look, NodeRequest,
+        Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
+        NodeRequest,
     },
     id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
-    observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
     time::Millis,
 };
@@ -146,7 +147,7 @@ impl Provider for Guarded {
         self.0.provider.recognizes(lease)
     }
 
-    fn image<'a>(&'a self, ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
+    fn image<'a>(&'a self, ask: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         self.0.provider.image(ask)
     }
 
@@ -154,7 +155,7 @@ impl Provider for Guarded {
         self.0.provider.retain_images(run, in_use);
     }
 
-    fn warnings(&self, run: Uuid) -> Work<'_, Option<Vec<Warning>>> {
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         self.0.provider.warnings(run)
     }
 
@@ -166,7 +167,7 @@ impl Provider for Guarded {
         &'a self,
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
-    ) -> Work<'a, Result<Leased, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         Box::pin(self.create(ctx, request))
     }
 
@@ -174,12 +175,12 @@ impl Provider for Guarded {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<Option<Endpoint>, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         let call = async move { self.0.provider.lookup_endpoint(ctx, &unstamped(lease)).await };
         Box::pin(self.effect(lease, false, call))
     }
 
-    fn list_owned(&self, run: Uuid) -> Work<'_, Listing> {
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
         Box::pin(self.list(run))
     }
 
@@ -189,14 +190,14 @@ impl Provider for Guarded {
         slot: &'a LogicalNodeId,
         attempt: AttemptId,
         lease: Option<&'a LeaseFacts>,
-    ) -> Work<'a, Look> {
+    ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
             let (guard, began, own) = (&self.0, Instant::now(), lease.map(unstamped));
             let mut look = guard.provider.inspect(run, slot, attempt, own.as_ref()).await;
             let vouched = match &mut look {
-                Look::Unknown { .. } => return look,
-                Look::Absent => guard.vouch(began).await,
-                Look::Present { lease: found, .. } => {
+                Inspection::Unknown { .. } => return look,
+                Inspection::Absent => guard.vouch(began).await,
+                Inspection::Present { lease: found, .. } => {
                     guard.note_reported(began);
                     if guard.check().is_err() {
                         guard.refresh(began).await;
@@ -207,7 +208,7 @@ impl Provider for Guarded {
             };
             vouched
                 .and_then(|()| guard.check_lease(lease))
-                .map_or_else(|why| Look::Unknown { why }, |()| look)
+                .map_or_else(|why| Inspection::Unknown { why }, |()| look)
         })
     }
 
@@ -215,7 +216,7 @@ impl Provider for Guarded {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         // The lease is forgotten only after an inspection, which is verified.
         let call = async move { self.0.provider.destroy_lease(ctx, &unstamped(lease)).await };
         Box::pin(self.effect(lease, false, call))
@@ -226,7 +227,7 @@ impl Provider for Guarded {
         ctx: &'a EffectContext,
         start: &'a StartRequest,
         sink: SessionSink,
-    ) -> Work<'a, Result<Handle, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         let own = StartRequest { lease: unstamped(&start.lease), ..start.clone() };
         let call = async move { self.0.provider.start_bootstrap(ctx, &own, sink).await };
         Box::pin(self.effect(&start.lease, false, call))
@@ -236,9 +237,9 @@ impl Provider for Guarded {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        workload: &'a Handle,
+        workload: &'a ProviderMetadata,
         grace: Duration,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move { self.stop_workload(ctx, lease, workload, grace).await.map(drop) })
     }
 
@@ -246,9 +247,9 @@ impl Provider for Guarded {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        workload: &'a Handle,
+        workload: &'a ProviderMetadata,
         grace: Duration,
-    ) -> Work<'a, Result<Stopped, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
         let own = unstamped(lease);
         let call = async move { self.0.provider.stop_workload(ctx, &own, workload, grace).await };
         Box::pin(self.effect(lease, true, call))
@@ -258,8 +259,8 @@ impl Provider for Guarded {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        workload: &'a Handle,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+        workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let own = unstamped(lease);
         let call = async move { self.0.provider.complete_bootstrap(ctx, &own, workload).await };
         Box::pin(self.effect(lease, false, call))
@@ -269,15 +270,15 @@ impl Provider for Guarded {
         &'a self,
         ctx: &'a EffectContext,
         run: &'a HookRun,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let own = HookRun { lease: unstamped(&run.lease), ..run.clone() };
         let call = async move { self.0.provider.run_hook(ctx, &own).await };
         Box::pin(self.effect(&run.lease, false, call))
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
+    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         Box::pin(async move {
-            let own = ProbeAsk { lease: unstamped(&ask.lease), ..ask.clone() };
+            let own = ProbeCall { lease: unstamped(&ask.lease), ..ask.clone() };
             let began = Instant::now();
             let answer = self.0.provider.probe(&own).await;
             if !matches!(answer, ProbeAnswer::Failed(_)) {
@@ -296,16 +297,20 @@ impl Provider for Guarded {
         lease: &'a LeaseFacts,
         endpoint: &'a Endpoint,
         port: u16,
-    ) -> Work<'a, Result<(String, u16), Redacted>> {
+    ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
         let own = unstamped(lease);
         Box::pin(async move { self.0.provider.port_address(&own, endpoint, port).await })
     }
 
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> Work<'a, Redacted> {
+    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(async move { self.0.provider.last_lines(&unstamped(lease)).await })
     }
 
-    fn watch(&self, lease: &LeaseFacts, workload: &Handle) -> Option<Work<'static, Exit>> {
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
         let (guard, lease, workload) = (Arc::clone(&self.0), unstamped(lease), workload.clone());
         let mut end = guard.provider.watch(&lease, &workload)?;
         Some(Box::pin(async move {
@@ -330,7 +335,7 @@ impl Provider for Guarded {
         self.0.provider.forget(slot, fence);
     }
 
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> BoxFuture<'_, ()> {
         self.0.provider.close()
     }
 }

@@ -11,4 +11,4 @@ mod record;
 mod set;
 
 pub use commands::ConfirmedBackend;
-pub(crate) use set::{Backends, check_declared};
+pub(crate) use set::{ProviderGuards, check_declared};

@@ -5,14 +5,14 @@
 
 use std::{fmt, fs, io, path::Path};
 
-use executor::seam::{Backend, Provider};
+use executor::plugin::{Backend, Provider};
 use reconciler_core::{
     id::PlanHash,
-    observed::{Handle, LeaseFacts},
+    observed::{LeaseFacts, ProviderMetadata},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::api::private;
+use crate::api::security::private_file;
 
 /// The handle facts that hold a lease's backend and provider generation. The provider itself never sees them.
 const BACKEND_FACT: &str = "levelhead.backend";
@@ -92,7 +92,7 @@ impl Record {
     }
 
     pub(super) fn write(&self, path: &Path) -> io::Result<()> {
-        private::replace(path, &serde_json::to_vec_pretty(self)?)
+        private_file::replace(path, &serde_json::to_vec_pretty(self)?)
     }
 
     /// Stores this backend and generation in `lease`.
@@ -103,13 +103,13 @@ impl Record {
             (BACKEND_FACT.to_owned(), format!("{kind} {address}{id}")),
             (GENERATION_FACT.to_owned(), self.generation.to_string()),
         ];
-        lease.handle = Handle::new(provider_facts(lease).chain(ours).collect());
+        lease.handle = ProviderMetadata::new(provider_facts(lease).chain(ours).collect());
     }
 }
 
 /// `lease` exactly as its provider gave it.
 pub(super) fn unstamped(lease: &LeaseFacts) -> LeaseFacts {
-    let handle = Handle::new(provider_facts(lease).collect());
+    let handle = ProviderMetadata::new(provider_facts(lease).collect());
     LeaseFacts { id: lease.id.clone(), fence: lease.fence, handle }
 }
 

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor::seam::Provider;
+use executor::plugin::Provider;
 use futures_util::future::join_all;
 use reconciler_core::{
     id::ProviderName,
@@ -22,9 +22,8 @@ use super::{
     guarded::Guarded,
 };
 use crate::{
-    refusing::refuse,
     start::Options,
-    view::{Refusal, RefusalKind},
+    view::{Refusal, RefusalKind, refusal::refuse},
 };
 
 /// A request waits this long at most for the backends to identify themselves.
@@ -32,7 +31,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The backends of a run's providers.
 #[derive(Clone, Default)]
-pub(crate) struct Backends {
+pub(crate) struct ProviderGuards {
     /// The providers that can point elsewhere.
     guards: BTreeMap<ProviderName, Arc<Guard>>,
     /// The generations of all other providers.
@@ -41,7 +40,7 @@ pub(crate) struct Backends {
     refused_reload: Arc<AtomicBool>,
 }
 
-impl Backends {
+impl ProviderGuards {
     /// Wraps each of `providers` that needs a guard. Unless `may_write`, no file is changed.
     pub(crate) fn guard(
         options: &Options,

@@ -13,19 +13,17 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::agents::AgentPlace;
-
 use super::{
-    agent, capacity,
-    catalogue::Catalogue,
-    diagnostic::{Diagnostic, Report},
-    group, guardrail, misfit,
-    provider::{self, ProviderDecl},
-    reader::Section,
-    render::{ConfigError, Problems},
-    source::{self, Source},
-    syntax,
+    diagnostics::{
+        diagnostic::{Diagnostic, Report},
+        render::{ConfigError, Problems},
+    },
+    parse::{reader::Section, source, source::Source, syntax},
+    registry::ProviderRegistry,
+    sections::{agent, capacity, group, guardrail, provider, provider::ProviderDecl},
+    validate::provider_errors,
 };
+use crate::runtime::agents::registry::AgentListenConfig;
 
 /// The version of the file format that this program reads.
 pub const FORMAT_VERSION: u32 = 1;
@@ -53,7 +51,7 @@ pub struct Loaded {
     /// Every provider that a group may name.
     pub providers: BTreeMap<ProviderName, ProviderDecl>,
     /// Where the driver listens to agents.
-    pub agents: AgentPlace,
+    pub agents: AgentListenConfig,
     /// Who confirms a plan.
     pub confirm: Confirm,
     /// Effects in flight at once.
@@ -64,7 +62,7 @@ pub struct Loaded {
 ///
 /// # Errors
 /// Says why the file cannot be read, or everything that is wrong with its content at once.
-pub fn load(path: &Path, catalogue: &Catalogue) -> Result<Loaded, ConfigError> {
+pub fn load(path: &Path, catalogue: &ProviderRegistry) -> Result<Loaded, ConfigError> {
     check(&source::read(path)?, catalogue)
 }
 
@@ -72,7 +70,7 @@ pub fn load(path: &Path, catalogue: &Catalogue) -> Result<Loaded, ConfigError> {
 ///
 /// # Errors
 /// Names everything that is wrong with it at once.
-pub fn check(source: &Source, catalogue: &Catalogue) -> Result<Loaded, ConfigError> {
+pub fn check(source: &Source, catalogue: &ProviderRegistry) -> Result<Loaded, ConfigError> {
     let (tree, syntax) = syntax::parse(&source.text);
     let mut out = Report::default();
     let root = Section::root(tree.get_ref(), &mut out);
@@ -97,7 +95,7 @@ pub fn identify(source: &Source) -> Option<(RunName, Uuid)> {
 fn root_settings(
     root: &Section<'_>,
     source: &Source,
-    catalogue: &Catalogue,
+    catalogue: &ProviderRegistry,
     out: &mut Report,
 ) -> Option<Loaded> {
     version(root, out);
@@ -113,7 +111,7 @@ fn root_settings(
     let declared = providers.sound.iter();
     let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
     capacity::check(root, declared, &groups, out);
-    misfit::check(root, &groups, &providers, catalogue, &agents, out);
+    provider_errors::check(root, &groups, &providers, catalogue, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);

@@ -3,50 +3,28 @@
 //! Only here is user TOML read. What a shape means is decided in `reconciler-core`; when a file is applied, in
 //! the loop.
 
-mod agent;
-mod boot;
-mod capacity;
-mod catalogue;
 mod compare;
-mod credential;
-mod diagnostic;
-mod env;
-mod fit;
-mod gates;
-mod group;
-mod guardrail;
-mod hooks;
-mod keys;
-mod lines;
+pub(crate) mod diagnostics;
 mod load;
-mod mask;
-mod misfit;
-mod node_settings;
-mod placeholder;
-mod policy;
-mod probe_options;
-mod probe_times;
-mod probes;
-mod provider;
-mod quantity;
-mod reader;
-mod render;
-mod setting;
-mod shape;
-mod source;
+pub(crate) mod parse;
+mod registry;
+pub(crate) mod sections;
 mod starter;
-mod suggest;
-mod syntax;
-mod update;
+pub(crate) mod validate;
 mod writeback;
 
-pub use catalogue::Catalogue;
 pub use compare::{differs, revised, revisions};
-pub use diagnostic::Diagnostic;
-pub(crate) use fit::Fit;
+pub use diagnostics::{
+    diagnostic::Diagnostic,
+    render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
+};
 pub use load::{Confirm, FORMAT_VERSION, Loaded, check, identify, load};
-pub use provider::ProviderDecl;
-pub use render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX};
-pub use source::{FILE_BYTES_MAX, ReadError, Source, read};
+pub use parse::source::{FILE_BYTES_MAX, ReadError, Source, read};
+pub use registry::ProviderRegistry;
+pub use sections::provider::ProviderDecl;
 pub use starter::starter;
+pub(crate) use validate::provider_support::Fit;
 pub use writeback::{WriteBackError, with_counts};
+
+#[doc(hidden)]
+pub use crate::compat::config::*;

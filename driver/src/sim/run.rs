@@ -2,7 +2,12 @@
 
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::{cast::Cast, event::Broken, scene::Stage, story::Story, tail};
+use super::{
+    invariants::liveness,
+    scenario::{event::Broken, model::Scenario},
+    simulation::Stage,
+    supervisor::Cast,
+};
 
 /// How a story went.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +22,7 @@ pub struct Outcome {
 ///
 /// # Panics
 /// If the machine has no timer to build a runtime on.
-pub fn run(story: &Story) -> Outcome {
+pub fn run(story: &Scenario) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -28,7 +33,7 @@ pub fn run(story: &Story) -> Outcome {
         let stage = Stage::new(story, tell_ended);
         let mut cast = Cast::begin(&stage, story, ended);
         if cast.play(story).await {
-            tail::play(&mut cast).await;
+            liveness::play(&mut cast).await;
         }
         stage
     });

@@ -2,7 +2,7 @@
 //!
 //! Plain data with stable JSON names; free text in it has passed the redaction gate already.
 
-mod basis;
+pub(crate) mod consent;
 mod delta;
 mod diff;
 mod drift;
@@ -10,12 +10,14 @@ mod explain;
 mod health;
 mod journal;
 mod plan;
+mod plan_inputs;
 mod recovery;
-mod reply;
+pub(crate) mod refusal;
+mod request;
+pub(crate) mod requester;
 mod run;
 mod watch;
 
-pub use basis::Basis;
 pub use delta::RunDelta;
 pub use diff::{Difference, diff};
 pub use drift::DriftView;
@@ -25,13 +27,19 @@ pub use journal::{EventsView, OperationStepView, OperationView};
 pub use plan::{
     BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, PlanView, StepView,
 };
+pub use plan_inputs::Basis;
 pub use recovery::{
     CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryView,
     ShownOperationView, UnreadOperationView,
 };
-pub use reply::{AcceptedView, Edit, OutputView, RecoveryVerb, Refusal, RefusalKind, ReleaseView};
+pub use request::{
+    AcceptedView, Edit, OutputView, RecoveryVerb, Refusal, RefusalKind, ReleaseView,
+};
 pub use run::{
     DriverView, EventView, FileView, GroupView, HoldView, NodeView, OrphanView, OutstandingView,
-    PassView, ProviderView, RunState, RunView, SecondView, UpdateView, VIEW_SCHEMA, WaitsForView,
+    PassView, ProviderView, RunState, RunView, SurgeView, UpdateView, VIEW_SCHEMA, WaitsForView,
 };
 pub use watch::WatchLine;
+
+#[doc(hidden)]
+pub use crate::compat::view::*;

@@ -125,7 +125,7 @@ pub struct UpdateView {
 
 /// The attempt beside the present one of a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SecondView {
+pub struct SurgeView {
     /// Which incarnation of the slot.
     pub attempt: u64,
     /// Its stage.
@@ -182,7 +182,7 @@ pub struct NodeView {
     pub lease: Option<String>,
     /// The slot's other attempt, while one revision gives way to another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub second: Option<SecondView>,
+    pub second: Option<SurgeView>,
     /// One letter per pass, oldest first, for the last passes (see `ribbon_len` of the run).
     pub ribbon: String,
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
-use driver::{Begin, view::EventsView};
+use driver::{StartMode, view::EventsView};
 use reconciler_core::effect::CommandKind;
 use serde_json::Value;
 
@@ -130,7 +130,7 @@ fn readiness_waits_for_the_first_look() {
     assert_eq!((ready.status, ready.json()["ready"].clone()), (200, true.into()));
     run.stop();
     stand.world.with(|land| land.sight = Sight::Late);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.client();
     let early = get(&socket, "/v1/ready");
     assert_eq!((early.status, early.json()["ready"].clone()), (503, false.into()));
@@ -139,7 +139,7 @@ fn readiness_waits_for_the_first_look() {
     eventually("it is ready", || get(&socket, "/v1/ready").status == 200);
     run.stop();
     stand.world.with(|land| land.sight = Sight::Blind);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.client();
     // A listing that failed was a look: the driver works, and says of the provider what it knows.
     eventually("it is ready", || get(&socket, "/v1/ready").status == 200);

@@ -8,7 +8,7 @@ use std::{
 
 use driver::view::{
     BlockerView, DemandView, Difference, Edit, FileView, HoldView, ImpactView, NodeView,
-    OrphanView, OutputView, OutstandingView, PlanGroupView, RunDelta, RunView, SecondView,
+    OrphanView, OutputView, OutstandingView, PlanGroupView, RunDelta, RunView, SurgeView,
     UpdateView, WaitsForView, diff,
 };
 use reconciler_core::{
@@ -138,7 +138,7 @@ fn rich(view: &RunView) -> RunView {
         ready: 1,
         deadline: Some(view.at),
     };
-    let second = SecondView {
+    let second = SurgeView {
         attempt: 2,
         stage: StageName::HandedOff,
         deleting: false,
@@ -275,7 +275,7 @@ fn the_documented_schema_is_the_served_one() {
     stand.policy.restart.attempts = 1;
     let fails = Act::Fail(FailureClass::TimedOut);
     stand.world.script(CommandKind::CreateLease, Some("web-1"), 100, fails);
-    let run = stand.drive(driver::Begin::Driving);
+    let run = stand.drive(driver::StartMode::Driving);
     run.edit(&stand.declare(&[("api", 2), ("web", 2)]));
     run.until("it is held", |view| !view.holds.is_empty() && view.ready == 3);
     run.client();

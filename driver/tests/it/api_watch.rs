@@ -3,7 +3,7 @@
 use std::{io::Write as _, os::unix::net::UnixStream, sync::Arc, time::Instant};
 
 use driver::{
-    Begin, Link,
+    DriverClient, StartMode,
     api::Seen,
     view::{Difference, Edit, NodeView, PassView, RunState, RunView, WatchLine, diff},
 };
@@ -114,7 +114,7 @@ fn a_cursor_resumes_and_a_gap_is_said() {
         assert_eq!((lost.snapshots, lost.gaps), (1, 1), "{cursor}");
     }
     run.stop();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.client();
     let mut later = Watcher::new(&stand, &format!("?cursor={}", second.cursor));
     later.until(|view| view.ready == 3);
@@ -167,8 +167,8 @@ fn the_end_of_a_driver_is_the_last_line() {
 fn an_onlooker_sees_the_run_wherever_it_is() {
     let stand = Stand::new(4);
     let run = stand.up(&[("web", 2)]);
-    let mut near = Link::Embedded(run.handle.clone()).look();
-    let mut far = Link::Attached(run.client()).look();
+    let mut near = DriverClient::Embedded(run.handle.clone()).look();
+    let mut far = DriverClient::Attached(run.client()).look();
     run.edit(&counts(&[("web", 4)]));
     run.converged();
     for looker in [&mut near, &mut far] {
@@ -186,7 +186,7 @@ fn an_onlooker_sees_the_run_wherever_it_is() {
         assert_eq!(view.nodes.len(), 4);
     }
     run.stop();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     let mut saw = Vec::new();
     run.block(async {

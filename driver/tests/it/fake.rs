@@ -2,17 +2,17 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use executor::seam::{
-    BuildError, Capabilities, EffectContext, Exit, Fencing, Leased, OptionProblem, ProbeAsk,
-    Provider, ProviderFactory, ProviderOptions, ProviderPlace, SessionSink, StartRequest, Work,
+use executor::plugin::{
+    BoxFuture, BuildError, Capabilities, EffectContext, Exit, Fencing, Leased, OptionProblem,
+    ProbeCall, Provider, ProviderEnv, ProviderFactory, ProviderOptions, SessionSink, StartRequest,
 };
 use reconciler_core::{
     effect::{
-        Certainty, CommandKind, EffectFailure, FailureClass, HookRun, Listing, Look, MadeOf,
-        NodeRequest, OwnedLease, Site, WorkloadState,
+        Certainty, CommandKind, EffectFailure, FailureClass, HookRun, Inspection, LeaseRevision,
+        Listing, NodeRequest, OwnedLease, Site, WorkloadState,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
-    observed::{Endpoint, Handle, LeaseFacts, LeaseId, ProbeAnswer},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
 
@@ -57,7 +57,7 @@ impl ProviderFactory for Factory {
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderPlace,
+        place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         let name = place.state_dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let (world, capabilities) = (self.world.clone(), self.capabilities(options));
@@ -88,15 +88,15 @@ fn id(attempt: AttemptId) -> String {
 
 fn facts(lease: &Lease) -> LeaseFacts {
     let id = LeaseId::new(&id(lease.attempt));
-    LeaseFacts { id, fence: lease.fence, handle: Handle::default() }
+    LeaseFacts { id, fence: lease.fence, handle: ProviderMetadata::default() }
 }
 
 fn endpoint() -> Endpoint {
     Endpoint { host: "127.0.0.1".into(), ports: Arc::default() }
 }
 
-fn handle(session: u64) -> Handle {
-    Handle::new(BTreeMap::from([("session".to_owned(), session.to_string())]))
+fn handle(session: u64) -> ProviderMetadata {
+    ProviderMetadata::new(BTreeMap::from([("session".to_owned(), session.to_string())]))
 }
 
 fn workload(lease: &Lease) -> WorkloadState {
@@ -160,10 +160,10 @@ impl Provider for Ground {
         &'a self,
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
-    ) -> Work<'a, Result<Leased, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         let (ground, slot, attempt, fence) =
             (self.name.clone(), ctx.slot.clone(), ctx.attempt, ctx.fence);
-        let revision = MadeOf::new(request.revision);
+        let revision = LeaseRevision::new(request.revision);
         Box::pin(self.effect(ctx, CommandKind::CreateLease, move |land| {
             let lease = Lease { ground, slot, attempt, fence, revision, session: None, exit: None };
             // A key that was used before adopts what it made (D7).
@@ -178,14 +178,14 @@ impl Provider for Ground {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<Option<Endpoint>, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         Box::pin(self.effect(ctx, CommandKind::LookupEndpoint, |land| {
             let known = land.leases.contains_key(lease.id.as_str());
             if known { Ok(Some(endpoint())) } else { Err(failure(FailureClass::NotFound)) }
         }))
     }
 
-    fn list_owned(&self, _run: Uuid) -> Work<'_, Listing> {
+    fn list_owned(&self, _run: Uuid) -> BoxFuture<'_, Listing> {
         Box::pin(async {
             if self.world.with(|land| land.sight == Sight::Late) {
                 self.world.gate().await;
@@ -228,17 +228,17 @@ impl Provider for Ground {
         _slot: &'a LogicalNodeId,
         attempt: AttemptId,
         _lease: Option<&'a LeaseFacts>,
-    ) -> Work<'a, Look> {
+    ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
             self.world.with(|land| match land.leases.get(&id(attempt)) {
-                _any if land.blind => Look::Unknown { why: "nothing can be seen".into() },
-                None => Look::Absent,
+                _any if land.blind => Inspection::Unknown { why: "nothing can be seen".into() },
+                None => Inspection::Absent,
                 Some(lease) => {
                     let hook = reconciler_core::effect::HookSight::Untold;
                     let workload =
                         if land.hides_workloads { WorkloadState::Unknown } else { workload(lease) };
                     let lease = facts(lease);
-                    Look::Present { lease, endpoint: None, workload, hook }
+                    Inspection::Present { lease, endpoint: None, workload, hook }
                 }
             })
         })
@@ -248,7 +248,7 @@ impl Provider for Ground {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(self.effect(ctx, CommandKind::DestroyLease, |land| {
             land.leases.remove(lease.id.as_str());
             Ok(())
@@ -260,7 +260,7 @@ impl Provider for Ground {
         ctx: &'a EffectContext,
         start: &'a StartRequest,
         _sink: SessionSink,
-    ) -> Work<'a, Result<Handle, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         Box::pin(self.effect(ctx, CommandKind::StartBootstrap, |land| {
             let lease = land.leases.get_mut(start.lease.id.as_str());
             let lease = lease.ok_or_else(|| failure(FailureClass::NotFound))?;
@@ -273,9 +273,9 @@ impl Provider for Ground {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        _workload: &'a Handle,
+        _workload: &'a ProviderMetadata,
         _grace: Duration,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(self.effect(ctx, CommandKind::CancelBootstrap, |land| {
             if let Some(lease) = land.leases.get_mut(lease.id.as_str()) {
                 (lease.session, lease.exit) = (None, None);
@@ -288,8 +288,8 @@ impl Provider for Ground {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+        _workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(self.effect(ctx, CommandKind::BootstrapConvergenceObserved, |_| Ok(())))
     }
 
@@ -297,11 +297,11 @@ impl Provider for Ground {
         &'a self,
         _ctx: &'a EffectContext,
         _run: &'a HookRun,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async { Ok(()) })
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
+    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         let fails = self.world.with(|land| {
             land.probed.push((ask.request.slot.to_string(), ask.kind));
             land.failing.contains(&ask.kind)
@@ -311,11 +311,15 @@ impl Provider for Ground {
         })
     }
 
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async { self.world.with(|land| land.closed = true) })
     }
 
-    fn watch(&self, lease: &LeaseFacts, _workload: &Handle) -> Option<Work<'static, Exit>> {
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        _workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
         if !self.world.with(|land| land.watched) {
             return None;
         }

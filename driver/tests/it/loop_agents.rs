@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use driver::Begin;
+use driver::StartMode;
 use executor::agent::{
     Grants,
     protocol::{
@@ -183,7 +183,7 @@ fn a_door_that_cannot_be_opened_is_tried_again() {
     stand.join_by_agents();
     let identity = stand.paths().agents();
     std::fs::create_dir_all(&identity).unwrap();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     run.until("its start is tried", |view| !view.nodes.is_empty());
     assert!(stand.agents.as_ref().unwrap().grants().is_none());

@@ -10,7 +10,7 @@ use std::{
 };
 
 use driver::{
-    Begin, Consent, Offline,
+    Consent, Offline, StartMode,
     view::{Edit, PlanView, RefusalKind, RunState},
 };
 
@@ -20,7 +20,7 @@ use crate::stand::{Stand, counts, eventually, source};
 fn dry(stand: &Stand, edit: &Edit) -> PlanView {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let offline = Offline::open(&stand.paths()).unwrap();
-    runtime.block_on(offline.plan(&stand.options(Begin::Waiting), edit)).unwrap()
+    runtime.block_on(offline.plan(&stand.options(StartMode::Waiting), edit)).unwrap()
 }
 
 /// R79 to R82: what is shown of a plan is all that its hash vouches for: any of it changed is refused.
@@ -56,7 +56,7 @@ fn a_dry_run_writes_nothing_and_its_hash_holds() {
     let edit = stand.declare(&[("web", 2)]);
     let first = dry(&stand, &edit);
     assert!(!stand.paths().dir().exists(), "a dry run made a state directory");
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     run.apply(&edit, first.hash).unwrap();
     run.converged();
     run.stop();
@@ -67,7 +67,7 @@ fn a_dry_run_writes_nothing_and_its_hash_holds() {
     assert_eq!((second.create, second.unchanged), (1, 2));
     assert!(stand.bytes() == bytes, "a dry run wrote to the journal");
     assert_eq!(stand.world.with(|land| land.calls.len()), calls);
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     assert_eq!(run.plan(&edit).unwrap().hash, second.hash);
     run.apply(&edit, second.hash).unwrap();
     run.converged();
@@ -83,7 +83,7 @@ fn a_driver_that_waits_decides_nothing() {
     stand.up(&[("web", 2)]).stop();
     stand.world.exit("web-0", 1);
     let calls = stand.world.with(|land| land.calls.len());
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     run.until("the end is seen", |view| view.ready == 1);
     let listings = stand.world.with(|land| land.listings);
     stand.world.until("it is listed", |land| land.listings >= listings + 3);
@@ -100,7 +100,7 @@ fn a_driver_that_waits_decides_nothing() {
 #[test]
 fn a_plan_is_used_once() {
     let stand = Stand::new(3);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     let edit = stand.declare(&[("web", 3)]);
     let plan = run.plan(&edit).unwrap();
     run.apply(&edit, plan.hash).unwrap();
@@ -111,7 +111,7 @@ fn a_plan_is_used_once() {
     }
     run.converged();
     run.stop();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     let refusal = run.apply(&edit, plan.hash).unwrap_err();
     assert!(refusal.message.contains("confirmed before"), "{refusal:?}");
     run.stop();
@@ -126,7 +126,7 @@ fn a_plan_is_stale_once_the_world_moved() {
     let edit = counts(&[("web", 3)]);
     let plan = dry(&stand, &edit);
     stand.world.exit("web-0", 1);
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     let (bytes, calls) = (run.view().generation, stand.world.with(|land| land.calls.len()));
     let refusal = run.apply(&edit, plan.hash).unwrap_err();
     assert_eq!(refusal.kind, RefusalKind::Stale);
@@ -200,7 +200,7 @@ fn an_empty_plan_opens_nothing() {
 fn asking_for_plans_does_not_hold_the_work_up() {
     let mut stand = Stand::new(12);
     stand.listing_period = Duration::from_hours(1);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 12)]));
     let goes_on = Arc::new(AtomicBool::new(true));
     let askers: Vec<_> = (0..2)

@@ -1,6 +1,6 @@
 //! Laws of doubt in the real loop: unknown outcomes are adopted, absence needs proof, and whoever is stale holds.
 
-use driver::{Begin, view::Edit};
+use driver::{StartMode, view::Edit};
 use reconciler_core::{effect::CommandKind, hold::HoldCode, id::Fence};
 
 use crate::{
@@ -159,7 +159,7 @@ fn a_driver_that_takes_over_looks_first() {
     let stand = Stand::new(2);
     stand.up(&[("web", 2)]).kill();
     let calls = stand.world.with(|land| land.calls.len());
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     let listings = stand.world.with(|land| land.listings);
     stand.world.until("it is listed", |land| land.listings >= listings + 2);

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use checkpoint::{
-    owner::OwnerClaim,
-    record::{RecordWrite, ShapeRow},
+    local::run_lock::OwnerClaim,
+    model::record::{RecordWrite, ShapeRow},
     store::{Commit, Journal, Store as _},
 };
 use driver::{
-    Begin,
+    StartMode,
     view::{DriftView, Edit, RefusalKind, RunState, RunView},
 };
 use reconciler_core::{
@@ -174,7 +174,7 @@ fn an_upgrade_alone_touches_no_node() {
     let calls = effects(&stand);
     write_before(&stand);
 
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 2)]));
     run.converged();
     after_listings(&stand, &run);
@@ -189,7 +189,7 @@ fn an_upgrade_alone_touches_no_node() {
     run.stop();
 
     write_before(&stand);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     stand.policy.max_lost_per_pass = Some(2);
     let Edit::File { shape, .. } = stand.declare(&[("web", 2)]) else { unreachable!() };
     let mut json = serde_json::to_value(&shape).unwrap();

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use driver::{
-    Begin,
+    StartMode,
     view::{RefusalKind, RunState},
 };
 use reconciler_core::{
@@ -28,7 +28,7 @@ fn a_backoff_outlives_its_driver() {
     stand.policy.restart.cap = Millis::from_secs(7_200);
     let failure = Act::Fail(FailureClass::Unavailable);
     stand.world.script(CommandKind::CreateLease, Some("web-1"), 1, failure);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 3)]));
     run.until("one backs off, and the others are ready", |view| {
         let backs_off = view.nodes.iter().any(|node| node.reason.contains("backs off"));
@@ -38,7 +38,7 @@ fn a_backoff_outlives_its_driver() {
     assert_eq!(before.failures, 1);
     run.kill();
 
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     let listings = stand.world.with(|land| land.listings);
     stand.world.until("it is listed", |land| land.listings >= listings + 3);
     let after = run.node("web-1");
@@ -60,15 +60,15 @@ fn a_run_is_not_called_held_before_it_was_looked_at() {
     let mut stand = Stand::new(1);
     stand.policy.restart.attempts = 1;
     stand.world.script(CommandKind::CreateLease, None, 100, Act::Fail(FailureClass::TimedOut));
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     run.until("it is held", |view| view.state == RunState::Held);
     run.stop();
-    let driver = stand.take(Begin::Driving).unwrap();
+    let driver = stand.take(StartMode::Driving).unwrap();
     let found = driver.handle().published().borrow().view();
     assert_eq!((found.state, found.holds.len()), (RunState::Converging, 1));
     drop(driver);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.until("it is held", |view| view.state == RunState::Held);
     run.stop();
     stand.world.lawful();
@@ -86,13 +86,13 @@ fn a_crash_loop_is_held_until_exactly_it_is_released() {
     stand.policy.restart.attempts = 3;
     let failure = Act::Fail(FailureClass::TimedOut);
     stand.world.script(CommandKind::CreateLease, Some("web-1"), 1_000, failure);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 3)]));
     run.until("it is held", |view| view.state == RunState::Held && view.ready == 2);
     assert!(held(&run, "web-1"));
     run.kill();
 
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.until("it is held", |view| view.state == RunState::Held);
     assert_eq!(stand.world.with(|land| land.of(CommandKind::CreateLease, "web-1").len()), 3);
     stand.world.heal();
@@ -195,7 +195,7 @@ fn an_exit_without_a_driver_is_found_at_the_start() {
         stand.world.with(|land| (land.watched, land.sight) = (watched, sight));
         stand.up(&[("web", 3)]).stop();
         stand.world.exit("web-1", 137);
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         replaced(&stand, &run);
         run.stop();
         stand.world.lawful();

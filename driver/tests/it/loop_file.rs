@@ -3,7 +3,7 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use driver::{Begin, Content, Followed, Load, view::RunView};
+use driver::{ConfigWatch, Content, Load, StartMode, view::RunView};
 
 use crate::stand::{Run, Stand, counts};
 
@@ -28,7 +28,7 @@ fn following(most: usize) -> (Stand, PathBuf) {
         let auto = word != "manual";
         Ok(Content { shape, providers, digest: text, auto })
     });
-    stand.follow = Some(Followed { path: path.clone(), load });
+    stand.follow = Some(ConfigWatch { path: path.clone(), load });
     (stand, path)
 }
 
@@ -58,7 +58,7 @@ fn told(run: &Run) -> Vec<(String, u64)> {
 fn a_changed_file_is_applied() {
     let (stand, path) = following(3);
     write(&path, "count 2");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     wants(&run, 2);
     write(&path, "count 3");
     wants(&run, 3);
@@ -74,7 +74,7 @@ fn a_changed_file_is_applied() {
 fn an_invalid_file_keeps_the_last_good_shape() {
     let (stand, path) = following(2);
     write(&path, "count 2");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     wants(&run, 2);
     let generation = run.view().generation;
     for _ in 0..5 {
@@ -100,13 +100,13 @@ fn an_invalid_file_keeps_the_last_good_shape() {
 fn an_unchanged_file_does_not_undo_a_live_edit() {
     let (stand, path) = following(4);
     write(&path, "count 2");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     wants(&run, 2);
     run.edit(&counts(&[("web", 4)]));
     run.converged();
     run.stop();
 
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     let differs = |view: &RunView| view.file.as_ref().is_some_and(|file| !file.differs.is_empty());
     run.until("the difference is shown", differs);
     let view = run.view();
@@ -124,7 +124,7 @@ fn an_unchanged_file_does_not_undo_a_live_edit() {
 fn a_file_with_other_providers_is_refused() {
     let (stand, path) = following(2);
     write(&path, "count 2");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     wants(&run, 2);
     let generation = run.view().generation;
     write(&path, "other 1");
@@ -141,7 +141,7 @@ fn a_file_with_other_providers_is_refused() {
 fn a_changed_file_waits_where_an_operator_confirms() {
     let (stand, path) = following(3);
     write(&path, "manual 2");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 2)]));
     run.converged();
     for _ in 0..5 {
@@ -162,7 +162,7 @@ fn a_changed_file_waits_where_an_operator_confirms() {
 fn a_file_that_asks_for_an_operator_waits_for_one_at_once() {
     let (stand, path) = following(4);
     write(&path, "count 2");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     wants(&run, 2);
     write(&path, "manual 1");
     let waits = |view: &RunView| problem(view).is_some_and(|text| text.contains("waits"));

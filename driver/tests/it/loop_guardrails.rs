@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver::{
-    Begin, Consent, Source,
+    Consent, Requester, StartMode,
     view::{Edit, RefusalKind},
 };
-use reconciler_core::desired::{Deed, Demand, Guardrail};
+use reconciler_core::desired::{Demand, GuardedAction, Guardrail};
 
 use crate::stand::{Run, Stand, counts, source};
 
@@ -23,7 +23,7 @@ fn rail(group: &str) -> Guardrail {
 /// A driver with two groups under these guardrails.
 fn guarded(rails: &[Guardrail]) -> (Stand, Run) {
     let stand = Stand::new(8);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     let Edit::File { shape, digest } = stand.declare(&[("db", 2), ("web", 3)]) else {
         panic!("a declaration is a file");
     };
@@ -34,7 +34,7 @@ fn guarded(rails: &[Guardrail]) -> (Stand, Run) {
 
 #[test]
 fn what_is_denied_is_refused_by_plan_and_apply() {
-    let deny = Guardrail { deny: BTreeSet::from([Deed::Destroy]), ..rail("db") };
+    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..rail("db") };
     let few = Guardrail { max_destroy: Some(1), ..rail("web") };
     let (stand, run) = guarded(&[deny, few]);
     for (edit, word) in [
@@ -55,7 +55,7 @@ fn what_is_denied_is_refused_by_plan_and_apply() {
     assert!(run.plan(&counts(&[("db", 0)])).is_err());
     run.stop();
     // They are journaled with the shape.
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     assert!(run.plan(&Edit::Down).is_err());
     run.stop();
@@ -73,7 +73,7 @@ fn a_name_that_is_wanted_must_be_typed_whoever_applies() {
     assert_eq!(demand.reasons, ["it holds the accounts"]);
     let client = run.client();
     for typed in [None, Some("yes"), Some("web"), Some("")] {
-        let source = Source { typed: typed.map(str::to_owned), ..source() };
+        let source = Requester { typed: typed.map(str::to_owned), ..source() };
         let refusal =
             run.block(run.handle.apply(edit.clone(), plan.hash, source.clone())).unwrap_err();
         assert_eq!(refusal.kind, RefusalKind::Forbidden, "{typed:?}");
@@ -83,7 +83,7 @@ fn a_name_that_is_wanted_must_be_typed_whoever_applies() {
         assert!(run.block(client.accept(edit.clone(), consent, source.clone())).is_err());
         assert!(run.block(client.apply(edit.clone(), plan.hash, source)).is_err());
     }
-    let typed = Source { typed: Some("db".to_owned()), ..source() };
+    let typed = Requester { typed: Some("db".to_owned()), ..source() };
     run.block(client.apply(edit, plan.hash, typed)).unwrap();
     run.converged();
     assert_eq!(run.view().want, 4);
@@ -95,7 +95,7 @@ fn a_name_that_is_wanted_must_be_typed_whoever_applies() {
 #[test]
 fn what_was_confirmed_is_kept_without_asking() {
     let deny = Guardrail {
-        deny: Deed::ALL.into_iter().filter(|deed| deed.takes()).collect(),
+        deny: GuardedAction::ALL.into_iter().filter(|deed| deed.takes()).collect(),
         ..rail("web")
     };
     let (stand, run) = guarded(&[deny]);

@@ -2,11 +2,11 @@
 //! driver, whenever that dies, or is held with its reason until a person leads on (R123, R129, R138, R145).
 
 use checkpoint::{
-    handoff::{HandedOff, Handoff},
-    operation::{OpenOperation, OperationStatus, Outcome},
+    model::operation::{OpenOperation, OperationStatus, Outcome},
+    sqlite::handoff::{HandedOff, Handoff},
 };
 use driver::{
-    Begin,
+    StartMode,
     view::{Edit, RecoveryVerb, RefusalKind},
 };
 use reconciler_core::{
@@ -17,9 +17,11 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::stand::{Run, Stand, eventually};
-use crate::updating::{other, stand};
-use crate::world::{Act, Sight};
+use crate::{
+    stand::{Run, Stand, eventually},
+    updating::{other, stand},
+    world::{Act, Sight},
+};
 
 /// An update that was broken off by a kill, with one node of the new revision up and the other's start in the air.
 fn broken_off() -> (Stand, OperationId) {
@@ -83,7 +85,7 @@ fn what_was_handed_over_to_be_taken_back_is_taken_back_by_the_next_driver() {
     let done = hand_over(&stand, HandoffTarget::Rollback);
     assert_eq!(done.target, HandoffTarget::Rollback);
     let sent = stand.world.with(|land| land.calls.len());
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     taken_back(&stand, &run, id);
     let forward = stand.world.with(|land| {
         let later = land.calls[sent..].iter();
@@ -99,7 +101,7 @@ fn what_was_handed_over_to_be_taken_back_is_taken_back_by_the_next_driver() {
 fn what_was_handed_over_to_be_gone_on_with_goes_on() {
     let (stand, id) = broken_off();
     hand_over(&stand, HandoffTarget::Resume);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     eventually("it is closed", || read(&stand, id).row.closed_at.is_some());
     run.converged();
     assert_eq!(read(&stand, id).row.status, OperationStatus::Closed(Outcome::Succeeded));
@@ -115,18 +117,18 @@ fn a_driver_that_dies_between_handoff_and_takeover_leaves_it_to_the_next() {
         let (stand, id) = broken_off();
         hand_over(&stand, HandoffTarget::Rollback);
         // One that decides nothing sees that it waits, and leaves it as it is.
-        let run = stand.drive(Begin::Waiting);
+        let run = stand.drive(StartMode::Waiting);
         held(&run);
         run.kill();
         assert_eq!(stand.journal().leases().unwrap()[0].target, Some(HandoffTarget::Rollback));
         if nth > 0 {
             stand.world.kill_at(nth, nth % 2 == 0);
-            let run = stand.drive(Begin::Driving);
+            let run = stand.drive(StartMode::Driving);
             stand.world.until("it dies", |land| land.dead);
             run.kill();
             stand.world.revive();
         }
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         taken_back(&stand, &run, id);
         assert_eq!(
             stand.journal().operations(1).unwrap()[0].id,
@@ -145,7 +147,7 @@ fn a_doubt_holds_it_until_a_look_can_tell() {
     let (stand, id) = broken_off();
     hand_over(&stand, HandoffTarget::Rollback);
     stand.world.with(|land| (land.blind, land.sight) = (true, Sight::Leases));
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.until("it says why", |view| {
         view.holds.iter().any(|hold| hold.text.contains("what became of the last effect on web-1"))
     });
@@ -163,14 +165,14 @@ fn a_doubt_holds_it_until_a_look_can_tell() {
 fn a_person_may_have_it_go_on_after_all() {
     let (stand, id) = broken_off();
     hand_over(&stand, HandoffTarget::Rollback);
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     held(&run);
     run.edit(&Edit::Recover { operation: id, verb: RecoveryVerb::Resume });
     eventually("the target is gone", || {
         stand.journal().leases().unwrap().first().is_none_or(|lease| lease.target.is_none())
     });
     run.stop();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     eventually("it is closed", || read(&stand, id).row.closed_at.is_some());
     assert_eq!(read(&stand, id).row.status, OperationStatus::Closed(Outcome::Succeeded));

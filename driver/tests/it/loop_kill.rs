@@ -1,7 +1,7 @@
 //! Laws of death: a driver that is killed in the middle of any effect, before or after it happened, is followed
 //! by one that ends where the first was going, with nothing made twice and nothing left over (P2, R64, C2).
 
-use driver::{Begin, view::Edit};
+use driver::{StartMode, view::Edit};
 
 use crate::stand::Stand;
 
@@ -14,13 +14,13 @@ fn up(done: bool) {
     for nth in 1..=UP {
         let stand = Stand::new(2);
         stand.world.kill_at(nth, done);
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.edit(&stand.declare(&[("web", 2)]));
         stand.world.until("it dies", |land| land.dead);
         run.kill();
         stand.world.revive();
 
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.converged();
         stand.world.with(|land| {
             assert_eq!(land.running(), ["web-0", "web-1"], "at {nth}");
@@ -42,7 +42,7 @@ fn down(done: bool) {
         run.kill();
         stand.world.revive();
 
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.until("all is gone", |view| view.nodes.is_empty());
         run.converged();
         stand.world.with(|land| assert!(land.leases.is_empty(), "at {nth}"));
@@ -75,11 +75,11 @@ fn death_after_any_effect_on_the_way_down_leaves_nothing() {
 #[test]
 fn a_confirmation_outlives_its_driver() {
     let stand = Stand::new(3);
-    let mut run = stand.drive(Begin::Driving);
+    let mut run = stand.drive(StartMode::Driving);
     for count in [3, 1, 2] {
         run.edit(&stand.declare(&[("web", count)]));
         run.kill();
-        run = stand.drive(Begin::Driving);
+        run = stand.drive(StartMode::Driving);
     }
     run.converged();
     assert_eq!(stand.world.with(|land| land.running()), ["web-0", "web-1"]);

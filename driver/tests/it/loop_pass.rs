@@ -1,7 +1,7 @@
 //! Laws of the pass in the real loop: what is declared is reached, what is reached costs nothing, and nothing
 //! waits for anything that it has no need of.
 
-use checkpoint::operation::{OperationRow, OperationStatus, Outcome};
+use checkpoint::model::operation::{OperationRow, OperationStatus, Outcome};
 use reconciler_core::{
     checkpoint::StepMark,
     effect::CommandKind,
@@ -115,7 +115,7 @@ fn effects_under_way_are_bounded_by_the_parallelism() {
     let mut stand = Stand::new(8);
     stand.parallelism = 3;
     stand.world.script(CommandKind::CreateLease, None, 100, Act::Block);
-    let run = stand.drive(driver::Begin::Driving);
+    let run = stand.drive(driver::StartMode::Driving);
     run.edit(&stand.declare(&[("web", 8)]));
     stand.world.until("three are under way", |land| land.busy.len() == 3);
     let listings = stand.world.with(|land| land.listings);
@@ -155,7 +155,7 @@ fn no_pass_begins_while_one_waits_for_the_journal() {
 fn a_blocked_call_delays_no_other_node() {
     let stand = Stand::new(4);
     stand.world.script(CommandKind::CreateLease, Some("web-0"), 1, Act::Block);
-    let run = stand.drive(driver::Begin::Driving);
+    let run = stand.drive(driver::StartMode::Driving);
     run.edit(&stand.declare(&[("web", 3)]));
     run.until("the others are ready", |view| view.ready == 2);
     assert_eq!(run.node("web-0").stage, StageName::LeaseRequested);
@@ -177,7 +177,7 @@ fn a_blocked_provider_delays_no_other_provider() {
     for slot in 0..8 {
         stand.world.script(CommandKind::CreateLease, Some(&format!("aa-{slot}")), 1, Act::Block);
     }
-    let run = stand.drive(driver::Begin::Driving);
+    let run = stand.drive(driver::StartMode::Driving);
     run.edit(&stand.declare(&[("aa", 8), ("zz", 2)]));
     run.until("the other provider's nodes are ready", |view| view.ready == 2);
     stand.world.heal();
@@ -192,7 +192,7 @@ fn a_blocked_provider_delays_no_other_provider() {
 fn a_newer_shape_takes_over_from_effects_under_way() {
     let stand = Stand::new(4);
     stand.world.script(CommandKind::CreateLease, None, 100, Act::Block);
-    let run = stand.drive(driver::Begin::Driving);
+    let run = stand.drive(driver::StartMode::Driving);
     run.edit(&stand.declare(&[("web", 4)]));
     stand.world.until("all are under way", |land| land.busy.len() == 4);
     run.edit(&counts(&[("web", 1)]));
@@ -214,7 +214,7 @@ fn a_newer_shape_takes_over_from_effects_under_way() {
 #[test]
 fn counts_that_race_end_at_the_last() {
     let stand = Stand::new(6);
-    let run = stand.drive(driver::Begin::Driving);
+    let run = stand.drive(driver::StartMode::Driving);
     run.edit(&stand.declare(&[("web", 2)]));
     for count in [6, 1, 5, 0, 4, 2, 6, 3] {
         run.edit(&counts(&[("web", count)]));

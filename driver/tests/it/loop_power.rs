@@ -2,11 +2,11 @@
 //! effect, and across its successors (D14, R102).
 
 use driver::{
-    Begin,
+    StartMode,
     view::{Edit, RefusalKind, RunState},
 };
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, Policy, Power, RunNodeGroupSpec},
+    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy, RunNodeGroupSpec},
     effect::CommandKind,
     id::{Generation, GroupId},
 };
@@ -55,11 +55,12 @@ fn over_the_socket(run: &Run, edit: &Edit) {
 #[test]
 fn every_verb_goes_over_the_socket() {
     let stand = Stand::new(4);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     let after = [(group("db"), GateCondition::Ready)].into();
     let shape =
         treated(&stand.shape(&[("api", 2), ("db", 1)]), "api", &Policy { after, ..swift() });
-    let off = shape.with_power([(group("api"), Power::default().switched_slot(1, true, 2))].into());
+    let off = shape
+        .with_power([(group("api"), DesiredRunState::default().switched_slot(1, true, 2))].into());
     over_the_socket(&run, &file(off, "first"));
     stand.world.with(|land| assert_eq!(land.running(), ["api-0", "db-0"]));
 
@@ -98,7 +99,7 @@ fn death_at_any_effect_of_a_restart_is_followed_up() {
             run.kill();
             stand.world.revive();
 
-            let run = stand.drive(Begin::Driving);
+            let run = stand.drive(StartMode::Driving);
             run.converged();
             stand.world.with(|land| {
                 assert_eq!(land.running(), ["web-0", "web-1"], "at {nth}, {done}");
@@ -124,7 +125,7 @@ fn a_stop_outlives_its_driver() {
         stand.world.until("it dies", |land| land.dead);
         run.kill();
         stand.world.revive();
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.converged();
         stand.world.with(|land| {
             assert!(land.running().is_empty());
@@ -162,7 +163,7 @@ fn a_job_opens_the_gate_of_those_that_wait_for_it() {
     let shape = stand.shape(&[("setup", 1), ("web", 1)]);
     let shape = treated(&shape, "setup", &Policy { kind: GroupKind::Job, ..swift() });
     let shape = treated(&shape, "web", &Policy { after, ..swift() });
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&file(shape, "jobs"));
     run.until("the job is stable", |view| {
         view.due.is_none() && view.nodes.iter().any(|node| node.stage.as_str() == "dormant")

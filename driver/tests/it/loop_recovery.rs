@@ -1,9 +1,9 @@
 //! Laws of recovery in the real loop: what is open can be gone on with, taken back, or closed, each on its exact hash;
 //! what was turned back never goes forward again, whenever a driver dies (R105, R123, R136, R139).
 
-use checkpoint::operation::{OpenOperation, OperationStatus, Outcome};
+use checkpoint::model::operation::{OpenOperation, OperationStatus, Outcome};
 use driver::{
-    Begin,
+    StartMode,
     view::{Edit, RecoveryVerb, RefusalKind},
 };
 use reconciler_core::{
@@ -13,9 +13,11 @@ use reconciler_core::{
     id::{OperationId, PlanHash},
 };
 
-use crate::stand::{Run, Stand, counts};
-use crate::updating::{other, stand};
-use crate::world::Act;
+use crate::{
+    stand::{Run, Stand, counts},
+    updating::{other, stand},
+    world::Act,
+};
 
 fn recover(verb: RecoveryVerb, operation: OperationId) -> Edit {
     Edit::Recover { operation, verb }
@@ -64,7 +66,7 @@ fn a_failed_update_is_one_operation_that_goes_back() {
     let turned = done.steps.iter().position(|s| s.direction == Direction::Rollback).unwrap();
     let (forward, back) = done.steps.split_at(turned);
     assert!(back.iter().all(|step| step.direction == Direction::Rollback));
-    let undone = |step: &&checkpoint::step::StepRow| step.inverse.is_some();
+    let undone = |step: &&checkpoint::model::step::StepRow| step.inverse.is_some();
     assert!(forward.iter().filter(undone).count() >= 4, "{forward:#?}");
     for step in back {
         let class = step.checkpoint.as_ref().unwrap().class();
@@ -96,7 +98,7 @@ fn dies_on_the_way_back(done: bool) {
         run.kill();
         stand.world.revive();
         // What became of the start is looked for before anything else.
-        let run = stand.drive(Begin::Waiting);
+        let run = stand.drive(StartMode::Waiting);
         let rollback = recover(RecoveryVerb::Rollback, operation);
         stand.world.kill_at(nth, done);
         run.edit(&rollback);
@@ -105,7 +107,7 @@ fn dies_on_the_way_back(done: bool) {
         stand.world.revive();
         let before = starts(&stand);
 
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         let over = closed(&run, &stand);
         assert_eq!(over.row.id, operation, "at {nth}");
         assert_eq!(over.row.status, OperationStatus::Closed(Outcome::Compensated), "at {nth}");
@@ -142,7 +144,7 @@ fn a_recovery_takes_its_exact_hash_only() {
     run.kill();
     stand.world.revive();
 
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     let verbs = RecoveryVerb::ALL.map(|verb| recover(verb, open.id));
     let hashes = verbs.clone().map(|edit| run.plan(&edit).unwrap().hash);
     assert!(hashes[0] != hashes[1] && hashes[1] != hashes[2] && hashes[0] != hashes[2]);
@@ -171,7 +173,7 @@ fn a_recovery_takes_its_exact_hash_only() {
 #[test]
 fn what_is_resumed_goes_on_where_it_was() {
     let stand = stand();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     stand.world.script(CommandKind::StartBootstrap, Some("web-1"), 1, Act::Block);
     run.edit(&stand.declare(&[("web", 2)]));
     run.until("one is ready", |view| view.ready == 1);
@@ -179,7 +181,7 @@ fn what_is_resumed_goes_on_where_it_was() {
     run.kill();
     stand.world.revive();
 
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     let resume = recover(RecoveryVerb::Resume, open.id);
     let hash = run.plan(&resume).unwrap().hash;
     run.apply(&resume, hash).unwrap();
@@ -213,7 +215,7 @@ fn a_change_of_another_group_leaves_an_operation_and_its_way_back() {
 #[test]
 fn what_is_released_is_planned_anew() {
     let stand = stand();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     stand.world.script(CommandKind::StartBootstrap, None, 1, Act::Block);
     run.edit(&stand.declare(&[("web", 1)]));
     stand.world.until("a start waits", |land| land.count(CommandKind::StartBootstrap) == 1);
@@ -221,13 +223,13 @@ fn what_is_released_is_planned_anew() {
     run.kill();
     stand.world.revive();
 
-    let run = stand.drive(Begin::Waiting);
+    let run = stand.drive(StartMode::Waiting);
     run.edit(&recover(RecoveryVerb::Release, open.id));
     let over = stand.journal().operation(open.id).unwrap().unwrap().row;
     assert_eq!(over.status, OperationStatus::Closed(Outcome::Interrupted));
     assert_eq!(starts(&stand), 1, "a driver that waits goes on waiting");
     run.stop();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     assert!(newest(&stand).row.id > open.id);
     run.stop();
@@ -283,7 +285,7 @@ fn an_unreadable_operation_holds_its_group_alone() {
     ];
     for damage in damages {
         let stand = Stand::new(3);
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         stand.world.script(CommandKind::StartBootstrap, None, 10, Act::Block);
         run.edit(&stand.declare(&[("db", 1), ("web", 1)]));
         stand.world.until("both wait", |land| land.count(CommandKind::StartBootstrap) == 2);
@@ -295,7 +297,7 @@ fn an_unreadable_operation_holds_its_group_alone() {
         drop(db);
         let calls = stand.world.with(|land| land.calls.len());
 
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.until("db serves", |view| view.ready == 1);
         let view = run.view();
         let hold = view.holds.iter().find(|hold| hold.subject == "web").expect(&damage);
@@ -307,7 +309,7 @@ fn an_unreadable_operation_holds_its_group_alone() {
         // A newer declaration does not take the place of what nobody can read, here or at the next driver.
         run.edit(&stand.declare(&[("db", 1), ("web", 2)]));
         run.stop();
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.until("db serves again", |view| view.ready == 1);
         let view = run.view();
         let hold = view.holds.iter().find(|hold| hold.subject == "web").expect(&damage);
@@ -317,7 +319,7 @@ fn an_unreadable_operation_holds_its_group_alone() {
         assert!(done.released, "{damage}");
         run.converged();
         run.stop();
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.converged();
         assert!(run.view().holds.is_empty(), "{damage}");
         run.stop();

@@ -7,7 +7,7 @@ use std::{
 };
 
 use driver::{
-    Begin,
+    StartMode,
     api::CallError,
     view::{Edit, Refusal, RefusalKind, RunState},
 };
@@ -64,7 +64,7 @@ fn a_hold_is_released_over_the_socket() {
     let mut stand = Stand::new(1);
     stand.policy.restart.attempts = 2;
     stand.world.script(CommandKind::CreateLease, None, 100, Act::Fail(FailureClass::TimedOut));
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     run.until("it is held", |view| view.state == RunState::Held);
     stand.world.heal();

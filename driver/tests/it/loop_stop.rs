@@ -2,7 +2,7 @@
 
 use checkpoint::store::OpenError;
 use driver::{
-    Begin, Ended, StartError, StopReason,
+    Ended, StartError, StartMode, StopReason,
     view::{Edit, RefusalKind},
 };
 use reconciler_core::effect::CommandKind;
@@ -18,13 +18,13 @@ use crate::{
 fn a_stop_in_the_middle_leaves_a_run_that_goes_on() {
     let stand = Stand::new(3);
     stand.world.script(CommandKind::CreateLease, Some("web-0"), 1, Act::Block);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 3)]));
     run.until("the others are ready", |view| view.ready == 2);
     assert_eq!(run.stop(), Ended { reason: StopReason::Terminated, unfinished: 1 });
     stand.world.with(|land| assert_eq!(land.running(), ["web-1", "web-2"]));
 
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     let creates = stand.world.with(|land| land.of(CommandKind::CreateLease, "web-0"));
     assert!(creates.iter().all(|create| create.attempt == creates[0].attempt));
@@ -40,11 +40,11 @@ fn a_stop_charges_no_attempt() {
     stand.grounds = vec!["fake", "spare"];
     stand.up(&[("web", 1), ("x", 0)]).stop();
     for round in 1..=6 {
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.edit(&counts(&[("web", 8 - round)]));
         let _ended = run.stop();
     }
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     let failures: Vec<_> =
         run.view().events.into_iter().filter(|event| event.kind == "failure").collect();
@@ -59,7 +59,7 @@ fn a_run_has_one_driver() {
     let stand = Stand::new(2);
     let run = stand.up(&[("web", 1)]);
     let fence = run.view().driver.unwrap().fence;
-    let refused = stand.take(Begin::Driving).err().unwrap();
+    let refused = stand.take(StartMode::Driving).err().unwrap();
     let owned = |error: &StartError| match error {
         StartError::Journal(OpenError::Held { owner, .. }) => {
             owner.as_ref().is_some_and(|owner| owner.fence == fence)
@@ -73,7 +73,7 @@ fn a_run_has_one_driver() {
     run.converged();
     run.stop();
 
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     assert_eq!(run.view().driver.unwrap().fence, fence.next());
     run.stop();
     stand.world.lawful();

@@ -1,12 +1,14 @@
 //! Laws of updates in the real loop: a driver that dies at any effect of one is followed by one that finishes it,
 //! and an update that fails is taken back by the driver itself (R171, R174, D4, D10).
 
-use driver::Begin;
+use driver::StartMode;
 use reconciler_core::effect::{CommandKind, FailureClass};
 
-use crate::stand::Run;
-use crate::updating::{other, stand};
-use crate::world::Act;
+use crate::{
+    stand::Run,
+    updating::{other, stand},
+    world::Act,
+};
 
 /// Effects of an update of two nodes with one to spare: each candidate up, each predecessor down.
 const UPDATE: usize = 2 * (4 + 2);
@@ -28,7 +30,7 @@ fn dies(done: bool) {
         run.kill();
         stand.world.revive();
 
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         replaced(&run);
         stand.world.with(|land| {
             assert_eq!(land.running(), ["web-0", "web-1"], "at {nth}");
@@ -73,7 +75,7 @@ fn an_update_that_fails_is_taken_back_by_the_driver() {
 
     // What was journaled is what was shown: the next driver has nothing to take back.
     stand.world.heal();
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.rolled_back();
     assert_eq!(run.view().generation, view.generation);
     assert_eq!(run.view().changed_by.as_deref(), Some("driver"));

@@ -9,11 +9,11 @@ use std::{
 };
 
 use checkpoint::{
-    owner::OwnerClaim,
+    local::run_lock::OwnerClaim,
     store::{Commit, Committed, Journal, Store, Ticket},
 };
-use driver::{Driver, Ground, Options, start_on};
-use executor::seam::ProviderPlace;
+use driver::{Backends, Driver, Options, start_on};
+use executor::plugin::ProviderEnv;
 use reconciler_core::id::PlanHash;
 
 type Wake = Arc<Mutex<Box<dyn Fn() + Send>>>;
@@ -57,7 +57,7 @@ impl Valve {
                 pid: std::process::id(),
                 started: (options.clock)(),
                 host: "here".to_owned(),
-                machine: checkpoint::owner::this_machine(),
+                machine: checkpoint::local::run_lock::this_machine(),
             };
             let wake: Wake = Arc::new(Mutex::new(wake));
             *self.0.wake.lock().unwrap() = Some(Arc::clone(&wake));
@@ -65,7 +65,7 @@ impl Valve {
             let (journal, recovered) = Journal::open(options.paths.dir(), &claim, wake)?;
             let fence = journal.fence_reader();
             let providers = options.providers.iter().map(|(name, decl)| {
-                let place = ProviderPlace {
+                let place = ProviderEnv {
                     state_dir: options.paths.provider(name),
                     base_dir: options.base_dir.clone(),
                     secrets: options.secrets.clone(),
@@ -81,7 +81,7 @@ impl Valve {
                 submitted: 0,
                 answered: 0,
             };
-            Ok::<_, checkpoint::store::OpenError>(Ground {
+            Ok::<_, checkpoint::store::OpenError>(Backends {
                 store: Box::new(store),
                 recovered,
                 fence,

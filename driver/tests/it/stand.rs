@@ -11,16 +11,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use checkpoint::{paths::StatePaths, reader::Reader};
+use checkpoint::{local::paths::StatePaths, sqlite::reader::Reader};
 use driver::{
-    AgentPlace, Begin, DriveError, Driver, Ended, Face, Followed, Handle, Options, Source,
-    StartError, StopReason,
+    AgentListenConfig, ConfigWatch, DriveError, Driver, Ended, Frontend, Handle, Options,
+    Requester, StartError, StartMode, StopReason,
     api::Client,
-    config::{Catalogue, ProviderDecl},
+    config::{ProviderDecl, ProviderRegistry},
     start, system_clock,
     view::{Edit, NodeView, PlanView, Refusal, RefusalKind, RunState, RunView},
 };
-use executor::{seam::ProviderFactory, secret::Secrets};
+use executor::{plugin::ProviderFactory, secret::Secrets};
 use reconciler_core::{
     desired::{
         BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NodeSpec, Policy, RestartPolicy,
@@ -58,7 +58,7 @@ pub(crate) struct Stand {
     pub(crate) policy: Policy,
     pub(crate) parallelism: u32,
     pub(crate) listing_period: Duration,
-    pub(crate) follow: Option<Followed>,
+    pub(crate) follow: Option<ConfigWatch>,
     /// The providers by name; each group goes to one.
     pub(crate) grounds: Vec<&'static str>,
     /// What nodes are given, where they join by agents.
@@ -129,7 +129,7 @@ impl Stand {
     }
 
     /// What a driver is started with.
-    pub(crate) fn options(&self, begin: Begin) -> Options {
+    pub(crate) fn options(&self, begin: StartMode) -> Options {
         let factory: Arc<dyn ProviderFactory> =
             Arc::new(Factory { world: self.world.clone(), listing_period: self.listing_period });
         let (ahead, system) = (Arc::clone(&self.ahead), system_clock());
@@ -139,7 +139,7 @@ impl Stand {
             run: "local".parse().unwrap(),
             uuid: uuid(),
             providers: self.providers(),
-            catalogue: Catalogue::new([factory]),
+            catalogue: ProviderRegistry::new([factory]),
             base_dir: self.dir.path().to_owned(),
             secrets: self
                 .agents
@@ -147,7 +147,7 @@ impl Stand {
                 .unwrap_or_else(|| Secrets::new(self.dir.path().to_owned())),
             parallelism: self.parallelism,
             pace: Duration::ZERO,
-            agents: self.agents.as_ref().map(|_| AgentPlace::default()),
+            agents: self.agents.as_ref().map(|_| AgentListenConfig::default()),
             follow: self.follow.clone(),
             begin,
             clock: Arc::new(clock),
@@ -155,20 +155,20 @@ impl Stand {
     }
 
     /// Tries to take the run.
-    pub(crate) fn take(&self, begin: Begin) -> Result<Driver, StartError> {
+    pub(crate) fn take(&self, begin: StartMode) -> Result<Driver, StartError> {
         start(self.options(begin))
     }
 
     /// Drives the run.
     #[track_caller]
-    pub(crate) fn drive(&self, begin: Begin) -> Run {
+    pub(crate) fn drive(&self, begin: StartMode) -> Run {
         self.drive_made(|_| self.take(begin).unwrap())
     }
 
     /// Drives the run with a driver that `make` changed.
     #[track_caller]
     pub(crate) fn drive_with(&self, make: impl FnOnce(Driver) -> Driver) -> Run {
-        self.drive_made(|_| make(self.take(Begin::Driving).unwrap()))
+        self.drive_made(|_| make(self.take(StartMode::Driving).unwrap()))
     }
 
     /// Drives the run with the driver that `make` makes of these options.
@@ -181,7 +181,7 @@ impl Stand {
             .unwrap();
         let driver = {
             let _entered = runtime.enter();
-            make(self.options(Begin::Driving))
+            make(self.options(StartMode::Driving))
         };
         let handle = driver.handle();
         let task = runtime.spawn(driver.run());
@@ -191,7 +191,7 @@ impl Stand {
     /// Drives the run, and brings it to these counts.
     #[track_caller]
     pub(crate) fn up(&self, groups: &[(&str, u32)]) -> Run {
-        let run = self.drive(Begin::Driving);
+        let run = self.drive(StartMode::Driving);
         run.edit(&self.declare(groups));
         run.converged();
         run
@@ -222,8 +222,8 @@ pub(crate) fn uuid() -> Uuid {
 }
 
 /// Who asks.
-pub(crate) fn source() -> Source {
-    Source { face: Face::Cli, who: "an operator".to_owned(), typed: None }
+pub(crate) fn source() -> Requester {
+    Requester { face: Frontend::Cli, who: "an operator".to_owned(), typed: None }
 }
 
 /// Other counts.

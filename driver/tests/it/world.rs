@@ -8,11 +8,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use checkpoint::reader::Reader;
-use executor::seam::EffectContext;
+use checkpoint::sqlite::reader::Reader;
+use executor::plugin::EffectContext;
 use reconciler_core::{
     desired::ProbeKind,
-    effect::{CommandKind, EffectFailure, ExitStatus, FailureClass, MadeOf},
+    effect::{CommandKind, EffectFailure, ExitStatus, FailureClass, LeaseRevision},
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId},
 };
 use tokio::sync::watch;
@@ -27,7 +27,7 @@ pub(crate) struct Lease {
     pub(crate) slot: LogicalNodeId,
     pub(crate) attempt: AttemptId,
     pub(crate) fence: Fence,
-    pub(crate) revision: MadeOf,
+    pub(crate) revision: LeaseRevision,
     /// The session whose workload was started.
     pub(crate) session: Option<u64>,
     pub(crate) exit: Option<ExitStatus>,

@@ -9,7 +9,7 @@ use reconciler_core::{
     },
     effect::CommandKind,
     id::LogicalNodeId,
-    saga::{Answer, Decision, HoldMark, Sight, decide},
+    saga::{Answer, Decision, EffectEvidence, HoldMark, decide},
 };
 use stateright::{Checker, Model, Property};
 
@@ -108,11 +108,11 @@ impl State {
     }
 
     /// What a look shows of a step forward.
-    fn sight(&self, n: usize) -> Sight {
+    fn sight(&self, n: usize) -> EffectEvidence {
         match self.things[n] {
-            Thing::Absent => Sight::NoEffect,
-            Thing::Good => Sight::Satisfied,
-            Thing::Broken => Sight::Unmet,
+            Thing::Absent => EffectEvidence::NoEffect,
+            Thing::Good => EffectEvidence::Satisfied,
+            Thing::Broken => EffectEvidence::Unmet,
         }
     }
 
@@ -295,7 +295,7 @@ impl Model for Saga {
                 if back {
                     Self::undone(&mut state, n, seen);
                 } else {
-                    let sight = if seen { state.sight(n) } else { Sight::Ambiguous };
+                    let sight = if seen { state.sight(n) } else { EffectEvidence::Ambiguous };
                     state.decided(n, decide(answer, sight, state.tries[n].into()));
                 }
             }

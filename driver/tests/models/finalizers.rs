@@ -1,7 +1,7 @@
 //! Finalizers: deletion, the end of the workload, the end of the lease, looks that come late or never, and crashes.
 
 use reconciler_core::{
-    ownership::{Finalizer, FinalizerState, Finalizers, Standing},
+    ownership::{Finalizer, FinalizerState, Finalizers, ResourceStatus},
     time::Timestamp,
 };
 use stateright::{Checker as _, Model, Property};
@@ -52,13 +52,13 @@ impl State {
         Finalizers::of_parts(dependents, absence)
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> ResourceStatus {
         let since = Timestamp::ZERO;
         match (self.may_own, self.deleting, self.may_run) {
-            (false, _, _) => Standing::Absent,
-            (true, false, _) => Standing::Active,
-            (true, true, true) => Standing::Ending { since },
-            (true, true, false) => Standing::Idle { since },
+            (false, _, _) => ResourceStatus::Absent,
+            (true, false, _) => ResourceStatus::Active,
+            (true, true, true) => ResourceStatus::Ending { since },
+            (true, true, false) => ResourceStatus::Idle { since },
         }
     }
 

@@ -8,11 +8,11 @@ use reconciler_core::{
     desired::{
         BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NodeSpec, Policy, RunNodeGroupSpec,
     },
-    effect::{Action, EffectOutcome, EffectReport, Look, NodeManagerCommand},
+    effect::{Action, EffectOutcome, EffectReport, Inspection, NodeManagerCommand},
     fixture::{self, Catalogue},
     fold::Fact,
     id::{AttemptId, Fence, Generation, LogicalNodeId, OperationId, StepId, Uuid},
-    observed::{ClusterState, Endpoint, Handle, LeaseFacts, LeaseId, Pending},
+    observed::{ClusterState, Endpoint, LeaseFacts, LeaseId, Pending, ProviderMetadata},
     reconcile::{group_converged, reconcile},
     time::{Millis, Timestamp},
 };
@@ -106,7 +106,7 @@ fn shape(count: u32) -> ClusterShape {
 }
 
 fn succeeded(flight: &Flight) -> EffectReport {
-    let handle = Handle::default;
+    let handle = ProviderMetadata::default;
     let mut look = None;
     let outcome = match &flight.action {
         Action::Command(command) => match command {
@@ -123,7 +123,7 @@ fn succeeded(flight: &Flight) -> EffectReport {
             NodeManagerCommand::BootstrapConvergenceObserved { .. } => EffectOutcome::Closed,
             NodeManagerCommand::CancelBootstrap { .. } => EffectOutcome::Cancelled,
             NodeManagerCommand::DestroyLease(_) => {
-                look = Some(Look::Absent);
+                look = Some(Inspection::Absent);
                 EffectOutcome::Released
             }
         },

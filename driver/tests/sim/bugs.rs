@@ -1,16 +1,16 @@
 //! The seeded bugs: the test of the simulator. A simulator that does not find what is known to be there says nothing.
 
-use driver::sim::{Bug, LAWS, Story, run, shrink, tell};
+use driver::sim::{Bug, LAWS, Scenario, run, shrink, tell};
 
 /// Every bug is to be found within so many seeds.
 const SEEDS: u64 = 64;
 
-fn with(bug: Bug, seed: u64) -> Story {
-    Story { bug: Some(bug), ..tell(seed) }
+fn with(bug: Bug, seed: u64) -> Scenario {
+    Scenario { bug: Some(bug), ..tell(seed) }
 }
 
 /// The first story in which a bug is found.
-fn found(bug: Bug) -> Option<Story> {
+fn found(bug: Bug) -> Option<Scenario> {
     (0..SEEDS).map(|seed| with(bug, seed)).find(|story| run(story).broken.is_some())
 }
 
@@ -42,10 +42,10 @@ fn a_finding_is_made_short() {
     for bug in [Bug::BlindIsAbsent, Bug::PromiseBeforeSync] {
         let story = found(bug).unwrap();
         let short = shrink(&story);
-        let law = |story: &Story| run(story).broken.map(|broken| broken.law);
+        let law = |story: &Scenario| run(story).broken.map(|broken| broken.law);
         assert_eq!(law(&short), law(&story));
         assert!(short.inputs.len() <= 10, "{}", short.write());
-        assert_eq!(law(&Story::read(&short.write()).unwrap()), law(&story));
+        assert_eq!(law(&Scenario::read(&short.write()).unwrap()), law(&story));
     }
 }
 

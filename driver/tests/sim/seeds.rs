@@ -3,7 +3,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use driver::sim::{Story, run, shrink, tell};
+use driver::sim::{Scenario, run, shrink, tell};
 
 /// Plays seeds; the first that breaks a law is told as the shortest story that breaks it.
 #[track_caller]
@@ -67,7 +67,7 @@ fn equal_seeds_give_equal_bytes() {
         let story = tell(seed);
         let (one, other) = (run(&story), run(&story));
         assert_eq!(one, other, "seed {seed}");
-        let read = Story::read(&story.write()).unwrap();
+        let read = Scenario::read(&story.write()).unwrap();
         assert_eq!(run(&read).trace, one.trace, "seed {seed}, written and read");
     }
 }

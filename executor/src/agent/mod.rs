@@ -5,8 +5,8 @@
 //! agents stands in `driver`.
 
 mod children;
-mod grant;
-mod link;
+mod connection;
+mod join_token;
 mod options;
 mod output;
 pub mod protocol;
@@ -14,7 +14,7 @@ mod run;
 mod settings;
 mod workload;
 
-pub use grant::Grants;
+pub use join_token::Grants;
 pub(crate) use options::settings_env;
 pub use run::{AgentError, Ended, run};
 pub use settings::{Settings, SettingsError};

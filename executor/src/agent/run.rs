@@ -16,7 +16,7 @@ use tokio::{
 
 use super::{
     children::{Children, Group},
-    link::{Link, News},
+    connection::{Link, News},
     options::Options,
     protocol::{FromAgent, ProbeRequest, ToAgent, Welcome},
     settings::{Place, Settings},

@@ -19,15 +19,16 @@ use tokio_rustls::rustls::{
 };
 
 use super::{
-    grant::{bytes, hex},
+    join_token::{bytes, hex},
     options::Options,
     protocol::{
         ATTEMPT_VAR, CERT_VAR, DRIVER_NAME, DRIVER_VAR, FENCE_VAR, Hello, PORTS_VAR, RUN_VAR,
         SLOT_VAR, TOKEN_VAR, VERSION,
     },
 };
-use crate::provider::{
-    program::{self, DIRS_VAR},
+use crate::provider::common::{
+    program,
+    program::DIRS_VAR,
     template::{DATA_VAR, Values},
 };
 

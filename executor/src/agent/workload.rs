@@ -23,8 +23,8 @@ use crate::{
     pause,
     probe::{Route, over_network, with_secrets},
     provider::{
+        common::program::DIRS_VAR,
         process::{Role, Tag},
-        program::DIRS_VAR,
     },
 };
 

@@ -6,18 +6,18 @@ use reconciler_core::{
     desired::{Hook, HookPoint},
     effect::{
         ActionKind, Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, HookSight,
-        HookState, Look, idempotency_key,
+        HookState, Inspection, idempotency_key,
     },
     id::{Fence, SessionId},
     time::Millis,
 };
 
 use super::{
-    bench::{Bench, Node, must, told},
+    harness::{Bench, Node, must, told},
+    observed::Seen,
     report::{Verdict, failed, skipped},
-    seen::Seen,
 };
-use crate::seam::{EffectContext, Fencing};
+use crate::plugin::{EffectContext, Fencing};
 
 /// How long the hook may take that never ends by itself.
 const SHORT: Duration = Duration::from_millis(300);
@@ -144,8 +144,8 @@ impl Bench {
 
     async fn sight(&self, node: &Node, seen: &Seen) -> Verdict<HookSight> {
         match self.look(node, Some(seen.lease()?)).await? {
-            Look::Present { hook, .. } => Ok(hook),
-            look @ (Look::Absent | Look::Unknown { .. }) => {
+            Inspection::Present { hook, .. } => Ok(hook),
+            look @ (Inspection::Absent | Inspection::Unknown { .. }) => {
                 failed(format!("inspect should show the lease; it showed {look:?}"))
             }
         }

@@ -1,16 +1,16 @@
 //! The checks of the lease side: made once, found by id and in the listing, given back for good.
 
 use reconciler_core::{
-    effect::{Certainty, CommandKind, EffectFailure, FailureClass, Look, MadeOf},
+    effect::{Certainty, CommandKind, EffectFailure, FailureClass, Inspection, LeaseRevision},
     id::Fence,
 };
 
 use super::{
-    bench::{Bench, Node, count, must, told},
+    harness::{Bench, Node, count, must, told},
+    observed::Seen,
     report::{Verdict, failed, skipped},
-    seen::Seen,
 };
-use crate::seam::Fencing;
+use crate::plugin::Fencing;
 
 impl Bench {
     /// `create_lease` gives a lease, and a look by id finds it.
@@ -18,7 +18,7 @@ impl Bench {
         let leased = must("create_lease", self.create(node, self.options.fence).await?)?;
         seen.lease = Some(leased.lease.clone());
         seen.endpoint = leased.endpoint;
-        let present = |look: &Look| matches!(look, Look::Present { .. });
+        let present = |look: &Inspection| matches!(look, Inspection::Present { .. });
         self.see(node, Some(&leased.lease), "the new lease", present).await?;
         Ok(())
     }
@@ -53,7 +53,7 @@ impl Bench {
             let (is, want) = (found.fence, self.options.fence);
             return failed(format!("the listing says fence {is}; it was created under {want}"));
         }
-        let want = MadeOf::new(node.request.revision);
+        let want = LeaseRevision::new(node.request.revision);
         if let Some(is) = found.revision.filter(|is| *is != want) {
             return failed(format!("the listing says revision {is}; it was made of {want}"));
         }
@@ -105,8 +105,8 @@ impl Bench {
         refused("destroy_lease", self.destroy(node, lease, stale).await?)?;
         self.see_running(node, lease).await?;
         match self.look(other, None).await? {
-            Look::Absent => Ok(()),
-            look @ (Look::Present { .. } | Look::Unknown { .. }) => failed(format!(
+            Inspection::Absent => Ok(()),
+            look @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => failed(format!(
                 "the refused create_lease should have made nothing; inspect showed {look:?}"
             )),
         }
@@ -116,7 +116,7 @@ impl Bench {
     pub(super) async fn destroy_leaves_absence(&self, node: &Node, seen: &Seen) -> Verdict {
         let lease = seen.lease()?;
         must("destroy_lease", self.destroy(node, lease, self.options.fence).await?)?;
-        let absent = |look: &Look| matches!(look, Look::Absent);
+        let absent = |look: &Inspection| matches!(look, Inspection::Absent);
         self.see(node, Some(lease), "absence", absent).await?;
         must("a second destroy_lease", self.destroy(node, lease, self.options.fence).await?)
     }
@@ -130,8 +130,8 @@ impl Bench {
     /// A look at something that never was says absent, not unknown.
     pub(super) async fn unknown_is_absent(&self, node: &Node) -> Verdict {
         match self.look(node, None).await? {
-            Look::Absent => Ok(()),
-            look @ (Look::Present { .. } | Look::Unknown { .. }) => {
+            Inspection::Absent => Ok(()),
+            look @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => {
                 failed(format!("inspect of an attempt that never was showed {look:?}"))
             }
         }
@@ -142,9 +142,9 @@ impl Bench {
         for node in nodes {
             // Gives back also what a failed check left; the lease may be unknown here, the attempt never is.
             let lease = match self.look(node, None).await? {
-                Look::Absent => continue,
-                Look::Present { lease, .. } => lease,
-                Look::Unknown { .. } => self.unknown_lease(),
+                Inspection::Absent => continue,
+                Inspection::Present { lease, .. } => lease,
+                Inspection::Unknown { .. } => self.unknown_lease(),
             };
             must("destroy_lease", self.destroy(node, &lease, self.options.fence).await?)?;
         }

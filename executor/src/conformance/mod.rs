@@ -1,14 +1,17 @@
 //! The battery that every provider must pass, also those that others write.
 
-mod bench;
+mod harness;
 mod hooks;
 mod leases;
+mod observed;
 mod options;
 mod report;
 mod run;
-mod seen;
 mod workloads;
 
-pub use options::BatteryOptions;
+pub use options::SuiteOptions;
 pub use report::{Check, Outcome, Report};
 pub use run::run;
+
+#[doc(hidden)]
+pub use crate::compat::conformance::*;

@@ -9,7 +9,7 @@ use reconciler_core::{
 
 /// What the battery may use.
 #[derive(Clone, Debug)]
-pub struct BatteryOptions {
+pub struct SuiteOptions {
     /// The name of the provider in specs.
     pub provider: ProviderName,
     /// A run of its own: whatever is listed for it counts as the battery's.
@@ -32,7 +32,7 @@ pub struct BatteryOptions {
     pub fence: Fence,
 }
 
-impl BatteryOptions {
+impl SuiteOptions {
     /// The usual options; `run` must be a fresh UUID, because providers remember keys that derive from it.
     pub fn new(provider: ProviderName, group: GroupId, run: Uuid) -> Self {
         let owned = |argv: &[&str]| argv.iter().map(|&text| text.to_owned()).collect();

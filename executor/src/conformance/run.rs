@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use super::{
-    bench::Bench,
-    options::BatteryOptions,
+    harness::Bench,
+    observed::Seen,
+    options::SuiteOptions,
     report::{Check, Report, Verdict},
-    seen::Seen,
 };
-use crate::seam::Provider;
+use crate::plugin::Provider;
 
 /// Runs the battery. It leaves nothing behind where the provider lets it, whatever failed before.
-pub async fn run(provider: Arc<dyn Provider>, options: BatteryOptions) -> Report {
+pub async fn run(provider: Arc<dyn Provider>, options: SuiteOptions) -> Report {
     let kind = provider.capabilities().kind.to_owned();
     let bench = Bench::new(provider, options);
     let node = bench.node(0, &bench.options.stays);

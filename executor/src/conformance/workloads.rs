@@ -1,15 +1,15 @@
 //! The checks of the bootstrap side: started once, seen to run, seen to end, ended on demand.
 
 use reconciler_core::{
-    effect::{ExitStatus, Look, WorkloadState},
+    effect::{ExitStatus, Inspection, WorkloadState},
     id::SessionId,
-    observed::{Handle, LeaseFacts},
+    observed::{LeaseFacts, ProviderMetadata},
 };
 
 use super::{
-    bench::{Bench, Node, must},
+    harness::{Bench, Node, must},
+    observed::Seen,
     report::{Verdict, failed},
-    seen::Seen,
 };
 
 impl Bench {
@@ -102,43 +102,47 @@ impl Bench {
     }
 
     async fn exit_seen(&self, node: &Node, lease: &LeaseFacts) -> Verdict<ExitStatus> {
-        let ended = |look: &Look| exit_of(look).is_some();
+        let ended = |look: &Inspection| exit_of(look).is_some();
         let look = self.see(node, Some(lease), "that the workload ended", ended).await?;
         exit_of(&look).map_or_else(|| failed("the end of the workload vanished again"), Ok)
     }
 
     /// Looks until the workload runs.
-    pub(super) async fn see_running(&self, node: &Node, lease: &LeaseFacts) -> Verdict<Handle> {
-        let runs = |look: &Look| running(look).is_some();
+    pub(super) async fn see_running(
+        &self,
+        node: &Node,
+        lease: &LeaseFacts,
+    ) -> Verdict<ProviderMetadata> {
+        let runs = |look: &Inspection| running(look).is_some();
         let look = self.see(node, Some(lease), "a running workload", runs).await?;
         running(&look).map_or_else(|| failed("the running workload vanished again"), Ok)
     }
 }
 
-fn running(look: &Look) -> Option<Handle> {
+fn running(look: &Inspection) -> Option<ProviderMetadata> {
     match look {
-        Look::Present { workload: WorkloadState::Running { workload }, .. } => {
+        Inspection::Present { workload: WorkloadState::Running { workload }, .. } => {
             Some(workload.clone())
         }
-        Look::Present { .. } | Look::Absent | Look::Unknown { .. } => None,
+        Inspection::Present { .. } | Inspection::Absent | Inspection::Unknown { .. } => None,
     }
 }
 
-fn exit_of(look: &Look) -> Option<ExitStatus> {
+fn exit_of(look: &Inspection) -> Option<ExitStatus> {
     match look {
-        Look::Present { workload: WorkloadState::Exited { status, .. }, .. } => {
+        Inspection::Present { workload: WorkloadState::Exited { status, .. }, .. } => {
             Some(status.clone())
         }
-        Look::Present { .. } | Look::Absent | Look::Unknown { .. } => None,
+        Inspection::Present { .. } | Inspection::Absent | Inspection::Unknown { .. } => None,
     }
 }
 
 /// What is unknown may run.
-fn may_run(look: &Look) -> bool {
+fn may_run(look: &Inspection) -> bool {
     match look {
-        Look::Unknown { .. } => true,
-        Look::Absent => false,
-        Look::Present { workload, .. } => match workload {
+        Inspection::Unknown { .. } => true,
+        Inspection::Absent => false,
+        Inspection::Present { workload, .. } => match workload {
             WorkloadState::Running { .. } | WorkloadState::Unknown => true,
             WorkloadState::Absent | WorkloadState::Exited { .. } => false,
         },

@@ -12,7 +12,7 @@ const RESULTS_MAX: usize = 512;
 
 /// What makes two dispatches of one step the same request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Identity {
+pub(crate) struct Identity {
     pub(super) step: StepId,
     pub(super) slot: LogicalNodeId,
     pub(super) provider: ProviderName,
@@ -37,7 +37,7 @@ impl Identity {
 
 /// What is to be done with a step that comes in.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Admission {
+pub(crate) enum Admission {
     /// It is new: perform it.
     Fresh,
     /// It is under way; its one report will come.
@@ -52,7 +52,7 @@ pub(super) enum Admission {
 
 /// The steps that are under way, and the last results.
 #[derive(Default)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     steps: BTreeMap<StepId, Box<(Identity, Option<EffectReport>)>>,
     done: VecDeque<StepId>,
     forgotten_to: Option<StepId>,

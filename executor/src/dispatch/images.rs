@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use reconciler_core::id::RevisionDigest;
 
-use super::run::Dispatcher;
-use crate::seam::{ImageAnswer, ImageAsk};
+use super::dispatcher::Dispatcher;
+use crate::plugin::{ImageRequest, ImageResponse};
 
 impl Dispatcher {
     /// Tells every provider which revisions still need their locked images.
@@ -18,8 +18,8 @@ impl Dispatcher {
     /// Hands `then` an answer to each of `asks`, in their order; at once if there are none.
     pub fn images(
         &self,
-        asks: Vec<ImageAsk>,
-        then: impl FnOnce(Vec<ImageAnswer>) + Send + 'static,
+        asks: Vec<ImageRequest>,
+        then: impl FnOnce(Vec<ImageResponse>) + Send + 'static,
     ) {
         if asks.is_empty() {
             return then(Vec::new());

@@ -9,7 +9,7 @@ use reconciler_core::{
 };
 
 /// Something that waits for its turn at a provider.
-pub(super) enum Job {
+pub(crate) enum Job {
     /// An effect that was admitted.
     Effect(Arc<Intent>),
     /// A listing.
@@ -22,7 +22,7 @@ pub(super) enum Job {
 
 /// The lanes of a provider; none waits for another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LaneKind {
+pub(crate) enum LaneKind {
     /// What makes or starts something.
     Make,
     /// Every other effect.

@@ -1,29 +1,27 @@
 //! Carries durable intents to providers and observations back.
 
-mod bucket;
-mod deadline;
 mod dedup;
-mod ground;
+mod dispatcher;
 mod images;
+mod inspect;
 mod job;
-mod lane;
-mod look;
 mod notice;
 mod observe;
 mod perform;
-mod permits;
 mod preflights;
 mod probe;
 mod report;
-mod room;
-mod run;
 mod shared;
+pub(crate) mod throttle;
 mod warnings;
 
+pub use dispatcher::{Dispatcher, Settings};
 pub use notice::Notice;
 pub use preflights::Now;
 pub use probe::Probing;
 pub use report::{Report, ReportSink};
-pub use room::Room;
-pub use run::{Dispatcher, Settings};
 pub use shared::FenceReader;
+pub use throttle::available::AvailablePermits;
+
+#[doc(hidden)]
+pub use crate::compat::dispatch::*;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use reconciler_core::id::LogicalNodeId;
 
-use super::run::Dispatcher;
-use crate::provider::lock::locked;
+use super::dispatcher::Dispatcher;
+use crate::provider::common::mutex::locked;
 
 /// An event about one slot.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,16 +9,16 @@ use std::{
 };
 
 use reconciler_core::{
-    effect::{Listing, Look},
+    effect::{Inspection, Listing},
     id::{AttemptId, Fence, LogicalNodeId, ProviderName, SessionId},
-    observed::{Handle, LeaseFacts},
+    observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
 };
 
 use super::{
+    dispatcher::Dispatcher,
     job::Job,
     report::Report,
-    run::Dispatcher,
     shared::{Mark, Shared},
 };
 
@@ -61,7 +61,7 @@ impl Dispatcher {
                 provider: provider.clone(),
                 slot,
                 attempt,
-                look: Look::Unknown { why: Redacted::new("there is no such provider") },
+                look: Inspection::Unknown { why: Redacted::new("there is no such provider") },
             }),
         }
     }
@@ -116,7 +116,7 @@ impl Dispatcher {
         attempt: AttemptId,
         provider: &ProviderName,
         lease: &LeaseFacts,
-        workload: &Handle,
+        workload: &ProviderMetadata,
     ) {
         let Some(ground) = self.shared.grounds.get(provider) else { return };
         let mark = || Mark(attempt.uuid, workload.clone());

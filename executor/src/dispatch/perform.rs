@@ -8,31 +8,33 @@ use std::{
 use reconciler_core::{
     effect::{
         Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectResult,
-        FailureClass, Intent, Look, NodeManagerCommand,
+        FailureClass, Inspection, Intent, NodeManagerCommand,
     },
     id::SessionId,
     redact::Redacted,
 };
 
 use super::{
-    deadline::{Finish, TIMEOUT_MAX, within},
-    ground::Ground,
-    look::{LOOK_TIMEOUT, seen},
+    inspect::{LOOK_TIMEOUT, seen},
     notice::Notice,
     report::{Report, ReportSink},
     shared::Shared,
+    throttle::{
+        deadline::{Finish, TIMEOUT_MAX, within},
+        provider::ThrottledProvider,
+    },
 };
 use crate::{
-    provider::lock::locked,
-    seam::{EffectContext, Provider, SessionSink, StartRequest, Stopped},
+    plugin::{EffectContext, Provider, SessionSink, StartRequest, Stopped},
+    provider::common::mutex::locked,
 };
 
 /// Performs `intent`: what became of it, and what a look showed where one was called for.
 pub(super) async fn perform(
     shared: &Shared,
-    ground: &Ground,
+    ground: &ThrottledProvider,
     intent: &Arc<Intent>,
-) -> (EffectResult, Option<Look>) {
+) -> (EffectResult, Option<Inspection>) {
     if let Some(refusal) = fenced(shared, intent) {
         return (Err(refusal), None);
     }
@@ -53,7 +55,7 @@ pub(super) async fn perform(
 }
 
 /// Looks at the attempt of `intent`; whatever goes wrong, nothing is claimed.
-async fn look(shared: &Shared, ground: &Ground, intent: Arc<Intent>) -> Look {
+async fn look(shared: &Shared, ground: &ThrottledProvider, intent: Arc<Intent>) -> Inspection {
     let (run, provider) = (shared.run, Arc::clone(&ground.provider));
     let work = async move {
         provider.inspect(run, &intent.slot, intent.attempt, intent.action.lease()).await
@@ -71,7 +73,11 @@ fn fenced(shared: &Shared, intent: &Intent) -> Option<EffectFailure> {
 }
 
 /// Why `intent` must not go out now; the first preflight that refuses says it.
-async fn preflight(shared: &Shared, ground: &Ground, intent: &Intent) -> Option<EffectFailure> {
+async fn preflight(
+    shared: &Shared,
+    ground: &ThrottledProvider,
+    intent: &Intent,
+) -> Option<EffectFailure> {
     for check in &shared.preflights {
         if let Err(refusal) = check.check(intent, ground.provider.as_ref()).await {
             tracing::debug!(slot = %intent.slot, check = check.name(), "an effect was not sent");
@@ -81,7 +87,7 @@ async fn preflight(shared: &Shared, ground: &Ground, intent: &Intent) -> Option<
     None
 }
 
-async fn effect(shared: &Shared, ground: &Ground, intent: Arc<Intent>) -> EffectResult {
+async fn effect(shared: &Shared, ground: &ThrottledProvider, intent: Arc<Intent>) -> EffectResult {
     let timeout = Duration::from_millis(intent.timeout.get()).min(TIMEOUT_MAX);
     let report = Arc::clone(&shared.report);
     let ctx = EffectContext {

@@ -12,12 +12,12 @@ use reconciler_core::{
 };
 
 use super::{
-    deadline::{Finish, within},
-    look::LOOK_TIMEOUT,
+    inspect::LOOK_TIMEOUT,
     perform::definite,
+    throttle::deadline::{Finish, within},
 };
 use crate::{
-    seam::{Preflight, Provider, Work},
+    plugin::{BoxFuture, Preflight, Provider},
     secret::{Missing, Secrets},
 };
 
@@ -60,7 +60,7 @@ impl Preflight for Capable {
         &'a self,
         intent: &'a Intent,
         provider: &'a dyn Provider,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let gap = begins(intent).and_then(|request| gap(intent, request, provider));
         Box::pin(ready(gap.map_or(Ok(()), |gap| {
             Err(definite(FailureClass::Invalid, &format!("capability gap: it cannot {gap}")))
@@ -96,7 +96,7 @@ impl Preflight for SecretsAtHand {
         &'a self,
         intent: &'a Intent,
         _provider: &'a dyn Provider,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let boot = begins(intent).map(|request| &request.spec.boot);
         match boot.filter(|boot| !boot.secret_env.is_empty()) {
             Some(boot) => Box::pin(at_hand(self.0.clone(), boot.clone())),
@@ -134,7 +134,7 @@ impl Preflight for Admitted {
         &'a self,
         intent: &'a Intent,
         _provider: &'a dyn Provider,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let asks = intent.action.kind() == CommandKind::CreateLease;
         if !asks || !self.metered.contains(&intent.provider) {
             return Box::pin(ready(Ok(())));

@@ -7,20 +7,22 @@ use reconciler_core::{
     desired::{BootSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     effect::NodeRequest,
     id::{ProviderName, SessionId},
-    observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
 
 use super::{
-    deadline::{Finish, within},
-    ground::Ground,
+    dispatcher::Dispatcher,
     report::Report,
-    run::Dispatcher,
     shared::Shared,
+    throttle::{
+        deadline::{Finish, within},
+        provider::ThrottledProvider,
+    },
 };
 use crate::{
+    plugin::ProbeCall,
     probe::{Route, over_network, port_number, secret_names, with_secrets},
-    seam::ProbeAsk,
     secret::{Missing, Secrets},
 };
 
@@ -41,7 +43,7 @@ pub struct Probing {
     /// The session of the workload.
     pub session: SessionId,
     /// The workload.
-    pub workload: Handle,
+    pub workload: ProviderMetadata,
     /// Which probe.
     pub kind: ProbeKind,
     /// What is asked.
@@ -83,7 +85,7 @@ fn tell(shared: &Shared, probing: Probing, answer: ProbeAnswer) {
 }
 
 async fn asked(
-    ground: &Ground,
+    ground: &ThrottledProvider,
     probing: &Probing,
     options: Option<(Arc<ProbeOptions>, Secrets)>,
 ) -> ProbeAnswer {
@@ -95,7 +97,7 @@ async fn asked(
         let answer = network_probe(ground, probing, options, timeout).await;
         return answer.unwrap_or_else(ProbeAnswer::Unknown);
     };
-    let ask = ProbeAsk {
+    let ask = ProbeCall {
         request: probing.request.clone(),
         lease: probing.lease.clone(),
         workload: probing.workload.clone(),
@@ -114,7 +116,7 @@ async fn asked(
 
 /// Runs an HTTP or TCP probe. An error says why it could not be run.
 async fn network_probe(
-    ground: &Ground,
+    ground: &ThrottledProvider,
     probing: &Probing,
     options: Option<(Arc<ProbeOptions>, Secrets)>,
     timeout: Duration,

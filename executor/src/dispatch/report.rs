@@ -4,13 +4,13 @@ use std::{sync::Arc, time::Duration};
 
 use reconciler_core::{
     desired::{Probe, ProbeKind},
-    effect::{EffectReport, Listing, Look},
+    effect::{EffectReport, Inspection, Listing},
     id::{AttemptId, LogicalNodeId, ProviderName, SessionId},
-    observed::{Handle, ProbeAnswer},
+    observed::{ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
 
-use crate::seam::{Exit, SessionObservation};
+use crate::plugin::{Exit, SessionObservation};
 
 /// One observation on its way to the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub enum Report {
         /// The attempt.
         attempt: AttemptId,
         /// What it showed.
-        look: Look,
+        look: Inspection,
     },
     /// A workload was asked by one of its probes.
     Probed {
@@ -81,7 +81,7 @@ pub enum Report {
         /// The attempt.
         attempt: AttemptId,
         /// Which workload.
-        workload: Handle,
+        workload: ProviderMetadata,
         /// How.
         exit: Exit,
     },

@@ -11,23 +11,28 @@ use std::{
 
 use reconciler_core::{
     id::{Fence, ProviderName, Uuid},
-    observed::Handle,
+    observed::ProviderMetadata,
 };
 use tokio::sync::Notify;
 
-use super::{dedup::Ledger, ground::Ground, notice::Notice, permits::Permits, report::ReportSink};
-use crate::seam::Preflight;
+use super::{
+    dedup::Ledger,
+    notice::Notice,
+    report::ReportSink,
+    throttle::{permits::Permits, provider::ThrottledProvider},
+};
+use crate::plugin::Preflight;
 
 /// Reads the fence that is in force now; it neither waits nor fails.
 pub type FenceReader = Arc<dyn Fn() -> Fence + Send + Sync>;
 
 /// What the dispatcher's tasks have in common.
-pub(super) struct Shared {
+pub(crate) struct Shared {
     pub(super) run: Uuid,
     pub(super) fence: FenceReader,
     pub(super) report: ReportSink,
     pub(super) preflights: Vec<Arc<dyn Preflight>>,
-    pub(super) grounds: BTreeMap<ProviderName, Arc<Ground>>,
+    pub(super) grounds: BTreeMap<ProviderName, Arc<ThrottledProvider>>,
     pub(super) watched: Mutex<HashSet<Mark>>,
     pub(super) parallelism: usize,
     pub(super) permits: Arc<Permits>,
@@ -51,7 +56,7 @@ impl Shared {
 
 /// A workload of an attempt. Attempts have one at a time, so it is found by its attempt.
 #[derive(PartialEq, Eq)]
-pub(super) struct Mark(pub(super) Uuid, pub(super) Handle);
+pub(crate) struct Mark(pub(super) Uuid, pub(super) ProviderMetadata);
 
 impl Hash for Mark {
     fn hash<H: Hasher>(&self, state: &mut H) {

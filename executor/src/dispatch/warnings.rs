@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use reconciler_core::id::ProviderName;
 
-use super::run::Dispatcher;
-use crate::seam::{ImageAnswer, ImageAsk, Warning, Work};
+use super::dispatcher::Dispatcher;
+use crate::plugin::{BoxFuture, ImageRequest, ImageResponse, Warning};
 
 /// The shortest time between two refreshes, so that a burst of changes causes one request.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -14,9 +14,9 @@ impl Dispatcher {
     /// Like [`images`](Self::images), and also fetches the current warnings of the providers `names`.
     pub fn images_and_warnings(
         &self,
-        asks: Vec<ImageAsk>,
+        asks: Vec<ImageRequest>,
         names: Vec<ProviderName>,
-        then: impl FnOnce(Vec<ImageAnswer>, Vec<Warning>) + Send + 'static,
+        then: impl FnOnce(Vec<ImageResponse>, Vec<Warning>) + Send + 'static,
     ) {
         let shared = Arc::clone(&self.shared);
         self.images(asks, move |answers| {
@@ -38,8 +38,8 @@ impl Dispatcher {
     pub fn follow_warnings(
         &self,
         report: impl Fn(ProviderName, Vec<Warning>) + Clone + Send + 'static,
-    ) -> Vec<Work<'static, ()>> {
-        let mut followers: Vec<Work<'static, ()>> = Vec::new();
+    ) -> Vec<BoxFuture<'static, ()>> {
+        let mut followers: Vec<BoxFuture<'static, ()>> = Vec::new();
         for (name, ground) in &self.shared.grounds {
             let Some(stale) = ground.provider.warnings_stale() else { continue };
             let (name, provider) = (name.clone(), Arc::clone(&ground.provider));

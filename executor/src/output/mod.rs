@@ -2,11 +2,11 @@
 
 mod archive;
 mod reader;
-mod turn;
+mod rotate;
 mod writer;
 
 pub(crate) use archive::Archive;
 pub use reader::{More, OutputReader};
-pub use turn::older;
-pub(crate) use turn::{begins_within_a_line, rotate, turn_file};
+pub use rotate::older;
+pub(crate) use rotate::{begins_within_a_line, rotate, turn_file};
 pub(crate) use writer::{LOG_BYTES_DEFAULT, append, open_log};

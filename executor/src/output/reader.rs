@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use super::turn::{Turn, line_from, locked, older, open, part};
+use super::rotate::{Turn, line_from, locked, older, open, part};
 use crate::secret::{Lines, Secrets};
 
 /// How much of what was written before the first look is read, in bytes.
@@ -139,7 +139,8 @@ fn if_there(opened: io::Result<File>) -> io::Result<Option<File>> {
 mod tests {
     use std::io::Write as _;
 
-    use super::{super::turn::rotate, *};
+    use super::*;
+    use crate::output::rotate::rotate;
 
     fn begun() -> (tempfile::TempDir, PathBuf, impl Fn(&str), OutputReader) {
         let dir = tempfile::tempdir().unwrap();

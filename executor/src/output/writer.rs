@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use super::turn::{Turn, WARY, older, suffixed, turn_file};
+use super::rotate::{Turn, WARY, older, suffixed, turn_file};
 
 /// The size at which an output file is rotated, unless `log_max_bytes` is set.
 pub(crate) const LOG_BYTES_DEFAULT: u64 = 10 * 1024 * 1024;

@@ -1,15 +1,10 @@
 //! Secrets of nodes: read where they are referred to, handed to what needs them, and kept out of every text.
 
-mod forms;
-mod gate;
-mod lines;
-mod needles;
-mod scan;
+pub(crate) mod redact;
 mod source;
-mod stream;
 mod vault;
 
-pub use lines::Lines;
-pub(crate) use needles::Needles;
+pub use redact::lines::Lines;
+pub(crate) use redact::matcher::Needles;
 pub use source::Secret;
 pub use vault::{Missing, SecretEnv, Secrets};

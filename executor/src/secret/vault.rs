@@ -13,10 +13,9 @@ use reconciler_core::{
 };
 
 use super::{
-    lines::Lines,
-    needles::Needles,
-    source::{self, Secret},
-    stream::Cleaner,
+    redact::{lines::Lines, matcher::Needles, stream::Cleaner},
+    source,
+    source::Secret,
 };
 use crate::agent::Grants;
 

@@ -8,15 +8,16 @@ use std::{
 
 use executor::{
     dispatch::Report,
-    seam::{Provider, Rate},
+    plugin::{Provider, Rate},
 };
 use reconciler_core::{
     durable::Durable,
     effect::{
-        Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport, FailureClass, Look,
+        Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport, FailureClass,
+        Inspection,
     },
     id::{Fence, OperationId, StepId},
-    observed::{Handle, SessionStage},
+    observed::{ProviderMetadata, SessionStage},
     redact::Redacted,
     time::Millis,
 };
@@ -45,7 +46,7 @@ async fn an_expired_deadline_is_ambiguous_and_its_late_result_is_dropped() {
     let report = rig.effect().await;
     assert_eq!(begun.elapsed().as_secs(), 10);
     assert_eq!(failure(&report), (Certainty::Ambiguous, FailureClass::TimedOut));
-    assert_eq!(report.look, Some(Look::Absent));
+    assert_eq!(report.look, Some(Inspection::Absent));
     assert!(rig.is_silent().await);
     assert_eq!(fake.finished.load(Ordering::SeqCst), 1, "the work went on to its end");
 }
@@ -286,14 +287,14 @@ async fn destroying_the_absent_succeeds_with_a_look() {
     rig.dispatcher.dispatch(durable(1, &slot(0), destroy()));
     let report = rig.effect().await;
     assert_eq!(report.result, Ok(EffectOutcome::Released));
-    assert_eq!(report.look, Some(Look::Absent));
+    assert_eq!(report.look, Some(Inspection::Absent));
 }
 
 /// D7: doubt is followed by a look, certainty is not.
 #[tokio::test(start_paused = true)]
 async fn only_doubt_is_looked_after() {
     for (certainty, look) in
-        [(Certainty::Ambiguous, Some(Look::Absent)), (Certainty::Definite, None)]
+        [(Certainty::Ambiguous, Some(Inspection::Absent)), (Certainty::Definite, None)]
     {
         let fake = Fake::new(failing(certainty, FailureClass::Unavailable), None);
         let mut rig = Rig::over(&fake, 4);
@@ -312,7 +313,7 @@ async fn session_reports_carry_their_session() {
         panic!("a session's report comes first");
     };
     assert_eq!((session.get(), observation.stage), (1, SessionStage::SwactorStarting));
-    let started = EffectOutcome::Started { workload: Handle::default() };
+    let started = EffectOutcome::Started { workload: ProviderMetadata::default() };
     assert_eq!(rig.effect().await.result, Ok(started));
 }
 
@@ -341,7 +342,7 @@ async fn a_workload_is_watched_once() {
     let mut rig = Rig::over(&fake, 4);
     let watch = |rig: &Rig| {
         let (slot, attempt) = (slot(0), attempt(&slot(0)));
-        rig.dispatcher.watch(&slot, attempt, &name("fake"), &lease(), &Handle::default());
+        rig.dispatcher.watch(&slot, attempt, &name("fake"), &lease(), &ProviderMetadata::default());
     };
     watch(&rig);
     watch(&rig);
@@ -358,5 +359,5 @@ async fn an_inspection_is_answered() {
     let mut rig = Rig::over(&fake, 4);
     rig.dispatcher.inspect(slot(0), attempt(&slot(0)), &name("fake"), None);
     let Report::Looked { look, .. } = rig.next().await else { panic!("a look was asked for") };
-    assert_eq!(look, Look::Absent);
+    assert_eq!(look, Inspection::Absent);
 }

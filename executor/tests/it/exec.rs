@@ -8,13 +8,15 @@ use std::{
 };
 
 use executor::{
+    plugin::{ProviderFactory, StartRequest},
     provider::exec::ExecFactory,
-    seam::{ProviderFactory, StartRequest},
 };
 use reconciler_core::{
-    effect::{Certainty, ExitStatus, FailureClass, Listing, Look, NodeRequest, WorkloadState},
+    effect::{
+        Certainty, ExitStatus, FailureClass, Inspection, Listing, NodeRequest, WorkloadState,
+    },
     id::{Fence, SessionId},
-    observed::{Endpoint, Handle},
+    observed::{Endpoint, ProviderMetadata},
 };
 use serde_json::{Value, json};
 
@@ -117,7 +119,8 @@ async fn a_look_tells_how_a_workload_ended() {
         (r#"{"state": "exited", "signal": 9}"#, ExitStatus::Signal(9)),
         (r#"{"state": "exited"}"#, ExitStatus::Unknown),
     ] {
-        let Look::Present { workload, .. } = Rig::script(&present(workload)).look().await else {
+        let Inspection::Present { workload, .. } = Rig::script(&present(workload)).look().await
+        else {
             panic!("it is present");
         };
         let WorkloadState::Exited { status: found, tail } = workload else { panic!("it ended") };
@@ -125,8 +128,8 @@ async fn a_look_tells_how_a_workload_ended() {
         assert!(!tail.as_str().contains("hush"));
     }
     let running = Rig::script(&present(r#"{"state": "running", "handle": {}}"#)).look().await;
-    let Look::Present { workload, .. } = running else { panic!("it is present") };
-    assert_eq!(workload, WorkloadState::Running { workload: Handle::default() });
+    let Inspection::Present { workload, .. } = running else { panic!("it is present") };
+    assert_eq!(workload, WorkloadState::Running { workload: ProviderMetadata::default() });
 }
 
 /// D11, P5: a lower fence is refused before the program runs, also by another controller's provider.

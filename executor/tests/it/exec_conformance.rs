@@ -3,9 +3,9 @@
 use std::{path::Path, process::Command, time::Duration};
 
 use executor::{
-    conformance::{BatteryOptions, run},
+    conformance::{SuiteOptions, run},
+    plugin::{ProviderEnv, ProviderFactory, ProviderOptions},
     provider::exec::ExecFactory,
-    seam::{ProviderFactory, ProviderOptions, ProviderPlace},
     secret::Secrets,
 };
 use reconciler_core::id::Uuid;
@@ -24,15 +24,14 @@ async fn the_example_program_passes_the_battery() {
         ("program".to_owned(), json!(["python3", example])),
         ("hooks".to_owned(), json!(true)),
     ]);
-    let place = ProviderPlace {
+    let place = ProviderEnv {
         state_dir: directory.path().join("state"),
         base_dir: directory.path().to_owned(),
         secrets: Secrets::new(directory.path().to_owned()),
     };
     let provider = ExecFactory.build(&options, &place).unwrap();
     let name = "mine".parse().unwrap();
-    let mut battery =
-        BatteryOptions::new(name, "trial".parse().unwrap(), Uuid::from_bytes([9; 16]));
+    let mut battery = SuiteOptions::new(name, "trial".parse().unwrap(), Uuid::from_bytes([9; 16]));
     battery.bound = Duration::from_secs(20);
     let report = run(provider, battery).await;
     assert!(report.passed(), "{report}");

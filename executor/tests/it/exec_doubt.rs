@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::effect::{Certainty, FailureClass, Listing, Look, WorkloadState};
+use reconciler_core::effect::{Certainty, FailureClass, Inspection, Listing, WorkloadState};
 use serde_json::json;
 
 use crate::{
@@ -70,7 +70,7 @@ async fn a_doubtful_observation_shows_nothing() {
         let listing = rig.provider.list_owned(RUN).await;
         assert!(matches!(listing, Listing::Unknown(_)), "for {answer}: {listing:?}");
         let look = rig.look().await;
-        assert!(matches!(look, Look::Unknown { .. }), "for {answer}: {look:?}");
+        assert!(matches!(look, Inspection::Unknown { .. }), "for {answer}: {look:?}");
     }
 }
 
@@ -83,7 +83,7 @@ async fn a_failing_exit_takes_the_answer_back() {
     assert_eq!((certainty, class), (Certainty::Ambiguous, FailureClass::Crashed));
     assert!(message.contains("oh no") && !message.contains("hush"), "{message}");
     assert!(matches!(rig.provider.list_owned(RUN).await, Listing::Unknown(_)));
-    assert!(matches!(rig.look().await, Look::Unknown { .. }));
+    assert!(matches!(rig.look().await, Inspection::Unknown { .. }));
     let killed = Rig::script(&format!("{}kill -9 $$", saying(LEASED)));
     assert_eq!(killed.create_failure().await.0, Certainty::Ambiguous);
 }
@@ -103,7 +103,7 @@ async fn a_hanging_call_is_killed_with_all_that_it_started() {
         assert!(Instant::now() < until, "the child of a killed call still runs");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    assert!(matches!(rig.look().await, Look::Unknown { .. }));
+    assert!(matches!(rig.look().await, Inspection::Unknown { .. }));
 }
 
 /// An answer without end is cut off long before the timeout.
@@ -146,14 +146,14 @@ async fn a_success_that_made_nothing_is_absent_only_after_the_visibility_time() 
     let script = "case $(cat) in *create-lease*) echo '{\"ok\":{\"lease\":{\"id\":\"vm-1\"}}}';;
         *destroy-lease*) echo '{\"ok\":{}}';; *) echo '{\"ok\":{\"present\":false}}';; esac";
     let young = Rig::with(script, &[("visibility_ms", json!(60_000))]);
-    assert_eq!(young.look().await, Look::Absent, "nothing was asked for yet");
+    assert_eq!(young.look().await, Inspection::Absent, "nothing was asked for yet");
     young.create().await.unwrap();
-    assert!(matches!(young.look().await, Look::Unknown { .. }));
+    assert!(matches!(young.look().await, Inspection::Unknown { .. }));
     young.provider.destroy_lease(&context(FENCE), &lease()).await.unwrap();
-    assert_eq!(young.look().await, Look::Absent, "it was given back");
+    assert_eq!(young.look().await, Inspection::Absent, "it was given back");
     let exact = Rig::script(script);
     exact.create().await.unwrap();
-    assert_eq!(exact.look().await, Look::Absent);
+    assert_eq!(exact.look().await, Inspection::Absent);
 }
 
 /// C2: a failure that made it anyway is doubt, and the look finds what was made.
@@ -164,7 +164,9 @@ async fn a_failure_that_made_it_anyway_is_found_by_the_look() {
         \"workload\":{\"state\":\"absent\"}}}'";
     let rig = Rig::with(script, &[("visibility_ms", json!(60_000))]);
     assert_eq!(rig.create_failure().await.0, Certainty::Ambiguous);
-    let Look::Present { lease, workload, .. } = rig.look().await else { panic!("it was made") };
+    let Inspection::Present { lease, workload, .. } = rig.look().await else {
+        panic!("it was made")
+    };
     assert_eq!((lease.id.as_str(), lease.fence), ("vm-1", FENCE));
     assert_eq!(workload, WorkloadState::Absent);
 }

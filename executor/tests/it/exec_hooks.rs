@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use executor::{
+    plugin::{EffectContext, ProviderFactory},
     provider::exec::ExecFactory,
-    seam::{EffectContext, ProviderFactory},
 };
 use reconciler_core::{
     desired::{Hook, HookPoint},
     effect::{
         ActionKind, Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, HookSight,
-        HookState, Look, idempotency_key,
+        HookState, Inspection, idempotency_key,
     },
     id::SessionId,
     observed::Endpoint,
@@ -46,8 +46,8 @@ async fn hook(rig: &Rig) -> Result<(), EffectFailure> {
 
 async fn sight(answer: &str) -> Option<HookSight> {
     match Rig::script(&saying(answer)).look().await {
-        Look::Present { hook, .. } => Some(hook),
-        Look::Absent | Look::Unknown { .. } => None,
+        Inspection::Present { hook, .. } => Some(hook),
+        Inspection::Absent | Inspection::Unknown { .. } => None,
     }
 }
 

@@ -1,8 +1,8 @@
 //! What an exec provider accepts as options: every problem at once, each with its key.
 
 use executor::{
+    plugin::{BuildError, Fencing, ProviderEnv, ProviderFactory, ProviderOptions, Rate},
     provider::exec::ExecFactory,
-    seam::{BuildError, Fencing, ProviderFactory, ProviderOptions, ProviderPlace, Rate},
     secret::Secrets,
 };
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ fn a_missing_program_is_a_problem_and_no_provider() {
     assert_eq!(problems.len(), 1);
     assert_eq!(problems[0].key, "");
     let directory = tempfile::TempDir::new().unwrap();
-    let place = ProviderPlace {
+    let place = ProviderEnv {
         state_dir: directory.path().join("state"),
         base_dir: directory.path().to_owned(),
         secrets: Secrets::new(directory.path().to_owned()),

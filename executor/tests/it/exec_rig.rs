@@ -7,12 +7,12 @@ use std::{
 };
 
 use executor::{
+    plugin::{EffectContext, Leased, Provider, ProviderEnv, ProviderFactory, ProviderOptions},
     provider::exec::ExecFactory,
-    seam::{EffectContext, Leased, Provider, ProviderFactory, ProviderOptions, ProviderPlace},
     secret::Secrets,
 };
 use reconciler_core::{
-    effect::{Certainty, CommandKind, EffectFailure, FailureClass, Look, idempotency_key},
+    effect::{Certainty, CommandKind, EffectFailure, FailureClass, Inspection, idempotency_key},
     id::{Fence, OperationId, StepId},
 };
 use serde_json::{Value, json};
@@ -25,7 +25,7 @@ pub(crate) const LEASED: &str = r#"{"ok": {"lease": {"id": "vm-1", "handle": {"z
 /// A provider over a small script, in a directory of its own.
 pub(crate) struct Rig {
     pub(crate) provider: Arc<dyn Provider>,
-    pub(crate) place: ProviderPlace,
+    pub(crate) place: ProviderEnv,
     pub(crate) options: ProviderOptions,
     pub(crate) directory: TempDir,
 }
@@ -43,7 +43,7 @@ impl Rig {
             ("visibility_ms".to_owned(), json!(0)),
         ]);
         options.extend(more.iter().map(|(key, value)| ((*key).to_owned(), value.clone())));
-        let place = ProviderPlace {
+        let place = ProviderEnv {
             state_dir: directory.path().join("state"),
             base_dir: directory.path().to_owned(),
             secrets: Secrets::new(directory.path().to_owned()),
@@ -61,7 +61,7 @@ impl Rig {
         (failure.certainty, failure.class, failure.message.as_str().to_owned())
     }
 
-    pub(crate) async fn look(&self) -> Look {
+    pub(crate) async fn look(&self) -> Inspection {
         self.provider.inspect(RUN, &slot(0), attempt(&slot(0)), None).await
     }
 

@@ -3,13 +3,13 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc, time::Duration};
 
 use executor::{
+    plugin::{ProviderFactory, ProviderOptions, StartRequest},
     provider::exec::ExecFactory,
-    seam::{ProviderFactory, ProviderOptions, StartRequest},
 };
 use reconciler_core::{
     effect::{Certainty, FailureClass, NodeRequest},
     id::SessionId,
-    observed::{Endpoint, Handle},
+    observed::{Endpoint, ProviderMetadata},
 };
 use serde_json::{Value, json};
 
@@ -40,7 +40,7 @@ fn secretive() -> NodeRequest {
     request
 }
 
-async fn start(rig: &Rig) -> Result<Handle, reconciler_core::effect::EffectFailure> {
+async fn start(rig: &Rig) -> Result<ProviderMetadata, reconciler_core::effect::EffectFailure> {
     let lease = rig.provider.create_lease(&context(FENCE), &secretive()).await.unwrap().lease;
     let said: Value = serde_json::from_str(&rig.file("said").unwrap()).unwrap();
     assert!(said.get("secrets").is_none(), "to make a lease none is needed");

@@ -12,9 +12,9 @@ use std::{
 
 use executor::{
     dispatch::{Dispatcher, Report, Settings},
-    seam::{
-        Capabilities, EffectContext, Exit, Fencing, Leased, Provider, Rate, SessionObservation,
-        SessionSink, StartRequest, Work,
+    plugin::{
+        BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, Provider, Rate,
+        SessionObservation, SessionSink, StartRequest,
     },
     secret::Secrets,
 };
@@ -22,14 +22,14 @@ use reconciler_core::{
     desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec},
     durable::Durable,
     effect::{
-        EffectFailure, EffectReport, ExitStatus, Intent, Listing, Look, NodeManagerCommand,
+        EffectFailure, EffectReport, ExitStatus, Inspection, Intent, Listing, NodeManagerCommand,
         NodeRequest, idempotency_key,
     },
     id::{
         AttemptId, AttemptOrdinal, Fence, Generation, LogicalNodeId, OperationId, ProviderName,
         RevisionDigest, SessionId, StepId, Uuid,
     },
-    observed::{Endpoint, Handle, LeaseFacts, LeaseId, SessionStage},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata, SessionStage},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -125,7 +125,7 @@ impl Provider for Fake {
         &'a self,
         ctx: &'a EffectContext,
         _request: &'a NodeRequest,
-    ) -> Work<'a, Result<Leased, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         Box::pin(async move {
             self.act(&ctx.slot).await?;
             Ok(Leased { lease: lease(), endpoint: None })
@@ -136,11 +136,11 @@ impl Provider for Fake {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<Option<Endpoint>, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         Box::pin(async move { self.act(&ctx.slot).await.map(|()| None) })
     }
 
-    fn list_owned(&self, _run: Uuid) -> Work<'_, Listing> {
+    fn list_owned(&self, _run: Uuid) -> BoxFuture<'_, Listing> {
         Box::pin(async move {
             self.listings.fetch_add(1, Ordering::SeqCst);
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -154,15 +154,15 @@ impl Provider for Fake {
         _slot: &'a LogicalNodeId,
         _attempt: AttemptId,
         _lease: Option<&'a LeaseFacts>,
-    ) -> Work<'a, Look> {
-        Box::pin(async { Look::Absent })
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(async { Inspection::Absent })
     }
 
     fn destroy_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(self.act(&ctx.slot))
     }
 
@@ -171,11 +171,11 @@ impl Provider for Fake {
         ctx: &'a EffectContext,
         _start: &'a StartRequest,
         sink: SessionSink,
-    ) -> Work<'a, Result<Handle, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         Box::pin(async move {
             let stage = SessionStage::SwactorStarting;
             sink(SessionObservation { seq: 1, stage, line: None });
-            self.act(&ctx.slot).await.map(|()| Handle::default())
+            self.act(&ctx.slot).await.map(|()| ProviderMetadata::default())
         })
     }
 
@@ -183,9 +183,9 @@ impl Provider for Fake {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
+        _workload: &'a ProviderMetadata,
         _grace: Duration,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(self.act(&ctx.slot))
     }
 
@@ -193,12 +193,16 @@ impl Provider for Fake {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+        _workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(self.act(&ctx.slot))
     }
 
-    fn watch(&self, _lease: &LeaseFacts, _workload: &Handle) -> Option<Work<'static, Exit>> {
+    fn watch(
+        &self,
+        _lease: &LeaseFacts,
+        _workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
         Some(Box::pin(async {
             tokio::time::sleep(Duration::from_secs(1)).await;
             Exit { status: ExitStatus::Code(0), tail: Redacted::default() }
@@ -294,7 +298,7 @@ pub(crate) fn attempt(slot: &LogicalNodeId) -> AttemptId {
 }
 
 pub(crate) fn lease() -> LeaseFacts {
-    LeaseFacts { id: LeaseId::new("lease-1"), fence: FENCE, handle: Handle::default() }
+    LeaseFacts { id: LeaseId::new("lease-1"), fence: FENCE, handle: ProviderMetadata::default() }
 }
 
 pub(crate) fn request(slot: &LogicalNodeId) -> NodeRequest {

@@ -8,12 +8,12 @@ use std::{
 
 use executor::{
     dispatch::{Probing, Report},
-    seam::{Leased, ProbeAsk, Provider as _},
+    plugin::{Leased, ProbeCall, Provider as _},
 };
 use reconciler_core::{
     desired::{BootSpec, Probe, ProbeCheck, ProbeKind},
     id::{LogicalNodeId, SessionId},
-    observed::{Endpoint, Handle, ProbeAnswer},
+    observed::{Endpoint, ProbeAnswer, ProviderMetadata},
     time::Millis,
 };
 use tokio::{
@@ -63,7 +63,7 @@ async fn hanging_probes_of_one_group_do_not_delay_another_group() {
             lease: fake::lease(),
             endpoint: Endpoint { host: "127.0.0.1".into(), ports: Arc::clone(&ports) },
             session: SessionId::new(1),
-            workload: Handle::default(),
+            workload: ProviderMetadata::default(),
             kind: ProbeKind::Readiness,
             probe: Arc::new(Probe { timeout: Millis::from_secs(20), ..Probe::new(check) }),
         });
@@ -84,7 +84,7 @@ async fn asked(port: u16, check: ProbeCheck) -> ProbeAnswer {
         lease: fake::lease(),
         endpoint: Endpoint { host: "127.0.0.1".into(), ports: Arc::new(ports) },
         session: SessionId::new(1),
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
         kind: ProbeKind::Readiness,
         probe: Arc::new(probe),
     });
@@ -161,8 +161,14 @@ async fn a_command_that_nobody_can_run_is_no_failure() {
 }
 
 /// What is asked of a node by a command that has so many milliseconds.
-fn question(node: &Node, leased: &Leased, workload: &Handle, words: &[&str], ms: u64) -> ProbeAsk {
-    ProbeAsk {
+fn question(
+    node: &Node,
+    leased: &Leased,
+    workload: &ProviderMetadata,
+    words: &[&str],
+    ms: u64,
+) -> ProbeCall {
+    ProbeCall {
         request: node.request.clone(),
         lease: leased.lease.clone(),
         workload: workload.clone(),

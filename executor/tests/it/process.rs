@@ -3,14 +3,14 @@
 use std::{fs, sync::Arc, time::Duration};
 
 use executor::{
-    conformance::{BatteryOptions, run},
+    conformance::{SuiteOptions, run},
+    plugin::{Provider, ProviderFactory},
     provider::process::{ProcessFactory, ProcessProvider},
-    seam::{Provider, ProviderFactory},
 };
 use reconciler_core::{
-    effect::{Certainty, ExitStatus, FailureClass, Listing, Look, MadeOf},
+    effect::{Certainty, ExitStatus, FailureClass, Inspection, LeaseRevision, Listing},
     id::Fence,
-    observed::Handle,
+    observed::ProviderMetadata,
 };
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -25,7 +25,7 @@ fn sigkill(pid: i32) {
 async fn the_battery_passes_for_processes() {
     let ward = Ward::new();
     let (provider, group) = ("process".parse().unwrap(), "trial".parse().unwrap());
-    let mut options = BatteryOptions::new(provider, group, ward.run);
+    let mut options = SuiteOptions::new(provider, group, ward.run);
     options.bound = BOUND;
     let report = run(Arc::clone(&ward.provider) as Arc<dyn Provider>, options).await;
     assert!(report.passed(), "{report}");
@@ -109,7 +109,7 @@ async fn a_foreign_lease_is_never_touched() {
             (Certainty::Definite, FailureClass::Invalid)
         );
     }
-    assert!(matches!(ward.look(&other, None).await, Look::Unknown { .. }));
+    assert!(matches!(ward.look(&other, None).await, Inspection::Unknown { .. }));
     assert_eq!(ward.provider.list_owned(ward.run).await, Listing::Complete(Vec::new()));
     assert_eq!(fs::read(ward.dir(&node).join("owner.json")).unwrap(), owner);
     assert!(is_alive(pid_of(&workload)));
@@ -130,7 +130,7 @@ async fn a_garbled_owner_file_makes_the_listing_partial() {
     };
     assert_eq!(listed.iter().map(|lease| lease.attempt).collect::<Vec<_>>(), [good.attempt.uuid]);
     assert!(why.as_str().contains("web-1.1"), "{why}");
-    assert!(matches!(ward.look(&bad, None).await, Look::Unknown { .. }));
+    assert!(matches!(ward.look(&bad, None).await, Inspection::Unknown { .. }));
 }
 
 /// D11, C16: the fence is shared by drivers that know nothing of each other.
@@ -313,9 +313,9 @@ async fn ending_what_is_absent_succeeds_and_writes_nothing() {
     let node = ward.node(0, stays());
     let other = Ward::new();
     let leased = other.create(&node).await.unwrap();
-    ward.cancel(&node, &leased, &Handle::default(), BOUND).await.unwrap();
+    ward.cancel(&node, &leased, &ProviderMetadata::default(), BOUND).await.unwrap();
     ward.destroy(&node, &leased).await.unwrap();
-    assert_eq!(ward.look(&node, Some(&leased)).await, Look::Absent);
+    assert_eq!(ward.look(&node, Some(&leased)).await, Inspection::Absent);
     assert_eq!(ward.provider.list_owned(ward.run).await, Listing::Complete(Vec::new()));
     assert!(!ward.place.state_dir.exists());
 }
@@ -339,6 +339,6 @@ async fn a_lease_is_of_the_revision_that_it_was_made_of() {
     let failure = ward.create(&other).await.unwrap_err();
     assert_eq!((failure.certainty, failure.class), (Certainty::Definite, FailureClass::Invalid));
     let Listing::Complete(owned) = ward.provider.list_owned(ward.run).await else { panic!() };
-    assert_eq!(owned[0].revision, Some(MadeOf::new(node.request.revision)));
+    assert_eq!(owned[0].revision, Some(LeaseRevision::new(node.request.revision)));
     ward.destroy(&node, &leased).await.unwrap();
 }

@@ -7,12 +7,11 @@ use std::{
     time::Duration,
 };
 
-use executor::seam::Provider;
+use executor::plugin::Provider;
 use reconciler_core::{
-    effect::{Certainty, ExitStatus, FailureClass, Listing, Look, WorkloadState},
-    observed::Handle,
+    effect::{Certainty, ExitStatus, FailureClass, Inspection, Listing, WorkloadState},
+    observed::ProviderMetadata,
 };
-
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::ward::{BOUND, Node, Ward, is_alive, pid_of, start_of, stays, tamper, until, verifying};
@@ -232,9 +231,9 @@ async fn a_removed_directory_does_not_hide_a_running_node() {
     let (leased, workload) = ward.up(&node).await;
     fs::remove_dir_all(ward.dir(&node)).unwrap();
     ward.restart();
-    assert!(matches!(ward.look(&node, Some(&leased)).await, Look::Unknown { .. }));
+    assert!(matches!(ward.look(&node, Some(&leased)).await, Inspection::Unknown { .. }));
     ward.destroy(&node, &leased).await.unwrap();
-    assert_eq!(ward.look(&node, Some(&leased)).await, Look::Absent);
+    assert_eq!(ward.look(&node, Some(&leased)).await, Inspection::Absent);
     assert!(!is_alive(pid_of(&workload)));
 }
 
@@ -271,7 +270,7 @@ async fn rests_of_broken_off_effects_are_cleared() {
     fs::create_dir_all(half.join("work")).unwrap();
     ward.provider.list_owned(ward.run).await;
     until("so does each of its listings", || !half.exists()).await;
-    ward.cancel(&node, &leased, &Handle::default(), Duration::ZERO).await.unwrap();
+    ward.cancel(&node, &leased, &ProviderMetadata::default(), Duration::ZERO).await.unwrap();
 }
 
 /// C17, P6: a lease whose owner file is garbled can be neither ended nor given back, and says so with the file.

@@ -3,14 +3,14 @@
 use std::{fs, time::Duration};
 
 use executor::{
+    plugin::{EffectContext, Leased, Provider},
     provider::process::ProcessProvider,
-    seam::{EffectContext, Leased, Provider},
 };
 use reconciler_core::{
     desired::{BootSpec, Hook, HookPoint},
     effect::{
         ActionKind, Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, HookSight,
-        HookState, Look, WorkloadState, idempotency_key,
+        HookState, Inspection, WorkloadState, idempotency_key,
     },
     id::SessionId,
     time::Millis,
@@ -49,8 +49,10 @@ async fn hook(
 
 async fn sight(ward: &Ward, node: &Node) -> HookSight {
     match ward.look(node, None).await {
-        Look::Present { hook, .. } => hook,
-        look @ (Look::Absent | Look::Unknown { .. }) => panic!("the lease is gone: {look:?}"),
+        Inspection::Present { hook, .. } => hook,
+        look @ (Inspection::Absent | Inspection::Unknown { .. }) => {
+            panic!("the lease is gone: {look:?}")
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
 use reconciler_core::{
     desired::BootSpec,
     effect::{Certainty, ExitStatus, FailureClass, WorkloadState},
-    observed::{Handle, SessionStage},
+    observed::{ProviderMetadata, SessionStage},
 };
 
 use crate::ward::{BOUND, Ward, argv, is_alive, pid_of, script, stays, until, verifying};
@@ -92,7 +92,7 @@ async fn a_cancel_breaks_a_verifying_session_off() {
     let cancel = async {
         ward.wrote(&node, "up").await;
         assert_eq!(ward.workload(&node).await, WorkloadState::Unknown);
-        ward.cancel(&node, &leased, &Handle::default(), BOUND).await
+        ward.cancel(&node, &leased, &ProviderMetadata::default(), BOUND).await
     };
     let (started, cancelled) = tokio::join!(start, cancel);
     cancelled.unwrap();
@@ -152,7 +152,7 @@ async fn completing_needs_a_running_workload() {
     let kind = reconciler_core::effect::CommandKind::BootstrapConvergenceObserved;
     let ctx = ward.context(&node, kind, "");
     let complete = || {
-        executor::seam::Provider::complete_bootstrap(
+        executor::plugin::Provider::complete_bootstrap(
             &*ward.provider,
             &ctx,
             &leased.lease,

@@ -12,21 +12,21 @@ use std::{
 };
 
 use executor::{
+    plugin::{EffectContext, Leased, Provider, ProviderEnv, SessionObservation, StartRequest},
     provider::process::ProcessProvider,
-    seam::{EffectContext, Leased, Provider, ProviderPlace, SessionObservation, StartRequest},
     secret::Secrets,
 };
 use reconciler_core::{
     desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec, VerifyCommand},
     effect::{
-        ActionKind, CommandKind, EffectFailure, ExitStatus, Look, NodeRequest, WorkloadState,
+        ActionKind, CommandKind, EffectFailure, ExitStatus, Inspection, NodeRequest, WorkloadState,
         idempotency_key,
     },
     id::{
         AttemptId, AttemptOrdinal, Fence, Generation, LogicalNodeId, OperationId, RevisionDigest,
         SessionId, StepId, Uuid,
     },
-    observed::{Handle, SessionStage},
+    observed::{ProviderMetadata, SessionStage},
     time::Millis,
 };
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -37,12 +37,12 @@ pub(crate) const BOUND: Duration = Duration::from_secs(20);
 
 /// A place, a provider in it, and a node to try things on.
 pub(crate) struct Ward {
-    pub(crate) place: ProviderPlace,
+    pub(crate) place: ProviderEnv,
     pub(crate) provider: Arc<ProcessProvider>,
     pub(crate) run: Uuid,
     pub(crate) fence: Fence,
     heard: Arc<Mutex<Vec<SessionObservation>>>,
-    started: Mutex<Vec<Handle>>,
+    started: Mutex<Vec<ProviderMetadata>>,
     _dir: TempDir,
 }
 
@@ -82,7 +82,7 @@ impl Ward {
 
     pub(crate) fn with_log_cap(cap: u64) -> Self {
         let dir = TempDir::new().unwrap();
-        let place = ProviderPlace {
+        let place = ProviderEnv {
             state_dir: dir.path().join("state").join("process"),
             base_dir: dir.path().to_owned(),
             secrets: Secrets::new(dir.path().to_owned()),
@@ -160,7 +160,7 @@ impl Ward {
         node: &Node,
         leased: &Leased,
         session: u64,
-    ) -> Result<Handle, EffectFailure> {
+    ) -> Result<ProviderMetadata, EffectFailure> {
         let ctx = self.context(node, CommandKind::StartBootstrap, &session.to_string());
         let start = StartRequest {
             request: node.request.clone(),
@@ -178,7 +178,7 @@ impl Ward {
     }
 
     /// A lease with its workload running.
-    pub(crate) async fn up(&self, node: &Node) -> (Leased, Handle) {
+    pub(crate) async fn up(&self, node: &Node) -> (Leased, ProviderMetadata) {
         let leased = self.create(node).await.unwrap();
         let workload = self.start(node, &leased, 1).await.unwrap();
         (leased, workload)
@@ -188,7 +188,7 @@ impl Ward {
         &self,
         node: &Node,
         leased: &Leased,
-        workload: &Handle,
+        workload: &ProviderMetadata,
         grace: Duration,
     ) -> Result<(), EffectFailure> {
         let ctx = self.context(node, CommandKind::CancelBootstrap, "");
@@ -200,7 +200,7 @@ impl Ward {
         &self,
         node: &Node,
         leased: &Leased,
-        workload: &Handle,
+        workload: &ProviderMetadata,
     ) -> Result<(), EffectFailure> {
         let ctx = self.context(node, CommandKind::BootstrapConvergenceObserved, "");
         self.provider.complete_bootstrap(&ctx, &leased.lease, workload).await
@@ -211,15 +211,17 @@ impl Ward {
         self.provider.destroy_lease(&ctx, &leased.lease).await
     }
 
-    pub(crate) async fn look(&self, node: &Node, leased: Option<&Leased>) -> Look {
+    pub(crate) async fn look(&self, node: &Node, leased: Option<&Leased>) -> Inspection {
         let lease = leased.map(|leased| &leased.lease);
         self.provider.inspect(self.run, &node.slot, node.attempt, lease).await
     }
 
     pub(crate) async fn workload(&self, node: &Node) -> WorkloadState {
         match self.look(node, None).await {
-            Look::Present { workload, .. } => workload,
-            look @ (Look::Absent | Look::Unknown { .. }) => panic!("the lease is gone: {look:?}"),
+            Inspection::Present { workload, .. } => workload,
+            look @ (Inspection::Absent | Inspection::Unknown { .. }) => {
+                panic!("the lease is gone: {look:?}")
+            }
         }
     }
 
@@ -297,7 +299,7 @@ pub(crate) fn start_of(pid: i32) -> Option<u64> {
     if fields.next()? == "Z" { None } else { fields.nth(18)?.parse().ok() }
 }
 
-pub(crate) fn pid_of(workload: &Handle) -> i32 {
+pub(crate) fn pid_of(workload: &ProviderMetadata) -> i32 {
     workload.get("pid").unwrap().parse().unwrap()
 }
 

@@ -8,10 +8,12 @@ use reconciler_core::{
 };
 use stats_alloc::Region;
 
-use crate::COUNTING;
-use crate::fleet::{self, NOW};
-use crate::floor;
-use crate::report::{Report, median, middle, size, timed};
+use crate::{
+    COUNTING,
+    fleet::{self, NOW},
+    floor,
+    report::{Report, median, middle, size, timed},
+};
 
 /// Changes that do not count: the allocator tidies up after the fleet was made.
 const WARM: usize = 100;

@@ -3,9 +3,7 @@
 //! `pass count WORKLOAD N` makes ready and then runs one workload once, inside `counted`; what happens outside is
 //! not to be counted. Which are run, and what they may take, stands in `xtask/src/counts.rs`.
 
-use std::collections::BTreeMap;
-use std::hint::black_box;
-use std::io;
+use std::{collections::BTreeMap, hint::black_box, io};
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
@@ -14,8 +12,10 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::fleet::{self, NOW};
-use crate::{life, planned};
+use crate::{
+    fleet::{self, NOW},
+    life, planned,
+};
 
 /// Runs what is to be counted; the counting tool knows it by this name.
 #[inline(never)]

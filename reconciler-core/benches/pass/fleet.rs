@@ -9,8 +9,8 @@ use reconciler_core::{
     id::{AttemptOrdinal, Fence, Generation, LogicalNodeId, SessionId, Uuid},
     limits,
     observed::{
-        Backoff, ClusterState, Endpoint, FailureFacts, Handle, LeaseFacts, LeaseId, MemberFacts,
-        NodeRecord, NodeStage, Remains,
+        Backoff, ClusterState, Endpoint, FailureFacts, LeaseFacts, LeaseId, MemberFacts,
+        NodeRecord, NodeStage, ProviderMetadata, Remains,
     },
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -107,7 +107,7 @@ pub(crate) fn waiting(n: u32, record: &mut NodeRecord) {
 
 fn lease(n: u32) -> LeaseFacts {
     let id = LeaseId::new(&format!("lease-{n:08}"));
-    LeaseFacts { id, fence: Fence::new(1), handle: Handle::default() }
+    LeaseFacts { id, fence: Fence::new(1), handle: ProviderMetadata::default() }
 }
 
 fn dormant(n: u32) -> NodeStage {
@@ -115,7 +115,7 @@ fn dormant(n: u32) -> NodeStage {
         session: SessionId::new(1),
         joined_at: THEN,
         ready_at: THEN,
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
     };
     NodeStage::Dormant { lease: lease(n), endpoint: Endpoint::default(), member, completed: None }
 }
@@ -123,7 +123,7 @@ fn dormant(n: u32) -> NodeStage {
 /// The workload of a slot ended.
 pub(crate) fn exited(state: &ClusterState, slot: LogicalNodeId) -> Fact {
     let attempt = state.record(&slot).expect("a record").attempt;
-    let (workload, status) = (Handle::default(), ExitStatus::Code(1));
+    let (workload, status) = (ProviderMetadata::default(), ExitStatus::Code(1));
     Fact::Exited { slot, attempt, workload, status, tail: Redacted::default() }
 }
 

@@ -1,7 +1,6 @@
 //! The floors: what an ordered map costs that does the least that a reconciler must.
 
-use std::collections::BTreeMap;
-use std::hint::black_box;
+use std::{collections::BTreeMap, hint::black_box};
 
 use crate::report::{median, timed};
 

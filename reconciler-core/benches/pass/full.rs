@@ -5,10 +5,12 @@ use std::hint::black_box;
 use reconciler_core::{desired::ClusterShape, observed::ClusterState, reconcile::reconcile};
 use stats_alloc::Region;
 
-use crate::COUNTING;
-use crate::fleet::{self, NOW};
-use crate::floor;
-use crate::report::{Report, median, size, timed};
+use crate::{
+    COUNTING,
+    fleet::{self, NOW},
+    floor,
+    report::{Report, median, size, timed},
+};
 
 /// How often a pass is measured; it skips whole blocks, so that even of a large fleet many are soon done.
 const PASSES: usize = 21;

@@ -5,14 +5,16 @@ use reconciler_core::{
     effect::{Action, EffectOutcome, EffectReport, NodeManagerCommand},
     fold::{Fact, Verdict},
     id::{Fence, LogicalNodeId, OperationId, StepId},
-    observed::{ClusterState, Endpoint, Handle, LeaseFacts, LeaseId, Pending},
+    observed::{ClusterState, Endpoint, LeaseFacts, LeaseId, Pending, ProviderMetadata},
     reconcile::reconcile_some,
     time::Timestamp,
 };
 
-use crate::fleet::NOW;
-use crate::floor;
-use crate::report::{Report, median, timed};
+use crate::{
+    fleet::NOW,
+    floor,
+    report::{Report, median, timed},
+};
 
 /// How many passes a life may take before something is wrong: a stage each, and a few for time to go on.
 const PASSES_MAX: u32 = 32;
@@ -95,14 +97,15 @@ impl World {
         match command {
             NodeManagerCommand::CreateLease(_) => {
                 let id = self.leases.next().expect("a lease for each node");
-                let lease = LeaseFacts { id, fence: Fence::new(1), handle: Handle::default() };
+                let lease =
+                    LeaseFacts { id, fence: Fence::new(1), handle: ProviderMetadata::default() };
                 EffectOutcome::Leased { lease, endpoint: None }
             }
             NodeManagerCommand::LookupEndpoint(_) => {
                 EffectOutcome::Endpoint(Some(self.endpoint.clone()))
             }
             NodeManagerCommand::StartBootstrap { .. } => {
-                EffectOutcome::Started { workload: Handle::default() }
+                EffectOutcome::Started { workload: ProviderMetadata::default() }
             }
             NodeManagerCommand::BootstrapConvergenceObserved { .. } => EffectOutcome::Closed,
             NodeManagerCommand::CancelBootstrap { .. } => EffectOutcome::Cancelled,

@@ -12,12 +12,10 @@ mod life;
 mod planned;
 mod report;
 
-use std::alloc::System;
-use std::io;
-
-use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
+use std::{alloc::System, io};
 
 use report::Report;
+use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 
 #[global_allocator]
 static COUNTING: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;

@@ -11,9 +11,11 @@ use reconciler_core::{
 };
 use stats_alloc::Region;
 
-use crate::COUNTING;
-use crate::fleet::{self, NOW};
-use crate::report::{Report, median, size, timed};
+use crate::{
+    COUNTING,
+    fleet::{self, NOW},
+    report::{Report, median, size, timed},
+};
 
 /// The plan from what is observed to a shape.
 pub(crate) fn plan(

@@ -1,7 +1,9 @@
 //! Figures, medians, and how they are printed.
 
-use std::io::{self, Write};
-use std::time::Duration;
+use std::{
+    io::{self, Write},
+    time::Duration,
+};
 
 use rustix::time::{ClockId, clock_gettime};
 

@@ -12,7 +12,7 @@ use alloc::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{Policy, Power, SecretRef, revision};
+use super::{DesiredRunState, Policy, SecretRef, revision};
 use crate::{
     canonical::Canon,
     id::{
@@ -171,8 +171,8 @@ pub struct RunNodeGroupSpec {
     /// The digest of `spec`, computed once.
     pub revision: RevisionDigest,
     /// What operators asked of its workloads.
-    #[serde(default, skip_serializing_if = "Power::is_plain")]
-    pub power: Power,
+    #[serde(default, skip_serializing_if = "DesiredRunState::is_plain")]
+    pub power: DesiredRunState,
 }
 
 impl RunNodeGroupSpec {
@@ -180,7 +180,7 @@ impl RunNodeGroupSpec {
     pub fn new(group: GroupId, count: u32, spec: NodeSpec, policy: Policy) -> Self {
         let revision = spec.revision();
         let (spec, policy) = (Arc::new(spec), Arc::new(policy));
-        Self { group, count, spec, policy, revision, power: Power::default() }
+        Self { group, count, spec, policy, revision, power: DesiredRunState::default() }
     }
 
     /// How many of its nodes are to have a workload.

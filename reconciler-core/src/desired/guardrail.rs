@@ -11,7 +11,7 @@ use crate::{canonical::Canon, id::GroupId};
 /// What a plan can do to a slot on an operator's account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Deed {
+pub enum GuardedAction {
     /// To make a node.
     Create,
     /// To let a node give way to one of another revision.
@@ -26,7 +26,7 @@ pub enum Deed {
     Restart,
 }
 
-impl Deed {
+impl GuardedAction {
     /// Every deed.
     pub const ALL: [Self; 6] =
         [Self::Create, Self::Replace, Self::Destroy, Self::Stop, Self::Start, Self::Restart];
@@ -86,7 +86,7 @@ pub struct Guardrail {
     /// The group that it is about; nothing for all of the run.
     pub group: Option<GroupId>,
     /// What no plan may do.
-    pub deny: BTreeSet<Deed>,
+    pub deny: BTreeSet<GuardedAction>,
     /// What must be said to confirm a plan that takes something away from it, or interrupts it.
     pub confirm: Option<Demand>,
     /// The most nodes that one plan may destroy.

@@ -9,8 +9,8 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Brief, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Power, Probes,
-    RunNodeGroupSpec, gate, group_settings::SettingsTable, groups::Groups, terse,
+    Brief, DesiredRunState, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Probes,
+    RunNodeGroupSpec, compact_serde, dependency, groups::Groups, settings::group::SettingsTable,
 };
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
@@ -74,9 +74,9 @@ pub struct ClusterShape {
     pub(super) groups: Groups,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     guardrails: Vec<Guardrail>,
-    #[serde(default, skip_serializing_if = "terse::is_default")]
+    #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     origin: Origin,
-    #[serde(default, skip_serializing_if = "terse::is_default")]
+    #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     pub(super) settings: SettingsTable,
     /// Why the driver rolled each of these groups back. Not part of the shape's content.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -112,7 +112,7 @@ impl ClusterShape {
         if nodes > limits::NODES_MAX {
             return Err(ShapeError::TooManyNodes(nodes));
         }
-        gate::check(&map)?;
+        dependency::check(&map)?;
         Ok(Self { generation, groups: map.into(), ..Self::empty(run, uuid) })
     }
 
@@ -267,7 +267,7 @@ impl ClusterShape {
 
     /// The same shape with another power for each of the named groups, as the next generation.
     #[must_use]
-    pub fn with_power(&self, power: BTreeMap<GroupId, Power>) -> Self {
+    pub fn with_power(&self, power: BTreeMap<GroupId, DesiredRunState>) -> Self {
         let groups = self.groups.changed(|groups| {
             for (name, power) in power {
                 if let Some(group) = groups.get_mut(&name) {

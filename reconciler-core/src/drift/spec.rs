@@ -12,7 +12,7 @@ use super::kind::{Drift, DriftKind, DriftSubject};
 use crate::{
     desired::{DesiredNodeShape, NodeSpec},
     id::LogicalNodeId,
-    observed::{ClusterState, Handle, NodeRecord},
+    observed::{ClusterState, NodeRecord, ProviderMetadata},
 };
 
 /// The drifts between what an attempt implements and what is wanted.
@@ -60,7 +60,7 @@ pub(super) fn unreached_ports(
 
 /// Mounts that a node was made with and its provider gives no more, and the other way round (R158).
 pub(super) fn mounts(observed: &ClusterState, record: &NodeRecord) -> Option<Drift> {
-    let present = record.stage.lease()?.handle.get(Handle::MOUNTS)?.lines().collect();
+    let present = record.stage.lease()?.handle.get(ProviderMetadata::MOUNTS)?.lines().collect();
     let wanted = names(observed.mounts.get(&record.spec.provider)?);
     (wanted != present).then(|| {
         let subject = DriftSubject::Slot(record.slot.clone());

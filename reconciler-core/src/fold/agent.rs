@@ -3,7 +3,7 @@
 
 use alloc::boxed::Box;
 
-use super::{NoteKind, Verdict, folding::Folding};
+use super::{EventKind, Verdict, node_update::Folding};
 use crate::{
     id::SessionId,
     observed::{AgentFacts, AgentNews, NodeStage},
@@ -34,7 +34,7 @@ pub(super) fn heard(f: &mut Folding<'_>, session: SessionId, news: AgentNews) ->
         (None, AgentNews::Lost | AgentNews::Back) => return Verdict::Stale,
     };
     let Some(told) = told else { return Verdict::Unchanged };
-    f.tell(NoteKind::Agent(told));
+    f.tell(EventKind::Agent(told));
     Verdict::Applied
 }
 

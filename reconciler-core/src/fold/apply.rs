@@ -3,21 +3,22 @@
 use alloc::boxed::Box;
 
 use super::{
-    Fact, NoteKind, StepEnd, Verdict, agent, crash_loop, ending,
-    ending::fold_exit,
-    failure,
-    folding::{Folding, ambiguity},
+    EventKind, Fact, StepEnd, Verdict, agent, exit,
+    exit::fold_exit,
+    failure::{classify, crash_loop},
     hooks,
-    listing::Round,
-    look::looked,
+    node_update::{Folding, ambiguity},
+    observation::{inspection::looked, listing::Round},
     probe,
 };
 use crate::{
-    effect::{CommandKind, Look, WorkloadState},
+    effect::{CommandKind, Inspection, WorkloadState},
     hold::HoldCode,
     id::{AttemptId, LogicalNodeId, SessionId},
     limits,
-    observed::{ClusterState, FailureFacts, NodeStage, Pending, Remains, SessionStage, Side},
+    observed::{
+        AttemptSide, ClusterState, FailureFacts, NodeStage, Pending, Remains, SessionStage,
+    },
     redact::Redacted,
     time::Timestamp,
 };
@@ -56,7 +57,7 @@ impl ClusterState {
             }
             Fact::Looked { slot, attempt, look, visibility, idle } => {
                 let look = self.own_look(&slot, attempt, look);
-                let (runs, gone) = (shows_running(&look), matches!(look, Look::Absent));
+                let (runs, gone) = (shows_running(&look), matches!(look, Inspection::Absent));
                 let answers = self.answers_again(&slot, attempt, &look);
                 let verdict = self.with(&slot, attempt, now, |f| looked(f, look, visibility, idle));
                 if let Some(provider) = answers {
@@ -93,7 +94,7 @@ impl ClusterState {
                 f.settle(StepEnd::AmbiguousAfterResume, Redacted::default());
                 f.record.pending = None;
                 f.record.ambiguity = Some(Box::new(ambiguity(&pending, now)));
-                f.tell(NoteKind::Ambiguous(pending.command));
+                f.tell(EventKind::Ambiguous(pending.command));
                 Verdict::Applied
             });
             debug_assert_eq!(verdict, Verdict::Applied);
@@ -104,7 +105,7 @@ impl ClusterState {
 
     fn fold_released_slot(&mut self, slot: &LogicalNodeId, now: Timestamp) -> Verdict {
         let present = self.with_any(slot, now, release);
-        match self.with_side(slot, Side::Second, now, release) {
+        match self.with_side(slot, AttemptSide::Second, now, release) {
             Verdict::Applied => Verdict::Applied,
             Verdict::Unchanged | Verdict::Stale | Verdict::Illegal => present,
         }
@@ -157,7 +158,7 @@ fn release(f: &mut Folding<'_>) -> Verdict {
         probe::vouched(f);
     }
     if hold.code == HoldCode::ExitUnknown {
-        ending::run_again(f);
+        exit::run_again(f);
     }
     if let Some(open) = f.record.ambiguity.as_mut().filter(|_| hold.code == HoldCode::Implausible) {
         (open.looks, open.look_at) = (0, f.now);
@@ -165,14 +166,14 @@ fn release(f: &mut Folding<'_>) -> Verdict {
     if hold.code == HoldCode::HookUnknown {
         hooks::vouched(f);
     }
-    f.tell(NoteKind::Released(hold.code));
+    f.tell(EventKind::Released(hold.code));
     Verdict::Applied
 }
 
-const fn shows_running(look: &Look) -> bool {
+const fn shows_running(look: &Inspection) -> bool {
     match look {
-        Look::Present { workload: WorkloadState::Running { .. }, .. } => true,
-        Look::Present { .. } | Look::Absent | Look::Unknown { .. } => false,
+        Inspection::Present { workload: WorkloadState::Running { .. }, .. } => true,
+        Inspection::Present { .. } | Inspection::Absent | Inspection::Unknown { .. } => false,
     }
 }
 
@@ -194,7 +195,7 @@ fn fold_session(f: &mut Folding<'_>, session: SessionId, seq: u64, stage: Sessio
         f.overtaken("the session ended first");
         let message = Redacted::new("its bootstrap session ended before it joined");
         let class = crate::effect::FailureClass::Workload;
-        failure::fail(f, FailureFacts { at: f.now, class, message }, remains);
+        classify::fail(f, FailureFacts { at: f.now, class, message }, remains);
     }
     Verdict::Applied
 }

@@ -4,11 +4,10 @@ use alloc::{boxed::Box, sync::Arc};
 
 use crate::{
     desired::{LogicalNodeSpec, Probe, ProbeKind},
-    effect::{EffectReport, ExitStatus, Listing, Look},
+    effect::{EffectReport, ExitStatus, Inspection, Listing, lease::LeaseFacts},
     hold::Hold,
     id::{AttemptId, Fence, GroupId, LogicalNodeId, ProviderName, SessionId},
-    lease::LeaseFacts,
-    observed::{AgentNews, DeleteReason, Handle, Pending, ProbeAnswer, SessionStage},
+    observed::{AgentNews, DeleteReason, Pending, ProbeAnswer, ProviderMetadata, SessionStage},
     reconcile::RolloutChange,
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -114,7 +113,7 @@ pub enum Fact {
         /// The attempt.
         attempt: AttemptId,
         /// Which of the attempt's workloads.
-        workload: Handle,
+        workload: ProviderMetadata,
         /// How.
         status: ExitStatus,
         /// Its last lines.
@@ -153,7 +152,7 @@ pub enum Fact {
         /// The attempt.
         attempt: AttemptId,
         /// What was seen.
-        look: Look,
+        look: Inspection,
         /// How long a new thing may stay invisible at this provider.
         visibility: Millis,
         /// What `NodeRecord::idle_before` said when the look was asked for.

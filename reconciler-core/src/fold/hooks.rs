@@ -7,15 +7,18 @@
 use alloc::format;
 
 use super::{
-    NoteKind, StepEnd, failure,
-    folding::Folding,
-    seen::{look_again, present},
+    EventKind, StepEnd,
+    failure::classify,
+    node_update::Folding,
+    observation::common::{look_again, present},
 };
 use crate::{
     desired::HookPoint,
-    effect::{ActionKind, Certainty, ExitStatus, FailureClass, HookSight, HookState, Look},
+    effect::{
+        ActionKind, Certainty, ExitStatus, FailureClass, HookSight, HookState, Inspection,
+        idempotency::session_key,
+    },
     hold::HoldCode,
-    key::session_key,
     observed::{Ambiguity, DeleteReason, FailureFacts, HookMark, NodeStage, Remains},
     redact::Redacted,
 };
@@ -27,22 +30,22 @@ pub(super) fn completed(f: &mut Folding<'_>, point: HookPoint) {
     f.record.hooks.completed = f.record.hooks.completed.max(Some(mark));
     f.record.retry = None;
     f.hooked = Some(point);
-    f.tell(NoteKind::Hook { point, completed: true });
+    f.tell(EventKind::Hook { point, completed: true });
 }
 
 /// The hook of `point` surely failed; its step is settled.
 pub(super) fn failed(f: &mut Folding<'_>, point: HookPoint, facts: FailureFacts) {
     if point.is_of_start() && f.record.deletion.is_none() {
         let remains = remains(&f.record.stage);
-        return failure::fail(f, facts, remains);
+        return classify::fail(f, facts, remains);
     }
     let command = Some(ActionKind::Hook(point));
-    f.tell(NoteKind::Failure { command, message: facts.message.clone() });
+    f.tell(EventKind::Failure { command, message: facts.message.clone() });
     let hopeless = matches!(facts.class, FailureClass::Auth | FailureClass::Invalid);
-    if hopeless || failure::is_last_try(f) {
+    if hopeless || classify::is_last_try(f) {
         pass_by(f, point);
     } else {
-        failure::retry_later(f, &facts.message);
+        classify::retry_later(f, &facts.message);
     }
 }
 
@@ -51,7 +54,7 @@ pub(super) fn pass_by(f: &mut Folding<'_>, point: HookPoint) {
     f.record.retry = None;
     if let Some(mark) = f.record.hook_mark(point) {
         f.record.hooks.pass(mark);
-        f.tell(NoteKind::Hook { point, completed: false });
+        f.tell(EventKind::Hook { point, completed: false });
     }
 }
 
@@ -76,7 +79,7 @@ fn unseen(f: &mut Folding<'_>, mark: HookMark, why: &str) {
                 "the {} hook {why}; see what it did, then release the slot, and it counts as run",
                 mark.point.as_str()
             );
-            failure::hold(f, HoldCode::HookUnknown, &Redacted::new(&text));
+            classify::hold(f, HoldCode::HookUnknown, &Redacted::new(&text));
         }
     }
 }
@@ -90,8 +93,8 @@ pub(super) fn vouched(f: &mut Folding<'_>) {
 }
 
 /// A look while the outcome of a hook was open; the attempt is there.
-pub(super) fn resolve(f: &mut Folding<'_>, open: &Ambiguity, point: HookPoint, seen: Look) {
-    let Look::Present { lease, endpoint, workload, hook } = seen else { return };
+pub(super) fn resolve(f: &mut Folding<'_>, open: &Ambiguity, point: HookPoint, seen: Inspection) {
+    let Inspection::Present { lease, endpoint, workload, hook } = seen else { return };
     let Some(mark) = f.record.hook_mark(point) else {
         return f.overtaken("the node went on without it");
     };
@@ -121,7 +124,7 @@ fn ended(f: &mut Folding<'_>, open: &Ambiguity, mark: HookMark, state: HookState
         HookState::Ended { status: ExitStatus::Code(0), .. } => {
             f.settle(StepEnd::Verified, Redacted::default());
             f.record.ambiguity = None;
-            f.tell(NoteKind::Adopted(ActionKind::Hook(point)));
+            f.tell(EventKind::Adopted(ActionKind::Hook(point)));
             completed(f, point);
         }
         HookState::Ended { status, tail } => {
@@ -138,7 +141,7 @@ fn ended(f: &mut Folding<'_>, open: &Ambiguity, mark: HookMark, state: HookState
 fn not_begun(f: &mut Folding<'_>, point: HookPoint) {
     f.settle(StepEnd::NoEffect, Redacted::new("it was not begun"));
     f.record.ambiguity = None;
-    if failure::tried_enough(f) {
+    if classify::tried_enough(f) {
         let text = format!("the {} hook could not be begun in three tries", point.as_str());
         let (class, message) = (FailureClass::Unavailable, Redacted::new(&text));
         failed(f, point, FailureFacts { at: f.now, class, message });
@@ -154,7 +157,7 @@ fn remains(stage: &NodeStage) -> Remains {
 }
 
 fn exit_text(point: HookPoint, status: &ExitStatus, tail: &Redacted) -> Redacted {
-    let how = failure::exit_words(status);
+    let how = classify::exit_words(status);
     let text = format!("the {} hook {how}: {tail}", point.as_str());
     Redacted::new(text.trim_end_matches([':', ' ']))
 }

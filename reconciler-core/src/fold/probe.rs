@@ -4,10 +4,12 @@
 use alloc::{boxed::Box, format};
 
 use super::{
-    NoteKind, Verdict,
-    brake::{Signs, those},
-    failure,
-    folding::Folding,
+    EventKind, Verdict,
+    failure::{
+        circuit_breaker::{Signs, those},
+        classify,
+    },
+    node_update::Folding,
 };
 use crate::{
     desired::{Probe, ProbeKind, Probes},
@@ -16,8 +18,8 @@ use crate::{
     id::{GroupId, LogicalNodeId, SessionId},
     limits,
     observed::{
-        ClusterState, FailureFacts, Health, MemberFacts, NodeRecord, NodeStage, ProbeAnswer,
-        ProbeVerdict, Remains, SessionFacts, SessionStage, Side, Trial,
+        AttemptSide, ClusterState, FailureFacts, Health, MemberFacts, NodeRecord, NodeStage,
+        ProbeAnswer, ProbeStatus, ProbeVerdict, Remains, SessionFacts, SessionStage,
     },
     redact::Redacted,
     time::Timestamp,
@@ -53,7 +55,7 @@ pub(super) fn answered(
 }
 
 fn turned(f: &mut Folding<'_>, kind: ProbeKind, verdict: ProbeVerdict, said: Redacted) {
-    f.tell(NoteKind::Probe { kind, verdict, said });
+    f.tell(EventKind::Probe { kind, verdict, said });
     if let (ProbeKind::Liveness, Some(health)) = (kind, &mut f.record.health) {
         health.believed = false;
     }
@@ -68,7 +70,7 @@ fn turned(f: &mut Folding<'_>, kind: ProbeKind, verdict: ProbeVerdict, said: Red
 
 /// The group is asked otherwise from now on: what came up, serves and is well goes on counting as that until a new
 /// probe says otherwise. A candidate proves itself anew, since it is yet to serve.
-pub(super) fn retuned(f: &mut Folding<'_>, probes: &Probes, side: Side) {
+pub(super) fn retuned(f: &mut Folding<'_>, probes: &Probes, side: AttemptSide) {
     let Some(session) = f.record.stage.session() else { return };
     let others = |kind: &ProbeKind| f.record.policy.probes.of(*kind) != probes.of(*kind);
     let changed = ProbeKind::ALL.map(|kind| others(&kind).then_some(kind));
@@ -83,10 +85,11 @@ pub(super) fn retuned(f: &mut Folding<'_>, probes: &Probes, side: Side) {
             ProbeKind::Readiness => serves,
             ProbeKind::Liveness => false,
         };
-        let vouched = stands && side == Side::Present && probes.of(kind).is_some();
+        let vouched = stands && side == AttemptSide::Present && probes.of(kind).is_some();
         let health =
             health.get_or_insert_with(|| Box::new(Health { session, ..Health::default() }));
-        *health.of_mut(kind) = if vouched { Trial::vouched(f.now) } else { Trial::default() };
+        *health.of_mut(kind) =
+            if vouched { ProbeStatus::vouched(f.now) } else { ProbeStatus::default() };
     }
     f.record.health = health;
 }
@@ -96,7 +99,7 @@ impl ClusterState {
     pub(super) fn give_up(
         &mut self,
         slot: &LogicalNodeId,
-        side: Side,
+        side: AttemptSide,
         kind: ProbeKind,
         now: Timestamp,
     ) -> Verdict {
@@ -174,7 +177,7 @@ fn end(f: &mut Folding<'_>, kind: ProbeKind) -> Verdict {
                 budget.restarts,
                 budget.window.get() / 1_000,
             );
-            failure::hold(f, HoldCode::CrashLoop, &Redacted::new(&text));
+            classify::hold(f, HoldCode::CrashLoop, &Redacted::new(&text));
             return Verdict::Applied;
         }
         let longest = f.record.policy.probes.budget.window.max(limits::MASS_WINDOW);
@@ -184,7 +187,7 @@ fn end(f: &mut Folding<'_>, kind: ProbeKind) -> Verdict {
     }
     let message = Redacted::new(&why);
     let failure = FailureFacts { at: f.now, class: FailureClass::Workload, message };
-    failure::fail(f, failure, remains);
+    classify::fail(f, failure, remains);
     Verdict::Applied
 }
 

@@ -2,12 +2,12 @@
 
 use alloc::{format, string::String};
 
-use super::{NoteKind, Verdict};
+use super::{EventKind, Verdict};
 use crate::{
     hold::{Hold, HoldCode},
     id::{GroupId, RevisionDigest},
     limits,
-    observed::{ClusterState, Prior, Respite, Rollout},
+    observed::{ClusterState, DeadlinePause, Prior, Rollout},
     reconcile::RolloutChange,
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -85,7 +85,7 @@ impl ClusterState {
             done,
             patience,
             deadline: None,
-            respite: Respite::default(),
+            respite: DeadlinePause::default(),
             paused: false,
             // What was done under an update that this one follows half way is not undone by it either.
             hooked: self.rollouts.get(group).and_then(|known| known.hooked.clone()),
@@ -110,7 +110,7 @@ impl ClusterState {
         for (group, rollout) in &mut self.rollouts {
             let takeovers = rollout.respite.takeovers.saturating_add(1);
             if takeovers <= limits::UPDATE_TAKEOVERS_MAX && rollout.deadline.take().is_some() {
-                rollout.respite = Respite { left: Some(rollout.patience), takeovers };
+                rollout.respite = DeadlinePause { left: Some(rollout.patience), takeovers };
                 self.dirty_rollouts.insert(group.clone());
                 changed = true;
             }
@@ -133,14 +133,14 @@ impl ClusterState {
     }
 
     fn tell_update(&mut self, group: &GroupId, text: Redacted) {
-        self.tell(group, NoteKind::Update(text));
+        self.tell(group, EventKind::Update(text));
     }
 
     fn stall(&mut self, group: &GroupId, code: HoldCode, text: Redacted, now: Timestamp) {
         if let Some(rollout) = self.rollouts.get_mut(group) {
             rollout.end_patience();
         }
-        self.tell(group, NoteKind::Held(code, text.clone()));
+        self.tell(group, EventKind::Held(code, text.clone()));
         if let Some(state) = self.group_mut(group) {
             state.hold = Some(Hold { code, text, since: now });
         }

@@ -8,12 +8,12 @@ use crate::{
     id::{LogicalNodeId, RevisionDigest, SessionId},
     observed::{ClusterState, Failing, NodeRecord, NodeStage, Rollout},
     redact::Redacted,
-    saga::{Answer, Sight, decide},
+    saga::{Answer, EffectEvidence, decide},
 };
 
 /// How an attempt stood before a fold.
 #[derive(Clone, Copy)]
-pub(super) struct Before {
+pub(crate) struct Before {
     failures: u32,
     was_failed: bool,
     had_workload: bool,
@@ -59,7 +59,7 @@ impl Before {
         };
         // One fold can see a workload both start and end.
         let ran = self.had_workload || record.next_session > self.next_session;
-        let sight = if ran { Sight::Unmet } else { Sight::NoEffect };
+        let sight = if ran { EffectEvidence::Unmet } else { EffectEvidence::NoEffect };
         let decision = decide(Answer::failed(class), sight, record.backoff.failures);
         decision.turns_back().then_some(message)
     }

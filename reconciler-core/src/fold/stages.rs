@@ -1,13 +1,13 @@
 //! The stages that more than one kind of fact leads to.
 
-use super::folding::Folding;
+use super::node_update::Folding;
 use crate::{
-    observed::{Handle, MemberFacts, NodeStage, Remains, SessionFacts, SessionStage},
+    observed::{MemberFacts, NodeStage, ProviderMetadata, Remains, SessionFacts, SessionStage},
     time::Timestamp,
 };
 
 /// The workload runs: its session is open and its settle time begins.
-pub(super) fn started(f: &mut Folding<'_>, workload: Handle) {
+pub(super) fn started(f: &mut Folding<'_>, workload: ProviderMetadata) {
     let (id, stage) = (f.record.next_session, SessionStage::WaitingForSwactorJoin);
     let session = SessionFacts { id, stage, seq: 0, started_at: f.now, workload };
     let settle_at = f.now.after(f.record.policy.settle);

@@ -5,7 +5,10 @@
 use alloc::vec::Vec;
 
 use super::{
-    calendar::Calendar, cluster::ClusterState, due::next_due, pull::pull_in, record::NodeRecord,
+    clamp_times::pull_in,
+    cluster::ClusterState,
+    index::timer_queue::Calendar,
+    node::{due::next_due, record::NodeRecord},
 };
 use crate::time::Timestamp;
 

@@ -13,25 +13,26 @@ use alloc::{
 use triomphe::UniqueArc;
 
 use super::{
-    calendar::Calendar,
-    due::next_due,
+    clamp_times::pull_in,
+    event::{About, Event, EventKind, Settlement},
     group::GroupState,
-    groups::Groups,
-    note::{About, Note, NoteKind, Settlement},
-    pull::pull_in,
-    record::NodeRecord,
+    index::{
+        group_map::Groups,
+        shared::Shared,
+        slot_set::{Marks, Slots},
+        timer_queue::Calendar,
+    },
+    node::{due::next_due, record::NodeRecord},
     retries::RetryProviders,
     rollout::Rollout,
-    shared::Shared,
-    slots::{Marks, Slots},
 };
 use crate::{
     desired::{Brief, revision::Redigest},
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
-    list::emplace,
     redact::Redacted,
     time::Timestamp,
+    util::list::emplace,
 };
 
 /// One provider as observed.
@@ -73,7 +74,7 @@ pub struct ClusterState {
     pub(crate) dirty_rollouts: BTreeSet<GroupId>,
     /// The latest time that was seen; shows that the clock went back.
     pub(crate) latest: Timestamp,
-    notes: Vec<Note>,
+    notes: Vec<Event>,
     settled: Vec<Settlement>,
     /// True for a predicted state: nobody will ask what its folds told.
     pub(crate) quiet: bool,
@@ -160,14 +161,14 @@ impl ClusterState {
     }
 
     /// Keeps what is worth telling of a fold.
-    pub(crate) fn tell(&mut self, about: impl Into<About>, what: NoteKind) {
+    pub(crate) fn tell(&mut self, about: impl Into<About>, what: EventKind) {
         if !self.quiet {
-            emplace(&mut self.notes, || Note { about: about.into(), what });
+            emplace(&mut self.notes, || Event { about: about.into(), what });
         }
     }
 
     /// What is worth telling of the folds since the last call.
-    pub fn take_notes(&mut self) -> Vec<Note> {
+    pub fn take_notes(&mut self) -> Vec<Event> {
         turn_over(&mut self.notes)
     }
 
@@ -302,7 +303,7 @@ impl ClusterState {
         now: Timestamp,
         change: impl FnOnce(
             &mut NodeRecord,
-            (&mut Vec<Note>, &mut Vec<Settlement>),
+            (&mut Vec<Event>, &mut Vec<Settlement>),
             &RetryProviders,
         ) -> bool,
     ) -> bool {

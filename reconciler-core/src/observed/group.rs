@@ -8,15 +8,19 @@ use alloc::{
 };
 
 use super::{
-    fleet::Fleet,
-    leaf::Leaf,
-    record::{NodeRecord, Side},
-    shared::Shared,
-    stage::{NodeStage, StageName},
-    tally::{Count, Share, Tally},
+    index::{
+        counts::{Count, Share, Tally},
+        node_block::Leaf,
+        node_map::Fleet,
+        shared::Shared,
+    },
+    node::{
+        record::{AttemptSide, NodeRecord},
+        stage::{NodeStage, StageName},
+    },
 };
 use crate::{
-    desired::{Brief, Power, RunNodeGroupSpec},
+    desired::{Brief, DesiredRunState, RunNodeGroupSpec},
     effect::OwnedLease,
     hold::{Hold, HoldCode},
     id::{ProviderName, RevisionDigest, Uuid},
@@ -260,7 +264,7 @@ impl GroupState {
     }
 
     /// True if the workload of some record is of an earlier round than it is to be.
-    pub fn is_behind(&self, power: &Power) -> bool {
+    pub fn is_behind(&self, power: &DesiredRunState) -> bool {
         let least = power.least_round();
         let slot = |(index, round)| self.record(index).is_some_and(|record| record.round < round);
         self.tally.rounds().iter().any(|(round, _)| *round < least) || power.slot_rounds().any(slot)
@@ -341,7 +345,7 @@ impl GroupState {
         if self.tally.get(Count::StuckSeconds) == 0 {
             return present;
         }
-        let seconds = self.records().filter_map(|record| record.side(Side::Second));
+        let seconds = self.records().filter_map(|record| record.side(AttemptSide::Second));
         let stuck = seconds.filter(|one| one.is_stuck() && one.revision == revision).count();
         present.saturating_add(u32::try_from(stuck).unwrap_or(u32::MAX))
     }

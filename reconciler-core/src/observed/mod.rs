@@ -1,51 +1,34 @@
 //! What is: the record of each slot's present attempt, and the fleet of them.
 
-mod admission;
-mod agent;
-mod calendar;
+mod clamp_times;
 mod clock;
 mod cluster;
-mod deletion;
-mod due;
-mod ending;
-mod facts;
-mod fleet;
+mod event;
 mod group;
-mod groups;
-mod health;
-mod hooks;
-mod leaf;
-mod note;
-mod probed;
-mod pull;
-mod record;
+pub(crate) mod index;
+pub(crate) mod node;
 mod retries;
 mod rollout;
 mod rollouts;
-mod shared;
-mod skip;
-mod slots;
-mod stage;
-mod stalled;
-mod tally;
-mod unvouched;
 
-pub use admission::Admission;
-pub use agent::{AgentFacts, AgentNews};
 pub use cluster::{ClusterState, ProviderState};
-pub use deletion::{DeleteReason, Deletion};
-pub use due::next_due;
-pub use facts::{MemberFacts, SessionFacts, SessionStage};
-pub use fleet::Fleet;
+pub use event::{About, Event, EventKind, Settlement, StepEnd};
 pub use group::GroupState;
-pub use health::{Health, ProbeAnswer, ProbeVerdict, Trial};
-pub use hooks::{HookFacts, HookMark};
-pub use note::{About, Note, NoteKind, Settlement, StepEnd};
-pub use record::{Ambiguity, Backoff, NodeRecord, Pending, Retry, Second, Side};
+pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
+pub use node::{
+    agent::{AgentFacts, AgentNews},
+    agent_admission::Admission,
+    deletion::{DeleteReason, Deletion},
+    due::next_due,
+    facts::{MemberFacts, SessionFacts, SessionStage},
+    health::{Health, ProbeAnswer, ProbeStatus, ProbeVerdict},
+    hooks::{HookFacts, HookMark},
+    record::{Ambiguity, AttemptSide, Backoff, NodeRecord, Pending, Retry, SurgeAttempt},
+    stage::{FailureFacts, NodeStage, Remains, StageName},
+};
 pub(crate) use retries::{Retries, RetryProviders, is_outage};
-pub use rollout::{Failing, Freeze, Hooked, NoWayBack, Prior, Respite, Rollout};
-pub use shared::Shared;
-pub use slots::Slots;
-pub use stage::{FailureFacts, NodeStage, Remains, StageName};
+pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
 
-pub use crate::lease::{Endpoint, Handle, LeaseFacts, LeaseId};
+#[doc(hidden)]
+pub use crate::compat::observed::*;
+pub use crate::effect::lease::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata};

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Backoff, ClusterState, NodeRecord, NodeStage};
 use crate::{
-    desired::{GroupKind, LivenessBudget, Policy, ProbeKind, terse::is_default},
+    desired::{GroupKind, LivenessBudget, Policy, ProbeKind, compact_serde::is_default},
     effect::FailureClass,
     fold::delay,
     hold::{Hold, HoldCode},

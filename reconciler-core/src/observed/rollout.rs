@@ -50,14 +50,14 @@ pub struct Failing {
 
 /// The time that is not counted against an update, because it could not move (R175).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Respite {
+pub struct DeadlinePause {
     /// What is left of its patience, while its clock stands.
     pub left: Option<Millis>,
     /// How many drivers took it over and gave it its patience anew, since it last came on.
     pub takeovers: u32,
 }
 
-impl Respite {
+impl DeadlinePause {
     fn is_none(&self) -> bool {
         *self == Self::default()
     }
@@ -81,8 +81,8 @@ pub struct Rollout {
     /// When it has failed; never while it is paused, its clock stands, or its group was held for it.
     pub deadline: Option<Timestamp>,
     /// What is not counted against it.
-    #[serde(default, skip_serializing_if = "Respite::is_none")]
-    pub respite: Respite,
+    #[serde(default, skip_serializing_if = "DeadlinePause::is_none")]
+    pub respite: DeadlinePause,
     /// True while an operator lets no further node give way.
     pub paused: bool,
     /// The first hook of the group that completed since it began, if one did.
@@ -111,7 +111,7 @@ impl Freeze {
 
 /// Why an update cannot be taken back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoWayBack {
+pub enum RollbackUnavailable {
     /// It goes back already, and a way back is never reverted.
     #[error("it goes back already to what served before")]
     GoesBack,
@@ -130,17 +130,17 @@ impl Rollout {
     ///
     /// # Errors
     /// Says why there is no way back; a way back has none itself (C10).
-    pub fn way_back(&self, declared: RevisionDigest) -> Result<&Prior, NoWayBack> {
+    pub fn way_back(&self, declared: RevisionDigest) -> Result<&Prior, RollbackUnavailable> {
         if self.goes_back(declared) {
-            return Err(NoWayBack::GoesBack);
+            return Err(RollbackUnavailable::GoesBack);
         }
-        self.prior.as_ref().ok_or(NoWayBack::NothingServed)
+        self.prior.as_ref().ok_or(RollbackUnavailable::NothingServed)
     }
 
     /// Gives it its whole patience again, unless it is paused.
     pub(crate) fn begin_patience(&mut self, now: Timestamp) {
         self.deadline = (!self.paused).then(|| now.after(self.patience));
-        self.respite = Respite::default();
+        self.respite = DeadlinePause::default();
     }
 
     /// It does not fail before it is given its patience again.

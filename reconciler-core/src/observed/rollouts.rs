@@ -5,10 +5,9 @@ use alloc::sync::Arc;
 use super::{
     cluster::ClusterState,
     group::GroupState,
-    record::NodeRecord,
+    index::shared::Shared,
+    node::{record::NodeRecord, stage::NodeStage},
     rollout::{Freeze, Prior, Rollout},
-    shared::Shared,
-    stage::NodeStage,
 };
 use crate::{
     desired::ClusterShape,

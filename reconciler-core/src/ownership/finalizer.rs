@@ -67,7 +67,7 @@ pub struct Finalizers {
 
 /// What a record says of what its attempt owns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum ResourceStatus {
     /// It owns what it owns, and nothing is being deleted.
     Active,
     /// It is being deleted, and a workload may run on its lease.
@@ -89,25 +89,25 @@ pub enum Standing {
 /// What `record`, one attempt, says of what it owns.
 ///
 /// A record comes to own nothing only in the fold, which demands proof of absence by identity (D6).
-pub fn standing(record: &NodeRecord) -> Standing {
+pub fn standing(record: &NodeRecord) -> ResourceStatus {
     let code = record.hold.as_ref().map(|hold| hold.code);
     if matches!(code, Some(HoldCode::NewerFence | HoldCode::DuplicateIdentity)) {
-        return Standing::Doubtful;
+        return ResourceStatus::Doubtful;
     }
     // A lease that was never asked for, one whose request is known to have done nothing, and one that was seen gone.
     if !record.may_own() && !record.is_open() {
-        return Standing::Absent;
+        return ResourceStatus::Absent;
     }
     match record.deletion {
-        None => Standing::Active,
-        Some(deletion) if record.may_run() => Standing::Ending { since: deletion.since },
-        Some(deletion) => Standing::Idle { since: deletion.since },
+        None => ResourceStatus::Active,
+        Some(deletion) if record.may_run() => ResourceStatus::Ending { since: deletion.since },
+        Some(deletion) => ResourceStatus::Idle { since: deletion.since },
     }
 }
 
 /// True if `record`, one attempt, holds what it takes of its provider.
 pub fn holds(record: &NodeRecord) -> bool {
-    standing(record) != Standing::Absent
+    standing(record) != ResourceStatus::Absent
 }
 
 impl Finalizers {
@@ -146,29 +146,29 @@ impl Finalizers {
     /// Both after `standing` was seen. A deletion that was begun is never taken back (D8), and what was seen gone
     /// does not come back: an identity is used once.
     #[must_use]
-    pub const fn after(self, standing: Standing) -> Self {
+    pub const fn after(self, standing: ResourceStatus) -> Self {
         use FinalizerState::{Quarantined, Released, Releasing};
         match standing {
-            Standing::Active => match self.dependents {
+            ResourceStatus::Active => match self.dependents {
                 Quarantined => {
                     Self { dependents: FinalizerState::Active, absence: FinalizerState::Active }
                 }
                 FinalizerState::Active | Releasing | Released => self,
             },
-            Standing::Ending { .. } => match self.absence {
+            ResourceStatus::Ending { .. } => match self.absence {
                 Released => self,
                 FinalizerState::Active | Releasing | Quarantined => {
                     Self { dependents: Releasing, absence: Releasing }
                 }
             },
-            Standing::Idle { .. } => match self.absence {
+            ResourceStatus::Idle { .. } => match self.absence {
                 Released => self,
                 FinalizerState::Active | Releasing | Quarantined => {
                     Self { dependents: Released, absence: Releasing }
                 }
             },
-            Standing::Absent => Self { dependents: Released, absence: Released },
-            Standing::Doubtful => Self { dependents: Quarantined, absence: Quarantined },
+            ResourceStatus::Absent => Self { dependents: Released, absence: Released },
+            ResourceStatus::Doubtful => Self { dependents: Quarantined, absence: Quarantined },
         }
     }
 }

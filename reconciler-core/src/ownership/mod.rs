@@ -8,6 +8,9 @@ mod row;
 
 pub use capacity::{Admission, Capacity, Demand, Ledger, Resource, Shortage, Usage};
 pub use controller::{ControllerId, HolderLife, LeaseConflict, LeaseLength, OperationLease};
-pub use finalizer::{Finalizer, FinalizerState, Finalizers, Standing, holds, standing};
+pub use finalizer::{Finalizer, FinalizerState, Finalizers, ResourceStatus, holds, standing};
 pub use handoff::{Claimed, HandoffRefusal, HandoffTarget, Mismatch, hand_off, reclaim};
-pub use row::{Identity, Ownership, OwnershipError, Tenure, is_unremarkable};
+pub use row::{Identity, Ownership, OwnershipError, OwnershipState, is_unremarkable};
+
+#[doc(hidden)]
+pub use crate::compat::ownership::*;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     capacity::{Admission, Demand},
     controller::ControllerId,
-    finalizer::{Finalizer, FinalizerState, Finalizers, Standing, standing},
+    finalizer::{Finalizer, FinalizerState, Finalizers, ResourceStatus, standing},
 };
 use crate::{
     effect::{Action, CommandKind, Intent, NodeManagerCommand},
@@ -40,7 +40,7 @@ impl Identity {
 
 /// In whose hands an attempt is, and how far its deletion has come.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tenure {
+pub struct OwnershipState {
     /// The operation that it is attached to.
     pub operation: OperationId,
     /// The controller that answers for it.
@@ -59,7 +59,7 @@ pub struct Tenure {
     pub admission: Option<Box<Admission>>,
 }
 
-impl Tenure {
+impl OwnershipState {
     fn begun(operation: OperationId, controller: &ControllerId, fence: Fence) -> Self {
         Self {
             operation,
@@ -82,7 +82,7 @@ pub struct Ownership {
     /// What it takes of its provider.
     pub demand: Demand,
     /// In whose hands it is.
-    pub tenure: Tenure,
+    pub tenure: OwnershipState,
 }
 
 /// Why a write on somebody's property is refused.
@@ -128,7 +128,7 @@ pub enum OwnershipError {
 
 /// True if `record` says nothing that a row of its slot could follow: up, alone, and not on its way out.
 pub fn is_unremarkable(record: &NodeRecord) -> bool {
-    record.second.is_none() && record.hold.is_none() && standing(record) == Standing::Active
+    record.second.is_none() && record.hold.is_none() && standing(record) == ResourceStatus::Active
 }
 
 impl Ownership {
@@ -138,7 +138,7 @@ impl Ownership {
         let Action::Command(NodeManagerCommand::CreateLease(request)) = &intent.action else {
             return None;
         };
-        let tenure = Tenure::begun(intent.operation, controller, intent.fence);
+        let tenure = OwnershipState::begun(intent.operation, controller, intent.fence);
         Some(Self {
             identity: Identity {
                 slot: intent.slot.clone(),
@@ -146,7 +146,7 @@ impl Ownership {
                 provider: intent.provider.clone(),
             },
             demand: Demand::of(&request.spec.shape),
-            tenure: Tenure { admission: intent.admission.clone(), ..tenure },
+            tenure: OwnershipState { admission: intent.admission.clone(), ..tenure },
         })
     }
 
@@ -159,7 +159,7 @@ impl Ownership {
                 provider: record.spec.provider.clone(),
             },
             demand: Demand::of(&record.spec.shape),
-            tenure: Tenure::begun(OperationId::default(), controller, fence),
+            tenure: OwnershipState::begun(OperationId::default(), controller, fence),
         };
         record.may_own().then(|| row.after(standing(record)))
     }
@@ -211,8 +211,8 @@ impl Ownership {
 
     /// The row after its attempt was recorded as `standing`.
     #[must_use]
-    pub fn after(mut self, standing: Standing) -> Self {
-        if let Standing::Ending { since } | Standing::Idle { since } = standing {
+    pub fn after(mut self, standing: ResourceStatus) -> Self {
+        if let ResourceStatus::Ending { since } | ResourceStatus::Idle { since } = standing {
             self.tenure.deleting_at = self.tenure.deleting_at.or(Some(since));
         }
         self.tenure.finalizers = self.tenure.finalizers.after(standing);

@@ -7,27 +7,27 @@ use crate::{
     desired::ClusterShape,
     id::LogicalNodeId,
     observed::ClusterState,
-    reconcile::{Passage, Rung},
+    reconcile::{Passage, Rule},
 };
 
 /// True for rungs that a fault-free future does not leave.
-pub(super) fn is_blocking(rung: &Rung) -> bool {
+pub(super) fn is_blocking(rung: &Rule) -> bool {
     matches!(
         rung,
-        Rung::Held(..)
-            | Rung::GroupHeld(_)
-            | Rung::Ambiguous(_)
-            | Rung::EffectPending(_)
-            | Rung::Overshoot { .. }
-            | Rung::Occupied(..)
-            | Rung::Gate(_)
-            | Rung::Dependents(_)
-            | Rung::Turn { .. }
-            | Rung::UpdatePaused
-            | Rung::AwaitTurn { .. }
-            | Rung::AwaitOthersGone { .. }
-            | Rung::AwaitCandidate(_)
-            | Rung::AwaitSecondGone(_)
+        Rule::Held(..)
+            | Rule::GroupHeld(_)
+            | Rule::Ambiguous(_)
+            | Rule::EffectPending(_)
+            | Rule::Overshoot { .. }
+            | Rule::Occupied(..)
+            | Rule::Gate(_)
+            | Rule::Dependents(_)
+            | Rule::Turn { .. }
+            | Rule::UpdatePaused
+            | Rule::AwaitTurn { .. }
+            | Rule::AwaitOthersGone { .. }
+            | Rule::AwaitCandidate(_)
+            | Rule::AwaitSecondGone(_)
     )
 }
 

@@ -4,7 +4,7 @@ use crate::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
     effect::WorkloadState,
     id::{AttemptOrdinal, LogicalNodeId},
-    observed::{ClusterState, Freeze, NodeRecord, NodeStage, Side},
+    observed::{AttemptSide, ClusterState, Freeze, NodeRecord, NodeStage},
 };
 
 /// What happens to a slot.
@@ -76,7 +76,7 @@ pub(super) fn of_slot(
             let frozen = match observed.freeze(&slot.group, wanted.revision) {
                 None => false,
                 // A candidate that had begun still takes over.
-                Some(Freeze::Paused) => !record.side(Side::Second).is_some_and(comes),
+                Some(Freeze::Paused) => !record.side(AttemptSide::Second).is_some_and(comes),
                 Some(Freeze::Stalled(_)) => true,
             };
             if frozen && record.revision != wanted.revision {
@@ -128,7 +128,7 @@ fn existing(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Option<(ChangeKin
 
 /// A node that stays while the attempt beside it does not: what an update put there ends where the group goes back.
 fn beside(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Option<(ChangeKind, &'static str)> {
-    let second = record.side(Side::Second)?;
+    let second = record.side(AttemptSide::Second)?;
     let ends = second.deletion.is_none() && second.revision != wanted.revision;
     ends.then_some((ChangeKind::Repair, "it stays, and the candidate beside it is ended"))
 }

@@ -8,9 +8,9 @@ use alloc::{
 use crate::{
     canonical::{Canon, write_object},
     desired::{ClusterShape, Guardrail},
-    hex::with_hex,
     id::{Fence, Generation, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName, Uuid},
     observed::{ClusterState, GroupState, NodeRecord, Shared, Slots},
+    util::hex::with_hex,
 };
 
 /// The version of the plan's form; part of the hash.

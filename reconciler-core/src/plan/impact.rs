@@ -75,7 +75,7 @@ impl Impact {
 
 /// The groups whose nodes give way to another revision, watched from round to round.
 #[derive(Debug, Default)]
-pub(super) struct Impacts(BTreeMap<GroupId, (Impact, u32)>);
+pub(crate) struct Impacts(BTreeMap<GroupId, (Impact, u32)>);
 
 impl Impacts {
     /// Finds the groups of `target` that have nodes of another revision.

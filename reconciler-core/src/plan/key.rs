@@ -23,7 +23,7 @@ pub struct StepKey {
 }
 
 /// What a step's name says, borrowed; orders as the name does.
-pub(super) type KeyRef<'a> = (&'a LogicalNodeId, AttemptOrdinal, ActionKind, u8);
+pub(crate) type KeyRef<'a> = (&'a LogicalNodeId, AttemptOrdinal, ActionKind, u8);
 
 impl StepKey {
     pub(super) const fn parts(&self) -> KeyRef<'_> {

@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 use super::{
     change::Change,
-    graph::{Graph, GraphError},
+    graph::steps::{Graph, GraphError},
     header::PlanHeader,
     impact::Impact,
     step::PlanStep,

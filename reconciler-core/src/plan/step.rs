@@ -4,14 +4,13 @@ use alloc::string::{String, ToString};
 use core::{fmt, str::FromStr};
 
 use super::{
-    after::After,
+    graph::predecessors::After,
     key::{KeyRef, StepKey},
 };
 use crate::{
     desired::HookPoint,
-    effect::{ActionKind, CommandKind},
+    effect::{ActionKind, CommandKind, idempotency::session_key},
     id::{AttemptId, IdError, IdempotencyKey, LogicalNodeId, RevisionDigest, SessionId},
-    key::session_key,
     observed::{NodeRecord, StageName},
     time::Millis,
 };

@@ -10,7 +10,7 @@ use core::str::FromStr;
 use sha2::{Digest, Sha256};
 
 use super::{
-    graph::{Graph, GraphError},
+    graph::steps::{Graph, GraphError},
     header::{PLAN_SCHEMA, PlanHeader},
     impact::Impact,
     key::StepKey,

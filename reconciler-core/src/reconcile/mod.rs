@@ -4,42 +4,27 @@
 //! R7). [`reconcile`] looks at every slot; [`reconcile_some`] asks the same question of the slots that may have
 //! an answer, and a property holds the two together.
 
-mod blockers;
-mod budget;
-mod converged;
-mod decision;
+mod blocked;
+mod dependencies;
 mod explain;
-mod gates;
-mod hooks;
-mod known;
-mod ladder;
-mod outlook;
-mod parked;
+pub(crate) mod node;
 mod pass;
-mod patience;
-mod power;
-mod probes;
-mod reason;
-mod returned;
 mod rollout;
-mod room;
-mod second;
-mod serving;
-mod sight;
-mod step;
-mod trials;
-mod turn;
 
-pub use blockers::Blocker;
-pub use converged::{Standing, group_converged, nodes_converged, ready_on, standing};
-pub use decision::Decision;
-pub use explain::{Explanation, explain};
-pub(crate) use gates::Passage;
-pub use gates::{Lack, held_back, lacks};
-pub use known::Known;
-pub use ladder::reconcile_node;
-pub use outlook::{Outlook, Outstanding, WaitsFor, Why, outlook};
-pub use parked::{Parked, Parking};
+pub use blocked::{Parked, Parking};
+pub(crate) use dependencies::Passage;
+pub use dependencies::{Lack, held_back, lacks};
+pub use explain::{
+    blockers::Blocker,
+    cluster::{Outlook, Outstanding, WaitsFor, Why, outlook},
+    context::Known,
+    converged::{ConvergenceStatus, group_converged, nodes_converged, ready_on, standing},
+    node::{Explanation, explain},
+    reason::{Reason, Rule},
+};
+pub use node::{decision::Decision, rules::reconcile_node};
 pub use pass::{ReconcilePlan, Start, reconcile, reconcile_some};
-pub use reason::{Reason, Rung};
-pub use rollout::RolloutChange;
+pub use rollout::progress::RolloutChange;
+
+#[doc(hidden)]
+pub use crate::compat::reconcile::*;

@@ -4,25 +4,29 @@ use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::cmp::Ordering;
 
 use super::{
-    budget::Budget,
-    decision::{self, Decision, GroupContext},
-    ladder,
-    parked::Parking,
-    patience,
-    reason::{self, Reason, Rung},
-    rollout::{self, RolloutChange},
-    second,
+    blocked::Parking,
+    explain::{
+        reason,
+        reason::{Reason, Rule},
+    },
+    node::{
+        decision,
+        decision::{Decision, GroupContext},
+        rules,
+    },
+    rollout::{budget::Budget, deadline, progress, progress::RolloutChange, surge},
 };
 use crate::{
     desired::{ClusterShape, LogicalNodeSpec, RunNodeGroupSpec},
     effect::{Action, ActionKind},
     fold::Transition,
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
-    list::emplace,
     observed::{
-        ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Side, Slots, StageName,
+        AttemptSide, ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Slots,
+        StageName,
     },
     time::Timestamp,
+    util::list::emplace,
 };
 
 /// A wanted slot that gets its first record.
@@ -109,16 +113,16 @@ impl ReconcilePlan {
     /// Keeps the commands that `may` go out; the others wait for a place (R98).
     ///
     /// Asked in the order of the slots: first for every present attempt, then for every second one.
-    pub fn admit_where(&mut self, mut may: impl FnMut(&LogicalNodeId, Side) -> bool) {
+    pub fn admit_where(&mut self, mut may: impl FnMut(&LogicalNodeId, AttemptSide) -> bool) {
         for (steps, reasons, side) in [
-            (&mut self.per_node, &mut self.reasons, Side::Present),
-            (&mut self.per_second, &mut self.second_reasons, Side::Second),
+            (&mut self.per_node, &mut self.reasons, AttemptSide::Present),
+            (&mut self.per_second, &mut self.second_reasons, AttemptSide::Second),
         ] {
             // Both lists are in the order of the slots.
             let mut reasons = reasons.iter_mut();
             for (slot, _) in steps.extract_if(.., |(slot, _)| !may(slot, side)) {
                 if let Some((_, reason)) = reasons.find(|(of, _)| *of == slot) {
-                    reason.rung = Rung::Parallelism;
+                    reason.rung = Rule::Parallelism;
                 }
                 self.waiting.push(slot);
             }
@@ -139,7 +143,7 @@ impl ReconcilePlan {
         if let Some(record) = record
             && let Some(second) = &record.second
         {
-            let beside = second::decide(record, second, group, now);
+            let beside = surge::decide(record, second, group, now);
             if matches!(beside, Decision::Move(Transition::Promote)) {
                 return self.add(slot(), beside, shape, now);
             }
@@ -147,7 +151,7 @@ impl ReconcilePlan {
         }
         let decision = match group.returned.remove(&index) {
             Some(returned) => Decision::Move(Transition::ComeBack(returned)),
-            None => ladder::decide(index, record, group, now),
+            None => rules::decide(index, record, group, now),
         };
         if !matches!(decision, Decision::Steady) {
             self.add(slot(), decision, shape, now);
@@ -155,8 +159,8 @@ impl ReconcilePlan {
     }
 
     fn add_rollout(&mut self, group: &GroupContext<'_>, now: Timestamp) {
-        let change = rollout::decide(group, now);
-        let clock = patience::decide(group, change.as_ref(), now);
+        let change = progress::decide(group, now);
+        let clock = deadline::decide(group, change.as_ref(), now);
         for change in change.into_iter().chain(clock) {
             self.rollouts.push((group.name.clone(), change));
         }
@@ -188,11 +192,11 @@ impl ReconcilePlan {
         match decision {
             Decision::Steady | Decision::Start(_) => {}
             Decision::Wait(Reason { rung, until }) => {
-                let wants_look = matches!(rung, Rung::Ambiguous(_) | Rung::Verifying);
+                let wants_look = matches!(rung, Rule::Ambiguous(_) | Rule::Verifying);
                 if wants_look && until.is_none_or(|at| at <= now) {
                     self.second_looks.push(slot.clone());
                 }
-                if matches!(rung, Rung::Overshoot { .. } | Rung::ProviderPaused) {
+                if matches!(rung, Rule::Overshoot { .. } | Rule::ProviderPaused) {
                     self.waiting.push(slot.clone());
                 }
                 if let Some(parking) = Parking::of(&rung) {
@@ -222,19 +226,19 @@ impl ReconcilePlan {
             Decision::Wait(reason) => self.add_wait(slot, reason, now),
             Decision::Start(group) => {
                 let (run, born) = (shape.uuid, shape.generation);
-                self.add_reason(&slot, || Rung::Insert);
+                self.add_reason(&slot, || Rule::Insert);
                 append(&mut self.to_start, &self.reasons, || Start { slot, group, run, born });
             }
             Decision::Command(command) => {
-                self.add_reason(&slot, || Rung::Step(command.kind().into()));
+                self.add_reason(&slot, || Rule::Step(command.kind().into()));
                 append(&mut self.per_node, &self.reasons, || (slot, command.into()));
             }
             Decision::Hook(hook) => {
-                self.add_reason(&slot, || Rung::Step(ActionKind::Hook(hook.point)));
+                self.add_reason(&slot, || Rule::Step(ActionKind::Hook(hook.point)));
                 append(&mut self.per_node, &self.reasons, || (slot, Action::Hook(hook)));
             }
             Decision::Move(Transition::BeginDelete(DeleteReason::Undesired)) => {
-                self.add_reason(&slot, || Rung::BeginDelete(DeleteReason::Undesired));
+                self.add_reason(&slot, || Rule::BeginDelete(DeleteReason::Undesired));
                 self.to_destroy.push(slot);
             }
             Decision::Move(transition) => {
@@ -244,17 +248,17 @@ impl ReconcilePlan {
         }
     }
 
-    fn add_reason(&mut self, slot: &LogicalNodeId, rung: impl FnOnce() -> Rung) {
+    fn add_reason(&mut self, slot: &LogicalNodeId, rung: impl FnOnce() -> Rule) {
         emplace(&mut self.reasons, || (slot.clone(), Reason { rung: rung(), until: None }));
     }
 
     fn add_wait(&mut self, slot: LogicalNodeId, reason: Reason, now: Timestamp) {
         let Reason { rung, until } = &reason;
         self.requeue(*until, now);
-        if matches!(rung, Rung::Ambiguous(_)) && until.is_some_and(|at| at <= now) {
+        if matches!(rung, Rule::Ambiguous(_)) && until.is_some_and(|at| at <= now) {
             self.looks.push(slot.clone());
         }
-        if matches!(rung, Rung::Overshoot { .. } | Rung::ProviderPaused) {
+        if matches!(rung, Rule::Overshoot { .. } | Rule::ProviderPaused) {
             self.waiting.push(slot.clone());
         }
         if let Some(parking) = Parking::of(rung) {

@@ -8,9 +8,8 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::CommandKind,
     desired::{ClusterShape, RunNodeGroupSpec, ShapeError},
-    effect::ActionKind,
+    effect::{ActionKind, manager_command::CommandKind},
     id::{GroupId, StepId},
     observed::ClusterState,
     plan::inverse,

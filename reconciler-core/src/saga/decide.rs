@@ -52,7 +52,7 @@ pub const fn is_retry_safe(class: FailureClass) -> bool {
 
 /// What a look showed of the effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Sight {
+pub enum EffectEvidence {
     /// What it was to bring about is there.
     Satisfied,
     /// Nothing of it is there.
@@ -63,7 +63,7 @@ pub enum Sight {
     Ambiguous,
 }
 
-impl Sight {
+impl EffectEvidence {
     /// Every sight.
     pub const ALL: [Self; 4] = [Self::Satisfied, Self::NoEffect, Self::Unmet, Self::Ambiguous];
 }
@@ -105,19 +105,21 @@ impl Decision {
 }
 
 /// What follows from an answer and a look, for the `nth` try of a step (from 1).
-pub const fn decide(answer: Answer, sight: Sight, nth: u32) -> Decision {
+pub const fn decide(answer: Answer, sight: EffectEvidence, nth: u32) -> Decision {
     match (sight, answer) {
-        (Sight::Satisfied, _) => Decision::Verified,
-        (Sight::Unmet, _) => Decision::CompensateThis,
-        (Sight::Ambiguous, _) => Decision::Hold(HoldMark::AmbiguousEffect),
-        (Sight::NoEffect, Answer::Accepted) => Decision::Hold(HoldMark::AcceptedWithoutEffect),
-        (Sight::NoEffect, Answer::Cancelled) => Decision::Interrupt,
-        (Sight::NoEffect, Answer::Failed { retry_safe: true })
+        (EffectEvidence::Satisfied, _) => Decision::Verified,
+        (EffectEvidence::Unmet, _) => Decision::CompensateThis,
+        (EffectEvidence::Ambiguous, _) => Decision::Hold(HoldMark::AmbiguousEffect),
+        (EffectEvidence::NoEffect, Answer::Accepted) => {
+            Decision::Hold(HoldMark::AcceptedWithoutEffect)
+        }
+        (EffectEvidence::NoEffect, Answer::Cancelled) => Decision::Interrupt,
+        (EffectEvidence::NoEffect, Answer::Failed { retry_safe: true })
             if nth < limits::EFFECT_TRIES_MAX =>
         {
             Decision::Retry
         }
-        (Sight::NoEffect, Answer::Failed { .. }) => Decision::CompensateEarlier,
+        (EffectEvidence::NoEffect, Answer::Failed { .. }) => Decision::CompensateEarlier,
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{
 
 /// Why a driver does not take the operation of a group back by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeftToPerson {
+pub struct ManualRecoveryReason {
     /// The hold under which the group waits for one.
     pub code: HoldCode,
     /// What stands in the way, for people.
@@ -36,17 +36,17 @@ pub fn doubtful(group: Option<&GroupState>) -> impl Iterator<Item = &NodeRecord>
 pub fn left_to_person(
     group: Option<&GroupState>,
     rollout: Option<&Rollout>,
-) -> Option<LeftToPerson> {
+) -> Option<ManualRecoveryReason> {
     let hold = group.and_then(GroupState::hold);
     if let Some(hold) = hold.filter(|hold| hold.code != HoldCode::HandedOver) {
-        return Some(LeftToPerson { code: hold.code, text: hold.text.to_string() });
+        return Some(ManualRecoveryReason { code: hold.code, text: hold.text.to_string() });
     }
     let in_doubt = doubtful(group).find_map(|one| {
         let hold = one.hold.as_ref().filter(|hold| hold.code.is_doubt())?;
         Some(format!("{} is held: {}", one.slot, hold.code.as_str()))
     });
     if let Some(text) = in_doubt {
-        return Some(LeftToPerson { code: HoldCode::HandedOver, text });
+        return Some(ManualRecoveryReason { code: HoldCode::HandedOver, text });
     }
     let hooked = rollout.and_then(|rollout| rollout.hooked.as_ref())?;
     let text = format!(
@@ -54,5 +54,5 @@ pub fn left_to_person(
         hooked.point.as_str(),
         hooked.slot
     );
-    Some(LeftToPerson { code: HoldCode::IrreversibleHook, text })
+    Some(ManualRecoveryReason { code: HoldCode::IrreversibleHook, text })
 }

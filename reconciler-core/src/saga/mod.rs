@@ -9,15 +9,18 @@
 //! down (`checkpoint`, `driver`).
 
 mod compensation;
-mod counsel;
-mod cover;
 mod decide;
 mod handover;
 mod marks;
+mod needs_operation;
+mod retry_policy;
 
 pub use compensation::{BrokenRecord, Compensation, WrittenStep, audit};
-pub use counsel::{Remedy, Retry};
-pub use cover::{Cover, Touched};
-pub use decide::{Answer, Decision, HoldMark, Sight, decide, is_retry_safe, of_wave};
-pub use handover::{LeftToPerson, doubtful, left_to_person};
+pub use decide::{Answer, Decision, EffectEvidence, HoldMark, decide, is_retry_safe, of_wave};
+pub use handover::{ManualRecoveryReason, doubtful, left_to_person};
 pub use marks::{failed_inverse, hold_mark};
+pub use needs_operation::{Cover, Touched};
+pub use retry_policy::{Remedy, Retry};
+
+#[doc(hidden)]
+pub use crate::compat::saga::*;

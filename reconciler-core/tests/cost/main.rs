@@ -2,8 +2,7 @@
 //!
 //! A binary of its own, because it counts every allocation of its process; for the same reason it is one test.
 
-use std::alloc::System;
-use std::collections::BTreeMap;
+use std::{alloc::System, collections::BTreeMap};
 
 use reconciler_core::{
     desired::{
@@ -14,8 +13,8 @@ use reconciler_core::{
     fold::Fact,
     id::{AttemptOrdinal, Fence, Generation, LogicalNodeId, PlanSerial, SessionId, Uuid},
     observed::{
-        Backoff, ClusterState, Endpoint, Handle, LeaseFacts, LeaseId, MemberFacts, NodeRecord,
-        NodeStage,
+        Backoff, ClusterState, Endpoint, LeaseFacts, LeaseId, MemberFacts, NodeRecord, NodeStage,
+        ProviderMetadata,
     },
     plan::{PlanInput, Scope, project},
     reconcile::{reconcile, reconcile_some},
@@ -60,10 +59,13 @@ fn settled(shape: &ClusterShape) -> ClusterState {
         session: SessionId::new(1),
         joined_at: NOW,
         ready_at: NOW,
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
     };
-    let lease =
-        LeaseFacts { id: LeaseId::new("l-1"), fence: Fence::new(1), handle: Handle::default() };
+    let lease = LeaseFacts {
+        id: LeaseId::new("l-1"),
+        fence: Fence::new(1),
+        handle: ProviderMetadata::default(),
+    };
     let records = shape.groups().flat_map(|group| {
         let stage = NodeStage::Dormant {
             lease: lease.clone(),
@@ -111,7 +113,7 @@ fn of_a_change(shape: &ClusterShape) -> usize {
     let fact = Fact::Exited {
         slot,
         attempt,
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
         status: ExitStatus::Code(1),
         tail: Redacted::default(),
     };

@@ -6,11 +6,11 @@ use reconciler_core::{
     fold::{Fact, Transition, Verdict},
     id::{AgentSeal, SessionId},
     observed::{
-        Admission, AgentNews, ClusterState, DeleteReason, Deletion, Handle, HookMark, NodeRecord,
-        NodeStage, SessionStage, StageName,
+        Admission, AgentNews, ClusterState, DeleteReason, Deletion, HookMark, NodeRecord,
+        NodeStage, ProviderMetadata, SessionStage, StageName,
     },
     plan::Scope,
-    reconcile::{RolloutChange, Rung, explain, reconcile},
+    reconcile::{RolloutChange, Rule, explain, reconcile},
     redact::Redacted,
     time::Millis,
 };
@@ -55,7 +55,7 @@ fn who_joins_by_an_agent_waits_for_its_word() {
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let waits = |state: &ClusterState| {
         let plan = reconcile(state, &shape, at(60_000));
-        plan.reasons.iter().any(|(_, reason)| reason.rung == Rung::AwaitAgent)
+        plan.reasons.iter().any(|(_, reason)| reason.rung == Rule::AwaitAgent)
     };
     assert!(waits(&state));
     assert_eq!(report(&mut state, 1 << 33, SessionStage::Converged), Verdict::Applied);
@@ -208,14 +208,18 @@ fn the_told_end_of_a_workload_counts_unless_it_is_being_stopped() {
             begin(&mut record);
             let told = record.end_told_in(SessionId::new(1));
             let counts = runs && !stops;
-            assert_eq!(told, counts.then_some(&Handle::default()), "{name:?} under {what}");
+            assert_eq!(
+                told,
+                counts.then_some(&ProviderMetadata::default()),
+                "{name:?} under {what}"
+            );
             assert_eq!(record.end_told_in(SessionId::new(2)), None, "{name:?}: another session");
 
             let (slot, attempt) = (record.slot.clone(), record.attempt);
             let mut state = state([record]);
             let before = of(&state, "web-0");
             let (status, tail) = (ExitStatus::Code(1), Redacted::default());
-            let workload = Handle::default();
+            let workload = ProviderMetadata::default();
             let verdict = state.fold(Fact::Exited { slot, attempt, workload, status, tail }, now);
             let after = of(&state, "web-0");
             if counts {

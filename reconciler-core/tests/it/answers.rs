@@ -1,7 +1,7 @@
 //! A provider that answers again after a time without answers.
 
 use reconciler_core::{
-    effect::{CommandKind, Listing, Look, WorkloadState},
+    effect::{CommandKind, Inspection, Listing, WorkloadState},
     fold::Fact,
     observed::{ClusterState, NodeStage},
     reconcile::reconcile,
@@ -31,7 +31,7 @@ fn what_nobody_answered_for_is_looked_at_once_somebody_does() {
     let due = |state: &ClusterState| reconcile(state, &shape, at(10)).looks;
     let mut by_look = fresh();
     let why = Redacted::new("no route");
-    let _blind = looked(&mut by_look, "web-0", Look::Unknown { why: why.clone() }, at(9));
+    let _blind = looked(&mut by_look, "web-0", Inspection::Unknown { why: why.clone() }, at(9));
     assert!(due(&by_look).is_empty(), "no answer says nothing");
     let _seen = looked(&mut by_look, "web-0", present("l-1", WorkloadState::Absent), at(10));
     assert_eq!(due(&by_look), [slot("web-1")]);

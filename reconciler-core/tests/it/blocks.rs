@@ -6,7 +6,9 @@ use reconciler_core::{
     effect::ExitStatus,
     fold::{Fact, Transition, Verdict},
     id::{AttemptOrdinal, LogicalNodeId},
-    observed::{ClusterState, DeleteReason, GroupState, Handle, NodeRecord, Slots, StageName},
+    observed::{
+        ClusterState, DeleteReason, GroupState, NodeRecord, ProviderMetadata, Slots, StageName,
+    },
     reconcile::{ReconcilePlan, reconcile, reconcile_some},
     redact::Redacted,
     time::Millis,
@@ -175,7 +177,7 @@ fn one_that_asks_for_something_is_asked() {
         let mut failed = settled(&shape, 129);
         let attempt = failed.record(&slot(&name(index))).expect("a record").attempt;
         let (workload, status, tail) =
-            (Handle::default(), ExitStatus::Code(1), Redacted::default());
+            (ProviderMetadata::default(), ExitStatus::Code(1), Redacted::default());
         let fact = Fact::Exited { slot: slot(&name(index)), attempt, workload, status, tail };
         assert_eq!(failed.fold(fact, at(1)), Verdict::Applied);
         for state in [going, failed] {

@@ -3,23 +3,27 @@
 
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, Policy},
-    effect::{ExitStatus, Listing, Look, OwnedLease, WorkloadState},
-    fold::{Fact, NoteKind, Verdict},
+    effect::{ExitStatus, Inspection, Listing, OwnedLease, WorkloadState},
+    fold::{EventKind, Fact, Verdict},
     hold::HoldCode,
     id::Uuid,
     limits,
-    observed::{ClusterState, Endpoint, Handle, NodeRecord, NodeStage, Remains, StageName},
-    reconcile::{Rung, reconcile},
+    observed::{
+        ClusterState, Endpoint, NodeRecord, NodeStage, ProviderMetadata, Remains, StageName,
+    },
+    reconcile::{Rule, reconcile},
     redact::Redacted,
     time::Timestamp,
 };
 
-use crate::fleet::{
-    FENCE, at, group, in_stage, kinds, lease, looked, member, of, owned, present, provider, shape,
-    shape_with, slot, state,
+use crate::{
+    fleet::{
+        FENCE, at, group, in_stage, kinds, lease, looked, member, of, owned, present, provider,
+        shape, shape_with, slot, state,
+    },
+    laws_single,
+    world::GRACE,
 };
-use crate::laws_single;
-use crate::world::GRACE;
 
 /// A time at which every record of these tests is old.
 const LATER: u64 = 600_000;
@@ -46,7 +50,7 @@ fn exited() -> WorkloadState {
 }
 
 fn running() -> WorkloadState {
-    WorkloadState::Running { workload: Handle::default() }
+    WorkloadState::Running { workload: ProviderMetadata::default() }
 }
 
 /// A complete listing in which the workloads of `ended` are said to have ended, and the nodes of `gone` are missing.
@@ -88,10 +92,10 @@ fn a_mass_of_ended_workloads_is_not_believed() {
     still(&state, &shape);
     assert_eq!(state.missing().len(), 6, "each gets a look by its id");
     let reasons = reconcile(&state, &shape, at(LATER)).reasons;
-    assert!(reasons.iter().all(|(_, r)| r.rung == Rung::GroupHeld(HoldCode::MassUnhealthy)));
+    assert!(reasons.iter().all(|(_, r)| r.rung == Rule::GroupHeld(HoldCode::MassUnhealthy)));
     list(&mut state, &[0, 1, 2, 3, 4, 5], &[], at(LATER + STEP));
     let told = state.take_notes().into_iter();
-    let n_held = told.filter(|note| matches!(note.what, NoteKind::Held(..))).count();
+    let n_held = told.filter(|note| matches!(note.what, EventKind::Held(..))).count();
     assert_eq!(n_held, 1, "told once");
     assert_eq!(in_stage_n(&state, StageName::Dormant), 10, "saying it again proves nothing");
 }
@@ -156,7 +160,8 @@ fn exits_that_were_seen_are_exempt() {
     for n in 0..8 {
         let (slot, attempt) = (slot(&format!("web-{n}")), of(&state, &format!("web-{n}")).attempt);
         let (status, tail) = (ExitStatus::Signal(9), Redacted::default());
-        let fact = Fact::Exited { slot, attempt, workload: Handle::default(), status, tail };
+        let fact =
+            Fact::Exited { slot, attempt, workload: ProviderMetadata::default(), status, tail };
         assert_eq!(state.fold(fact, at(LATER + 1)), Verdict::Applied);
     }
     assert_eq!((hold(&state), in_stage_n(&state, StageName::Failed)), (None, 8));
@@ -173,7 +178,7 @@ fn whoever_is_seen_to_run_was_never_broken() {
     let _seen = looked(&mut state, "web-0", present("l-0", running()), at(LATER + 3 * STEP));
     assert_eq!(of(&state, "web-0").suspect_since, None);
     assert_eq!(hold(&state), Some(HoldCode::MassUnhealthy), "five are too many still");
-    let unseen = Look::Unknown { why: Redacted::new("no answer") };
+    let unseen = Inspection::Unknown { why: Redacted::new("no answer") };
     let _seen = looked(&mut state, "web-1", unseen, at(LATER + 3 * STEP));
     assert!(of(&state, "web-1").suspect_since.is_some(), "what cannot be seen stays in doubt");
     list(&mut state, &[], &[], at(LATER + 4 * STEP));
@@ -261,7 +266,7 @@ fn what_is_owned_bounds_what_is_made() {
         let plan = reconcile(&state, &shape, asked_at);
         let creates = kinds(&plan.per_node).len();
         assert_eq!(creates, 2_usize.saturating_sub(n_orphans as usize), "{n_orphans} orphans");
-        let over = |r: &Rung| matches!(r, Rung::Overshoot { owning: 1, count: 3, orphans } if *orphans == n_orphans);
+        let over = |r: &Rule| matches!(r, Rule::Overshoot { owning: 1, count: 3, orphans } if *orphans == n_orphans);
         let frozen = plan.reasons.iter().filter(|(_, reason)| over(&reason.rung)).count();
         assert_eq!(frozen, 2 - creates, "whoever is not made says why");
     }
@@ -336,7 +341,7 @@ fn a_brake_ends_once_the_signs_before_it_are_past() {
         list(&mut state, &[0, 1, 2, 3], &[], at(LATER));
         list(&mut state, &[4], &[], at(LATER + 1));
         assert_eq!(hold(&state), Some(HoldCode::MassUnhealthy));
-        let unseen = Look::Unknown { why: Redacted::new("no answer") };
+        let unseen = Inspection::Unknown { why: Redacted::new("no answer") };
         let _nothing = looked(&mut state, "web-4", unseen, at(LATER + later));
         assert_eq!(hold(&state).is_some(), braked, "{later} ms later");
     }

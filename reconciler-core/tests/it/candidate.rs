@@ -6,14 +6,16 @@ use reconciler_core::{
     fold::{Fact, Transition},
     hold::{Hold, HoldCode},
     limits,
-    observed::{ClusterState, NodeRecord, NodeStage, Rollout, Second, StageName},
-    reconcile::{Known, Reason, ReconcilePlan, RolloutChange, Rung, explain, reconcile},
+    observed::{ClusterState, NodeRecord, NodeStage, Rollout, StageName, SurgeAttempt},
+    reconcile::{Known, Reason, ReconcilePlan, RolloutChange, Rule, explain, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{T0, at, group, slot, stage, state};
-use crate::rollout::{beside, nodes, policy, web};
+use crate::{
+    fleet::{T0, at, group, slot, stage, state},
+    rollout::{beside, nodes, policy, web},
+};
 
 /// How long a candidate is observed here.
 const OBSERVED: u64 = 5_000;
@@ -29,7 +31,11 @@ fn wanted() -> ClusterShape {
 }
 
 /// A node in `present` with a candidate in `second`, which `change` makes something else.
-fn pair(present: StageName, second: StageName, change: impl FnOnce(&mut Second)) -> NodeRecord {
+fn pair(
+    present: StageName,
+    second: StageName,
+    change: impl FnOnce(&mut SurgeAttempt),
+) -> NodeRecord {
     let old = nodes(&[present], "v1", &observing()).remove(0);
     let mut record = beside(old, &wanted(), 2, stage(second));
     if let Some(second) = &mut record.second {
@@ -39,7 +45,7 @@ fn pair(present: StageName, second: StageName, change: impl FnOnce(&mut Second))
 }
 
 /// A reason of the candidate alone.
-fn change_of(second: impl FnOnce(&mut NodeRecord)) -> impl FnOnce(&mut Second) {
+fn change_of(second: impl FnOnce(&mut NodeRecord)) -> impl FnOnce(&mut SurgeAttempt) {
     move |beside| second(&mut beside.record)
 }
 
@@ -102,7 +108,7 @@ fn the_end_of_the_observation_is_explained() {
     };
     let plan = decided(&state, T0);
     let (own, beside) = (&plan.reasons[0].1, &plan.second_reasons[0].1);
-    let other = Reason { rung: Rung::ProviderPaused, until: Some(at(7)) };
+    let other = Reason { rung: Rule::ProviderPaused, until: Some(at(7)) };
     let end = Some(Known::At(at(OBSERVED)));
     assert_eq!(told(own, beside), (Some(at(OBSERVED)), end.clone()));
     assert_eq!(told(&other, beside), (Some(at(7)), end));
@@ -132,7 +138,7 @@ fn a_look_is_repeated_when_it_is_due() {
         pair(StageName::Dormant, StageName::HandedOff, |second| second.look_at = Some(at(7_000)));
     let state = state([record]);
     let early = decided(&state, at(6_999));
-    let waits = Reason { rung: Rung::Verifying, until: Some(at(7_000)) };
+    let waits = Reason { rung: Rule::Verifying, until: Some(at(7_000)) };
     assert_eq!((why(&early), early.second_looks.len()), (Some(waits), 0));
     let due = decided(&state, at(7_000));
     assert_eq!((why(&due).map(|reason| reason.until), due.second_looks.len()), (Some(None), 1));
@@ -145,7 +151,7 @@ fn a_candidate_begins_anew_after_its_backoff() {
     let state = state([pair(StageName::Dormant, StageName::Destroyed, change)]);
     let early = decided(&state, at(8_999));
     let reason = why(&early).expect("a reason");
-    assert!(matches!(reason.rung, Rung::Backoff { .. }) && reason.until == Some(at(9_000)));
+    assert!(matches!(reason.rung, Rule::Backoff { .. }) && reason.until == Some(at(9_000)));
     assert_eq!(happens(&early), None);
     assert_eq!(happens(&decided(&state, at(9_000))), Some("restart as 3"));
 }
@@ -162,13 +168,13 @@ fn what_is_left_of_a_candidate_goes_where_none_is_wanted() {
     let held = change_of(|record| record.hold = Some(Box::new(failures)));
     let plan = decided(&state([pair(StageName::Dormant, StageName::Destroyed, held)]), T0);
     let rung = why(&plan).expect("a reason").rung;
-    assert!(matches!(rung, Rung::Held(HoldCode::CrashLoop, _)) && happens(&plan).is_none());
+    assert!(matches!(rung, Rule::Held(HoldCode::CrashLoop, _)) && happens(&plan).is_none());
 }
 
 /// R175: while its update is stalled a candidate neither begins anew nor takes over, not even an empty slot.
 #[test]
 fn a_stalled_update_keeps_its_candidate_where_it_is() {
-    let seen = |second: &mut Second| second.seen = Some(at(OBSERVED));
+    let seen = |second: &mut SurgeAttempt| second.seen = Some(at(OBSERVED));
     let now = at(OBSERVED);
     let rows = [
         (pair(StageName::Dormant, StageName::Destroyed, |_| {}), None),
@@ -187,7 +193,7 @@ fn a_stalled_update_keeps_its_candidate_where_it_is() {
     let Rollout { done, paused, .. } = known.rollout(&group("web")).expect("an update").clone();
     assert_eq!((done, paused), (0, false));
     let rung = why(&decided(&known, now)).expect("a reason").rung;
-    assert_eq!(rung, Rung::GroupHeld(HoldCode::UpdateStalled));
+    assert_eq!(rung, Rule::GroupHeld(HoldCode::UpdateStalled));
 }
 
 /// A candidate is treated as its group is from now on.

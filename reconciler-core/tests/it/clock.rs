@@ -5,7 +5,7 @@ use reconciler_core::{
     effect::{CommandKind, EffectOutcome, FailureClass},
     fold::{Fact, Transition, Verdict},
     observed::{Backoff, ClusterState, StageName},
-    reconcile::{RolloutChange, Rung, reconcile},
+    reconcile::{RolloutChange, Rule, reconcile},
     time::{Millis, Timestamp},
 };
 
@@ -77,7 +77,7 @@ fn a_clock_that_went_back_waits() {
     for now in [Timestamp::ZERO, at(0), at(3_609_999)] {
         let plan = reconcile(&state, &one(), now);
         assert!(plan.is_empty());
-        assert_eq!(plan.reasons[0].1.rung, Rung::Backoff { failures: 3, attempts: 5 });
+        assert_eq!(plan.reasons[0].1.rung, Rule::Backoff { failures: 3, attempts: 5 });
     }
 }
 

@@ -4,7 +4,7 @@ use reconciler_core::{
     checkpoint::Direction,
     desired::{Hooks, Probes},
     hold::HoldCode,
-    observed::{NoWayBack, Prior, Respite, Rollout},
+    observed::{DeadlinePause, Prior, RollbackUnavailable, Rollout},
     saga::{Cover, Touched},
     time::Millis,
 };
@@ -55,19 +55,19 @@ fn there_is_no_way_back_from_a_way_back() {
         deadline: None,
         paused: false,
         hooked: None,
-        respite: Respite::default(),
+        respite: DeadlinePause::default(),
         failing: None,
     };
     let cases = [
         (update(false, Some("v1")), new, Ok(old)),
-        (update(false, Some("v1")), old, Err(NoWayBack::GoesBack)),
-        (update(true, Some("v1")), new, Err(NoWayBack::GoesBack)),
-        (update(true, None), new, Err(NoWayBack::GoesBack)),
-        (update(false, None), new, Err(NoWayBack::NothingServed)),
+        (update(false, Some("v1")), old, Err(RollbackUnavailable::GoesBack)),
+        (update(true, Some("v1")), new, Err(RollbackUnavailable::GoesBack)),
+        (update(true, None), new, Err(RollbackUnavailable::GoesBack)),
+        (update(false, None), new, Err(RollbackUnavailable::NothingServed)),
     ];
     for (rollout, declared, wanted) in cases {
         let back = rollout.way_back(declared).map(|prior| prior.revision);
         assert_eq!(back, wanted, "{rollout:?}");
-        assert_eq!(rollout.goes_back(declared), wanted == Err(NoWayBack::GoesBack));
+        assert_eq!(rollout.goes_back(declared), wanted == Err(RollbackUnavailable::GoesBack));
     }
 }

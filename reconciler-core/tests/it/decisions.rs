@@ -133,7 +133,7 @@ fn every_scene_is_decided_and_explained_as_written() {
         told(
             "to begin anew",
             &state(serving(&three, 3)),
-            &powered(&three, "web", reconciler_core::desired::Power::anew),
+            &powered(&three, "web", reconciler_core::desired::DesiredRunState::anew),
         ),
         told("the gate is closed", &state([waits(StageName::EndpointKnown)]), &closed),
     ];

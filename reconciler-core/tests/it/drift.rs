@@ -12,11 +12,13 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-use crate::fleet::{
-    FENCE, RUN, T0, ambiguity, at, failure, group, in_stage, lease, member, node_spec, of, owned,
-    powered, provider, shape, shape_with, stage, state,
+use crate::{
+    fleet::{
+        FENCE, RUN, T0, ambiguity, at, failure, group, in_stage, lease, member, node_spec, of,
+        owned, powered, provider, shape, shape_with, stage, state,
+    },
+    world::GRACE,
 };
-use crate::world::GRACE;
 
 /// What is told of one drift, without its subject.
 type Told<'a> = (DriftKind, &'a str, &'a str);
@@ -377,7 +379,7 @@ fn what_rests_as_asked_has_no_drift() {
     let runs = seen(["web-0", "web-1"].map(|s| in_stage(&off, s, stage(StageName::Dormant))));
     let drifts = classify(&runs, &off, Some(FENCE));
     assert_eq!(of_slot(&drifts), [(DriftKind::Policy, "no workload", "a running workload")]);
-    let anew = powered(&shape, "web", reconciler_core::desired::Power::anew);
+    let anew = powered(&shape, "web", reconciler_core::desired::DesiredRunState::anew);
     let drifts = classify(&runs, &anew, Some(FENCE));
     let asked = (DriftKind::Policy, "a workload begun anew", "a running workload");
     assert_eq!(of_slot(&drifts), [asked]);

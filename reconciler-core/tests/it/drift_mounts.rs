@@ -2,7 +2,7 @@
 
 use reconciler_core::{
     drift::{DriftKind, classify},
-    observed::{Handle, NodeStage, StageName},
+    observed::{NodeStage, ProviderMetadata, StageName},
 };
 
 use crate::fleet::{in_stage, provider, shape, stage, state};
@@ -11,7 +11,8 @@ use crate::fleet::{in_stage, provider, shape, stage, state};
 fn told(made: Option<&str>) -> Option<String> {
     let (shape, mut stage) = (shape(&[("web", 1)]), stage(StageName::Dormant));
     if let (NodeStage::Dormant { lease, .. }, Some(made)) = (&mut stage, made) {
-        lease.handle = Handle::new([(Handle::MOUNTS.to_owned(), made.to_owned())].into());
+        lease.handle =
+            ProviderMetadata::new([(ProviderMetadata::MOUNTS.to_owned(), made.to_owned())].into());
     }
     let now = [(provider(), vec!["a".to_owned(), "b".to_owned()])];
     let seen = state([in_stage(&shape, "web-0", stage)]).with_mounts(now.into()).snapshot();

@@ -3,7 +3,7 @@
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, Hook, Policy, ProbeKind},
     drift::classify,
-    observed::{DeleteReason, Deletion, NodeRecord, Second, StageName},
+    observed::{DeleteReason, Deletion, NodeRecord, StageName, SurgeAttempt},
     time::Millis,
 };
 
@@ -81,7 +81,7 @@ fn a_candidate_has_a_health_of_its_own() {
         let mut beside = NodeRecord::clone(&of(&answered(&shape, answers), "web-0"));
         beside.deletion = deletion;
         let mut record = ready(&plain, "web-0");
-        record.second = Some(Box::new(Second::new(beside)));
+        record.second = Some(Box::new(SurgeAttempt::new(beside)));
         assert_eq!(told(record, &plain), expected, "{answers}");
     }
 }

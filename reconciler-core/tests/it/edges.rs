@@ -1,15 +1,15 @@
 //! The very moment at which a rule begins or ends to hold, and the one case more of each two that a rule joins.
 
 use reconciler_core::{
-    desired::Power,
+    desired::DesiredRunState,
     drift::refusals,
     effect::{CommandKind, FailureClass, Listing},
     fold::{Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
     id::{AttemptOrdinal, Fence, Uuid},
     observed::{
-        ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Remains, Retry, Second,
-        StageName, next_due,
+        ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Remains, Retry, StageName,
+        SurgeAttempt, next_due,
     },
     plan::Scope,
     reconcile::{explain, reconcile, reconcile_node, standing},
@@ -17,13 +17,15 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    FENCE, RUN, T0, at, command, decide, failure, fleet, group, in_stage, lease, of, owned,
-    pending, powered, provider, record, shape, shape_with, slot, stage, state,
+use crate::{
+    fleet::{
+        FENCE, RUN, T0, at, command, decide, failure, fleet, group, in_stage, lease, of, owned,
+        pending, powered, provider, record, shape, shape_with, slot, stage, state,
+    },
+    plan_steps::plan_of,
+    rollout::{policy, web},
+    world::GRACE,
 };
-use crate::plan_steps::plan_of;
-use crate::rollout::{policy, web};
-use crate::world::GRACE;
 
 /// R61, D5: what waits until a time waits until just that time, whichever way it is told to.
 #[test]
@@ -93,8 +95,8 @@ fn what_is_off_rests_or_is_not_done() {
     let mut going = in_stage(&shape, "web-0", stage(StageName::EndpointKnown));
     going.deletion = Some(Deletion { reason: DeleteReason::Undesired, since: T0 });
     cases.push((going, false));
-    let one_off = powered(&shape, "web", |power: &Power| power.switched_slot(0, true, 2));
-    let all_off = powered(&shape, "web", |power: &Power| power.switched(true));
+    let one_off = powered(&shape, "web", |power: &DesiredRunState| power.switched_slot(0, true, 2));
+    let all_off = powered(&shape, "web", |power: &DesiredRunState| power.switched(true));
     for (record, rests) in cases {
         for (shape, other) in [(&one_off, StageName::Dormant), (&all_off, StageName::EndpointKnown)]
         {
@@ -231,12 +233,13 @@ fn a_hold_is_told_as_it_stands() {
 fn a_group_is_behind_with_its_first_slot() {
     let shape = shape(&[("web", 2)]);
     let state = state(["web-0", "web-1"].map(|t| in_stage(&shape, t, stage(StageName::Dormant))));
-    let behind =
-        |power: &Power| state.group(&group("web")).is_some_and(|group| group.is_behind(power));
-    assert!(!behind(&Power::default()));
-    assert!(behind(&Power::default().anew()));
-    assert!(behind(&Power::default().anew_slot(1)));
-    assert!(!behind(&Power::default().anew_slot(7)), "there is no such slot");
+    let behind = |power: &DesiredRunState| {
+        state.group(&group("web")).is_some_and(|group| group.is_behind(power))
+    };
+    assert!(!behind(&DesiredRunState::default()));
+    assert!(behind(&DesiredRunState::default().anew()));
+    assert!(behind(&DesiredRunState::default().anew_slot(1)));
+    assert!(!behind(&DesiredRunState::default().anew_slot(7)), "there is no such slot");
 }
 
 /// D12: what fell due by a clock that went back falls due again, and what was noted ahead of it counts from now.
@@ -335,7 +338,7 @@ fn what_waits_for_nothing_falls_due_by_nothing() {
     let mut record = in_stage(&wanted, "web-0", stage(StageName::Dormant));
     let candidate = in_stage(&wanted, "web-0", stage(StageName::Dormant));
     let look_at = Some(at(5_000));
-    record.second = Some(Box::new(Second { look_at, ..Second::new(candidate) }));
+    record.second = Some(Box::new(SurgeAttempt { look_at, ..SurgeAttempt::new(candidate) }));
     let mut state = state([record]);
     for (now, due) in [(4_999, Some(at(5_000))), (5_000, None), (5_001, None)] {
         state.mark_due(at(now));

@@ -8,8 +8,10 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::laws_single;
-use crate::world::{Fate, World};
+use crate::{
+    laws_single,
+    world::{Fate, World},
+};
 
 impl World {
     /// Passes and successes until nothing moves; the number of rounds, or nothing if there is no end.

@@ -9,21 +9,23 @@ use reconciler_core::{
     fold::Fact,
     hold::{Hold, HoldCode},
     observed::{
-        Backoff, ClusterState, DeleteReason, Deletion, Handle, NodeRecord, NodeStage, Prior,
-        Respite, Retry, Rollout, SessionStage, StageName,
+        Backoff, ClusterState, DeadlinePause, DeleteReason, Deletion, NodeRecord, NodeStage, Prior,
+        ProviderMetadata, Retry, Rollout, SessionStage, StageName,
     },
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    RUN, T0, ambiguity, at, catalogue, fleet, group, in_stage, lines, node_spec, pending, shape,
-    shape_with, slot, stage, state,
+use crate::{
+    fleet::{
+        RUN, T0, ambiguity, at, catalogue, fleet, group, in_stage, lines, node_spec, pending,
+        shape, shape_with, slot, stage, state,
+    },
+    laws_single::{decide_the_same, records},
+    model::Dice,
+    trace::{apply, begin, input},
+    world::{Fate, World},
 };
-use crate::laws_single::{decide_the_same, records};
-use crate::model::Dice;
-use crate::trace::{apply, begin, input};
-use crate::world::{Fate, World};
 
 /// Writes, reads, and writes again: nothing may change on the way.
 fn there_and_back(state: &ClusterState) -> ClusterState {
@@ -112,7 +114,7 @@ fn rollout() -> Rollout {
         deadline: None,
         paused: false,
         hooked: None,
-        respite: Respite { left: Some(Millis::new(700)), takeovers: 2 },
+        respite: DeadlinePause { left: Some(Millis::new(700)), takeovers: 2 },
         failing: None,
     }
 }
@@ -158,7 +160,7 @@ fn a_life_reads_as_text() {
             let exit = Fact::Exited {
                 slot: slot("web-0"),
                 attempt,
-                workload: Handle::default(),
+                workload: ProviderMetadata::default(),
                 status,
                 tail,
             };

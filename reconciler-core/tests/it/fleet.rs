@@ -2,12 +2,12 @@
 
 use reconciler_core::{
     desired::{
-        BootSpec, ClusterShape, GateCondition, GroupKind, NodeSpec, Policy, Power,
+        BootSpec, ClusterShape, DesiredRunState, GateCondition, GroupKind, NodeSpec, Policy,
         RunNodeGroupSpec, ShapeError,
     },
     effect::{
         Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport,
-        FailureClass, HookSight, Look, OwnedLease, Site, WorkloadState,
+        FailureClass, HookSight, Inspection, OwnedLease, Site, WorkloadState,
     },
     fixture::{Catalogue, parse, print},
     fold::{Fact, Verdict},
@@ -16,9 +16,9 @@ use reconciler_core::{
         OperationId, ProviderName, SessionId, StepId, Uuid,
     },
     observed::{
-        Ambiguity, Backoff, ClusterState, Endpoint, FailureFacts, Handle, LeaseFacts, LeaseId,
-        MemberFacts, NodeRecord, NodeStage, Pending, Remains, SessionFacts, SessionStage, Shared,
-        StageName,
+        Ambiguity, Backoff, ClusterState, Endpoint, FailureFacts, LeaseFacts, LeaseId, MemberFacts,
+        NodeRecord, NodeStage, Pending, ProviderMetadata, Remains, SessionFacts, SessionStage,
+        Shared, StageName,
     },
     reconcile::{ReconcilePlan, reconcile},
     redact::Redacted,
@@ -97,7 +97,7 @@ pub(crate) fn gated(
 pub(crate) fn powered(
     shape: &ClusterShape,
     name: &str,
-    change: impl FnOnce(&Power) -> Power,
+    change: impl FnOnce(&DesiredRunState) -> DesiredRunState,
 ) -> ClusterShape {
     let name = group(name);
     let power = change(&shape.group(&name).expect("the group").power);
@@ -132,7 +132,7 @@ pub(crate) fn with(mut record: NodeRecord, change: impl FnOnce(&mut NodeRecord))
 }
 
 pub(crate) fn lease(id: &str) -> LeaseFacts {
-    LeaseFacts { id: LeaseId::new(id), fence: FENCE, handle: Handle::default() }
+    LeaseFacts { id: LeaseId::new(id), fence: FENCE, handle: ProviderMetadata::default() }
 }
 
 pub(crate) fn session(id: u64) -> SessionFacts {
@@ -141,7 +141,7 @@ pub(crate) fn session(id: u64) -> SessionFacts {
         stage: SessionStage::WaitingForSwactorJoin,
         seq: 0,
         started_at: T0,
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
     }
 }
 
@@ -150,7 +150,7 @@ pub(crate) fn member() -> MemberFacts {
         session: SessionId::new(1),
         joined_at: T0,
         ready_at: T0,
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
     }
 }
 
@@ -312,14 +312,19 @@ pub(crate) fn ambiguous(class: FailureClass) -> EffectFailure {
 }
 
 /// Folds a look at a slot's present attempt at a provider whose things show after five seconds.
-pub(crate) fn looked(state: &mut ClusterState, text: &str, look: Look, now: Timestamp) -> Verdict {
+pub(crate) fn looked(
+    state: &mut ClusterState,
+    text: &str,
+    look: Inspection,
+    now: Timestamp,
+) -> Verdict {
     let attempt = of(state, text).attempt;
     let visibility = Millis::from_secs(5);
     state.fold(Fact::Looked { slot: slot(text), attempt, look, visibility, idle: None }, now)
 }
 
-pub(crate) fn present(id: &str, workload: WorkloadState) -> Look {
-    Look::Present { lease: lease(id), endpoint: None, workload, hook: HookSight::Untold }
+pub(crate) fn present(id: &str, workload: WorkloadState) -> Inspection {
+    Inspection::Present { lease: lease(id), endpoint: None, workload, hook: HookSight::Untold }
 }
 
 pub(crate) fn owned(text: &str, attempt: AttemptId, id: &str) -> OwnedLease {

@@ -3,12 +3,14 @@
 //! What a failure does to the attempts that follow stands in `fold_failures`.
 
 use reconciler_core::{
-    effect::{CommandKind, EffectOutcome, FailureClass, Look, WorkloadState},
-    fold::{Fact, NoteKind, StepEnd, Transition, Verdict},
+    effect::{CommandKind, EffectOutcome, FailureClass, Inspection, WorkloadState},
+    fold::{EventKind, Fact, StepEnd, Transition, Verdict},
     hold::HoldCode,
     id::{AttemptOrdinal, StepId},
-    observed::{ClusterState, DeleteReason, Endpoint, Handle, NodeStage, Remains, StageName},
-    reconcile::{Rung, reconcile},
+    observed::{
+        ClusterState, DeleteReason, Endpoint, NodeStage, ProviderMetadata, Remains, StageName,
+    },
+    reconcile::{Rule, reconcile},
     redact::Redacted,
     time::Millis,
 };
@@ -77,7 +79,7 @@ fn an_endpoint_that_is_not_ready_is_probed_for() {
     let plan = reconcile(&state, &shape(&[("web", 1)]), at(2_009));
     assert_eq!(
         (plan.reasons[0].1.rung.clone(), plan.requeue_at),
-        (Rung::AwaitEndpoint, Some(at(2_010)))
+        (Rule::AwaitEndpoint, Some(at(2_010)))
     );
     let plan = reconcile(&state, &shape(&[("web", 1)]), at(2_010));
     assert_eq!(command(&plan), Some(CommandKind::LookupEndpoint));
@@ -149,12 +151,12 @@ fn an_ambiguous_create_is_repeated_only_after_proof() {
     let mut state = creating();
     let _applied = reported(&mut state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(0));
     for now in [0, 4_999] {
-        let _open = looked(&mut state, SLOT, Look::Absent, at(now));
+        let _open = looked(&mut state, SLOT, Inspection::Absent, at(now));
         assert_eq!(stage_of(&state), StageName::LeaseRequested, "a young absence proves nothing");
         assert_eq!(of(&state, SLOT).ambiguity.as_ref().map(|a| a.look_at), Some(at(5_000)));
     }
     let before = of(&state, SLOT).attempt;
-    let _proof = looked(&mut state, SLOT, Look::Absent, at(5_000));
+    let _proof = looked(&mut state, SLOT, Inspection::Absent, at(5_000));
     let record = of(&state, SLOT);
     assert_eq!((record.stage.name(), record.attempt), (StageName::New, before), "the same key");
     assert_eq!(record.backoff.failures, 1);
@@ -168,7 +170,7 @@ fn a_create_that_comes_to_light_late_is_adopted() {
     assert_eq!((verdict, stage_of(&state)), (Verdict::Applied, StageName::LeaseCreated));
     let told = state.take_notes().into_iter().map(|note| note.what);
     assert!(
-        told.into_iter().any(|what| what == NoteKind::Adopted(CommandKind::CreateLease.into()))
+        told.into_iter().any(|what| what == EventKind::Adopted(CommandKind::CreateLease.into()))
     );
 }
 
@@ -199,7 +201,7 @@ fn a_failed_start_keeps_its_lease_for_cleanup() {
 /// the outcome is unknown.
 #[test]
 fn a_lease_that_a_crash_left_is_not_forgotten() {
-    let crashed = |look: Look| {
+    let crashed = |look: Inspection| {
         let mut state = creating();
         let mut report = report(&state, SLOT, 1, Err(definite(FailureClass::Crashed)));
         report.look = Some(look);
@@ -210,12 +212,12 @@ fn a_lease_that_a_crash_left_is_not_forgotten() {
     assert_eq!(stage_of(&left), StageName::Failed);
     assert_eq!(of(&left, SLOT).stage.lease(), Some(&lease("l-1")));
     assert_eq!(of(&left, SLOT).backoff.failures, 1);
-    let nothing = crashed(Look::Absent);
+    let nothing = crashed(Inspection::Absent);
     assert!(matches!(
         &of(&nothing, SLOT).stage,
         NodeStage::Failed { remains: Remains::Nothing, .. }
     ));
-    let unseen = crashed(Look::Unknown { why: Redacted::new("dark") });
+    let unseen = crashed(Inspection::Unknown { why: Redacted::new("dark") });
     assert!(of(&unseen, SLOT).ambiguity.is_some());
 }
 
@@ -249,18 +251,18 @@ fn a_destroy_needs_the_absence_to_be_seen() {
         assert_eq!(verdict, Verdict::Applied);
         state
     };
-    let after = |look: Option<Look>| {
+    let after = |look: Option<Inspection>| {
         let mut state = destroying();
         let mut report = report(&state, SLOT, 1, Ok(EffectOutcome::Released));
         report.look = look;
         assert_eq!(state.fold(Fact::Reported(report), at(1)), Verdict::Applied);
         state
     };
-    assert!(of(&after(Some(Look::Absent)), SLOT).stage.lease().is_none());
+    assert!(of(&after(Some(Inspection::Absent)), SLOT).stage.lease().is_none());
 
     let mut unseen = after(None);
     assert!(of(&unseen, SLOT).stage.lease().is_some() && of(&unseen, SLOT).ambiguity.is_some());
-    let _seen = looked(&mut unseen, SLOT, Look::Absent, at(6_000));
+    let _seen = looked(&mut unseen, SLOT, Inspection::Absent, at(6_000));
     assert!(of(&unseen, SLOT).stage.lease().is_none());
 
     let still = after(Some(present("l-1", WorkloadState::Absent)));
@@ -312,7 +314,7 @@ fn a_rate_limit_charges_nothing() {
     assert_eq!((record.stage.name(), record.backoff.failures), (StageName::New, 0));
     assert!(record.retry.is_none());
     let early = reconcile(&state, &shape(&[("web", 1)]), at(29_999));
-    assert_eq!(early.reasons[0].1.rung, Rung::ProviderPaused);
+    assert_eq!(early.reasons[0].1.rung, Rule::ProviderPaused);
     assert_eq!((early.requeue_at, early.waiting), (Some(at(30_000)), vec![slot(SLOT)]));
     let due = reconcile(&state, &shape(&[("web", 1)]), at(30_000));
     assert_eq!(command(&due), Some(CommandKind::CreateLease));
@@ -351,7 +353,7 @@ fn a_takeover_makes_what_was_on_its_way_ambiguous() {
 /// An ambiguous start is found running, or tried again three times at most (R103).
 #[test]
 fn an_ambiguous_start_is_found_or_tried_three_times() {
-    let running = WorkloadState::Running { workload: Handle::default() };
+    let running = WorkloadState::Running { workload: ProviderMetadata::default() };
     let mut found = flying(StageName::EndpointKnown, CommandKind::StartBootstrap);
     let _open = reported(&mut found, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(1));
     let _adopted = looked(&mut found, SLOT, present("l-1", running), at(2));

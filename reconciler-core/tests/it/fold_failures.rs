@@ -2,20 +2,24 @@
 
 use reconciler_core::{
     desired::{ClusterShape, Policy, RestartPolicy},
-    effect::{CommandKind, EffectOutcome, ExitStatus, FailureClass, Look},
+    effect::{CommandKind, EffectOutcome, ExitStatus, FailureClass, Inspection},
     fold::{Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
-    observed::{Backoff, ClusterState, DeleteReason, Deletion, Handle, NodeStage, StageName},
+    observed::{
+        Backoff, ClusterState, DeleteReason, Deletion, NodeStage, ProviderMetadata, StageName,
+    },
     reconcile::reconcile,
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    T0, ambiguous, at, definite, dispatch, in_stage, lease, looked, of, reported, shape,
-    shape_with, slot, stage, state,
+use crate::{
+    fleet::{
+        T0, ambiguous, at, definite, dispatch, in_stage, lease, looked, of, reported, shape,
+        shape_with, slot, stage, state,
+    },
+    laws_single::journaled,
 };
-use crate::laws_single::journaled;
 
 const SLOT: &str = "web-0";
 
@@ -36,7 +40,13 @@ fn exit(state: &mut ClusterState, now: Timestamp) -> Verdict {
     let attempt = of(state, SLOT).attempt;
     let (status, tail) = (ExitStatus::Code(3), Redacted::new("out of memory"));
     state.fold(
-        Fact::Exited { slot: slot(SLOT), attempt, workload: Handle::default(), status, tail },
+        Fact::Exited {
+            slot: slot(SLOT),
+            attempt,
+            workload: ProviderMetadata::default(),
+            status,
+            tail,
+        },
         now,
     )
 }
@@ -243,7 +253,7 @@ fn a_cleanup_that_is_refused_for_good_holds_its_slot() {
         assert_eq!(crate::fleet::command(&again), Some(CommandKind::DestroyLease));
         let _sent = dispatch(&mut state, "web-0", CommandKind::DestroyLease, 2, at(1));
         let _told = reported(&mut state, "web-0", 2, Err(definite(class)), at(1));
-        let _gone = looked(&mut state, "web-0", Look::Absent, at(2));
+        let _gone = looked(&mut state, "web-0", Inspection::Absent, at(2));
         let transition = Transition::MarkDestroyed;
         let _over = state.fold(Fact::Decided { slot: slot("web-0"), transition }, at(2));
         assert_eq!(of(&state, "web-0").hold, None, "nothing is left to be refused");

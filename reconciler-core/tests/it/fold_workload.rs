@@ -1,10 +1,12 @@
 //! Folding what a workload and its session do: R55 to R58, and looks at what should run.
 
 use reconciler_core::{
-    effect::{CommandKind, EffectOutcome, ExitStatus, Look, WorkloadState},
+    effect::{CommandKind, EffectOutcome, ExitStatus, Inspection, WorkloadState},
     fold::{Fact, StepEnd, Transition, Verdict},
     id::SessionId,
-    observed::{ClusterState, DeleteReason, Handle, NodeStage, Remains, SessionStage, StageName},
+    observed::{
+        ClusterState, DeleteReason, NodeStage, ProviderMetadata, Remains, SessionStage, StageName,
+    },
     redact::Redacted,
 };
 
@@ -102,8 +104,13 @@ fn an_exit_fails_what_runs() {
         let mut state = at_stage(name);
         let attempt = of(&state, SLOT).attempt;
         let (status, tail) = (ExitStatus::Unknown, Redacted::default());
-        let fact =
-            Fact::Exited { slot: slot(SLOT), attempt, workload: Handle::default(), status, tail };
+        let fact = Fact::Exited {
+            slot: slot(SLOT),
+            attempt,
+            workload: ProviderMetadata::default(),
+            status,
+            tail,
+        };
         let runs = matches!(
             name,
             StageName::BootstrapRunning
@@ -132,7 +139,13 @@ fn an_exit_ends_the_step_at_hand() {
     let attempt = of(&state, SLOT).attempt;
     let (status, tail) = (ExitStatus::Code(0), Redacted::default());
     let _failed = state.fold(
-        Fact::Exited { slot: slot(SLOT), attempt, workload: Handle::default(), status, tail },
+        Fact::Exited {
+            slot: slot(SLOT),
+            attempt,
+            workload: ProviderMetadata::default(),
+            status,
+            tail,
+        },
         at(2),
     );
     let ends: Vec<_> = state.take_settled().iter().map(|settled| settled.end).collect();
@@ -155,7 +168,7 @@ fn an_exit_while_deleting_changes_nothing() {
 fn a_workload_that_ends_at_once_is_noticed() {
     let mut state = at_stage(StageName::EndpointKnown);
     let _sent = dispatch(&mut state, SLOT, CommandKind::StartBootstrap, 1, at(1));
-    let outcome = EffectOutcome::Started { workload: Handle::default() };
+    let outcome = EffectOutcome::Started { workload: ProviderMetadata::default() };
     let mut report = report(&state, SLOT, 1, Ok(outcome));
     report.look = Some(present("l-1", exited()));
     assert_eq!(state.fold(Fact::Reported(report), at(2)), Verdict::Applied);
@@ -165,12 +178,12 @@ fn a_workload_that_ends_at_once_is_noticed() {
 /// D6: a look by id proves an absence at once, and what cannot be seen proves nothing.
 #[test]
 fn a_look_by_id_is_proof_and_no_look_is_not() {
-    let blind = Look::Unknown { why: Redacted::new("no answer") };
+    let blind = Inspection::Unknown { why: Redacted::new("no answer") };
     let mut state = at_stage(StageName::Dormant);
     let before = of(&state, SLOT);
     assert_eq!(looked(&mut state, SLOT, blind, at(9)), Verdict::Unchanged);
     assert_eq!(of(&state, SLOT), before);
-    assert_eq!(looked(&mut state, SLOT, Look::Absent, at(9)), Verdict::Applied);
+    assert_eq!(looked(&mut state, SLOT, Inspection::Absent, at(9)), Verdict::Applied);
     let record = of(&state, SLOT);
     assert!(matches!(&record.stage, NodeStage::Failed { remains: Remains::Nothing, .. }));
 }
@@ -179,8 +192,8 @@ fn a_look_by_id_is_proof_and_no_look_is_not() {
 #[test]
 fn a_young_lease_may_be_invisible() {
     let mut state = at_stage(StageName::LeaseCreated);
-    assert_eq!(looked(&mut state, SLOT, Look::Absent, at(4_999)), Verdict::Unchanged);
-    assert_eq!(looked(&mut state, SLOT, Look::Absent, at(5_000)), Verdict::Applied);
+    assert_eq!(looked(&mut state, SLOT, Inspection::Absent, at(4_999)), Verdict::Unchanged);
+    assert_eq!(looked(&mut state, SLOT, Inspection::Absent, at(5_000)), Verdict::Applied);
 }
 
 /// A transition that does not fit the record changes nothing.
@@ -226,7 +239,7 @@ fn a_session_that_ends_fails_what_is_to_run_alone() {
 /// C1, C9: who is seen was never missing; that its workload was said to have ended is taken back only by what shows it.
 #[test]
 fn who_is_seen_was_never_in_doubt() {
-    let running = || WorkloadState::Running { workload: Handle::default() };
+    let running = || WorkloadState::Running { workload: ProviderMetadata::default() };
     for (missing, suspect) in [(false, false), (true, false), (false, true), (true, true)] {
         for (workload, shown) in [(running(), true), (WorkloadState::Unknown, false)] {
             let mut record = in_stage(&shape(&[("web", 1)]), SLOT, stage(StageName::Dormant));

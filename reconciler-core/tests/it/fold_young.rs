@@ -1,7 +1,7 @@
 //! What was made a moment ago may not be visible yet: C3.
 
 use reconciler_core::{
-    effect::{CommandKind, FailureClass, Look, WorkloadState},
+    effect::{CommandKind, FailureClass, Inspection, WorkloadState},
     fold::{Fact, Transition, Verdict},
     observed::{DeleteReason, StageName},
     redact::Redacted,
@@ -26,11 +26,11 @@ fn a_young_lease_is_not_gone_at_the_first_look() {
         }
         let _sent = dispatch(&mut state, SLOT, kind, 1, at(0));
         let _open = reported(&mut state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(1));
-        let _early = looked(&mut state, SLOT, Look::Absent, at(2));
+        let _early = looked(&mut state, SLOT, Inspection::Absent, at(2));
         assert!(of(&state, SLOT).stage.lease().is_some(), "{kind:?}");
         let again = of(&state, SLOT).ambiguity.as_ref().map(|open| open.look_at);
         assert_eq!(again, Some(at(5_002)), "{kind:?}");
-        let _late = looked(&mut state, SLOT, Look::Absent, at(5_002));
+        let _late = looked(&mut state, SLOT, Inspection::Absent, at(5_002));
         assert!(of(&state, SLOT).stage.lease().is_none(), "{kind:?}");
     }
 }
@@ -38,9 +38,9 @@ fn a_young_lease_is_not_gone_at_the_first_look() {
 /// C3, D7: right after an effect of unknown outcome a look is believed in what it shows, and not in what it lacks.
 #[test]
 fn a_look_right_after_a_doubt_is_believed_in_what_it_shows() {
-    let unseen = Look::Unknown { why: Redacted::new("no answer") };
+    let unseen = Inspection::Unknown { why: Redacted::new("no answer") };
     let there = present("l-1", WorkloadState::Absent);
-    for (look, found) in [(Look::Absent, false), (unseen, false), (there, true)] {
+    for (look, found) in [(Inspection::Absent, false), (unseen, false), (there, true)] {
         let mut state = state([in_stage(&shape(&[("web", 1)]), SLOT, stage(StageName::New))]);
         let _sent = dispatch(&mut state, SLOT, CommandKind::CreateLease, 1, at(0));
         let mut report = report(&state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)));

@@ -3,7 +3,8 @@
 
 use reconciler_core::{
     desired::{
-        ClusterShape, GateCondition, GroupKind, Policy, Power, RunNodeGroupSpec, UpdateMode,
+        ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy, RunNodeGroupSpec,
+        UpdateMode,
     },
     effect::{ActionKind, CommandKind, Listing},
     fold::{Fact, Verdict},
@@ -11,7 +12,7 @@ use reconciler_core::{
     id::{Generation, Uuid},
     observed::{ClusterState, DeleteReason, NodeRecord, StageName},
     plan::{ChangeKind, LifecyclePlan, Scope},
-    reconcile::{Rung, reconcile},
+    reconcile::{Rule, reconcile},
     redact::Redacted,
     time::Millis,
 };
@@ -51,7 +52,7 @@ fn beside(records: Vec<NodeRecord>, strays: u8) -> ClusterState {
 fn going(state: &ClusterState, shape: &ClusterShape) -> Vec<String> {
     let plan = reconcile(state, shape, at(1));
     agrees(state, shape, at(1), &plan);
-    let goes = |reason: &Rung| matches!(reason, Rung::BeginDelete(_));
+    let goes = |reason: &Rule| matches!(reason, Rule::BeginDelete(_));
     let goes = plan.reasons.iter().filter(|(_, reason)| goes(&reason.rung));
     goes.map(|(slot, _)| slot.to_string()).collect()
 }
@@ -73,7 +74,7 @@ fn nothing_goes_that_could_not_be_followed() {
             let shape = web(2, 3, "v2", &policy);
             assert_eq!(going(&state, &shape), [""; 0], "{policy:?} {name:?}");
             let why = rung(&reconcile(&state, &shape, at(1)), "web-1");
-            assert_eq!(why, Rung::Overshoot { owning: 3, orphans: 1, count: 3 });
+            assert_eq!(why, Rule::Overshoot { owning: 3, orphans: 1, count: 3 });
             let plan = plan_of(&state, &shape, Scope::All, at(1));
             assert_eq!(ends(&plan), 0, "{:?}", plan.steps);
             assert_eq!(plan.blocked.len(), 3, "each says why: {:?}", plan.blocked);
@@ -106,7 +107,7 @@ fn what_is_not_there_changes_and_what_failed_goes() {
     let state = beside(nodes(&stages, "v1", &policy), 2);
     assert_eq!(going(&state, &shape), ["web-0", "web-1"]);
     let plan = reconcile(&state, &shape, at(1));
-    assert_eq!(rung(&plan, "web-1"), Rung::BeginDelete(DeleteReason::Failed));
+    assert_eq!(rung(&plan, "web-1"), Rule::BeginDelete(DeleteReason::Failed));
 }
 
 /// D10: a candidate that has no place waits, and what serves goes on serving.
@@ -127,7 +128,7 @@ fn a_job_runs_again_once_it_has_a_place() {
     let spec = RunNodeGroupSpec::new(group("web"), 1, node_spec("v1"), policy);
     let name = "demo".parse().expect("a name");
     let once = ClusterShape::new(name, RUN, Generation::new(1), [spec]).expect("a shape");
-    let again = powered(&once, "web", Power::anew);
+    let again = powered(&once, "web", DesiredRunState::anew);
     let records = || vec![in_stage(&once, "web-0", stage(READY))];
     assert_eq!(going(&beside(records(), 0), &again), ["web-0"]);
     assert_eq!(going(&beside(records(), 1), &again), [""; 0]);
@@ -153,7 +154,7 @@ fn nothing_goes_while_a_gate_is_closed() {
     assert_eq!(going(&fleet, &new), [""; 0]);
     let plan = plan_of(&fleet, &new, Scope::All, at(1));
     assert!(plan.steps.is_empty(), "{:?}", plan.steps);
-    let waits = |n: usize| matches!(plan.blocked[n].1.rung, Rung::Gate(_));
+    let waits = |n: usize| matches!(plan.blocked[n].1.rung, Rule::Gate(_));
     assert!(waits(1) && waits(2), "{:?}", plan.blocked);
     let ready = state([in_stage(&new, "db-0", stage(READY)), web(0, READY), web(1, READY)]);
     assert_eq!(going(&ready, &new), ["web-0"]);

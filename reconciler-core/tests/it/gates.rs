@@ -5,21 +5,25 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GateError, GroupKind, Power, ShapeError, find_cycle},
+    desired::{
+        ClusterShape, DesiredRunState, GateCondition, GateError, GroupKind, ShapeError, find_cycle,
+    },
     effect::CommandKind,
     id::{Fence, GroupId, PlanSerial},
-    observed::{Side, StageName},
+    observed::{AttemptSide, StageName},
     plan::{LifecyclePlan, PlanInput, Scope, StepKey, project},
-    reconcile::{Rung, reconcile, standing},
+    reconcile::{Rule, reconcile, standing},
     time::Millis,
 };
 
-use crate::fleet::{
-    Gated, T0, at, command_of, gated, group, in_stage, kinds, node_spec, powered, slot, stage,
-    state,
+use crate::{
+    fleet::{
+        Gated, T0, at, command_of, gated, group, in_stage, kinds, node_spec, powered, slot, stage,
+        state,
+    },
+    laws_single::records,
+    world::{Fate, World},
 };
-use crate::laws_single::records;
-use crate::world::{Fate, World};
 
 const SERVICE: GroupKind = GroupKind::Service;
 
@@ -165,7 +169,7 @@ fn a_running_dependent_is_not_touched() {
     run(&mut world);
     let attempt = world.state.record(&slot("db-0")).expect("a record").attempt;
     world.things.remove(&attempt.uuid);
-    world.look(&slot("db-0"), Side::Present);
+    world.look(&slot("db-0"), AttemptSide::Present);
     let plan = reconcile(&world.state, &world.shape, world.now);
     assert!(plan.reasons.iter().all(|(slot, _)| slot.group == group("db")), "{plan:?}");
     let log = run(&mut world);
@@ -264,7 +268,7 @@ fn a_gate_that_stays_closed_blocks() {
     let more = off.with_counts(&[(group("app"), 2)].into()).expect("a shape");
     let shown = plan(&world, &more);
     let blocked: Vec<_> = shown.blocked.iter().map(|(s, r)| (s.to_string(), &r.rung)).collect();
-    assert!(matches!(&blocked[..], [(s, Rung::Gate(_))] if s == "app-1"), "{blocked:?}");
+    assert!(matches!(&blocked[..], [(s, Rule::Gate(_))] if s == "app-1"), "{blocked:?}");
     assert_eq!(shown.blocked[0].1.to_string(), "waits for db (0 of 1 ready, 1 off)");
 }
 
@@ -276,7 +280,8 @@ fn a_restart_waits_for_the_gates() {
     let off = crate::fleet::powered(&world.shape, "db", |power| power.switched(true));
     world.reshape(off);
     run(&mut world);
-    let anew = crate::fleet::powered(&world.shape, "app", reconciler_core::desired::Power::anew);
+    let anew =
+        crate::fleet::powered(&world.shape, "app", reconciler_core::desired::DesiredRunState::anew);
     world.reshape(anew);
     for _ in 0..10 {
         let _plan = world.pass();
@@ -308,7 +313,7 @@ proptest! {
         let mut target = chain(after);
         for (name, anew) in ["app", "db", "front"].iter().zip(anew) {
             if anew {
-                target = crate::fleet::powered(&target, name, reconciler_core::desired::Power::anew);
+                target = crate::fleet::powered(&target, name, reconciler_core::desired::DesiredRunState::anew);
             }
         }
         let target = target.at_generation(world.shape.generation.next());
@@ -351,5 +356,5 @@ fn only_what_waits_has_an_edge_to_another_group() {
     assert_eq!(waiting(&newer, "app-0"), [CancelBootstrap, CreateLease]);
     assert_eq!(waiting(&chain([0; 3]), "db-0"), [CancelBootstrap]);
     let alone = powered(&world.shape, "app", |power| power.switched(true));
-    assert!(waiting(&powered(&alone, "db", Power::anew), "db-0").is_empty());
+    assert!(waiting(&powered(&alone, "db", DesiredRunState::anew), "db-0").is_empty());
 }

@@ -8,8 +8,10 @@ use reconciler_core::{
     plan::{PlanInput, Scope, StoredPlan, project},
 };
 
-use crate::fleet::{FENCE, T0, gated, group, powered, slot};
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{FENCE, T0, gated, group, powered, slot},
+    world::{Fate, World},
+};
 
 /// R168: `db` is not told to end while `web` drains, however the three are taken away.
 #[test]

@@ -6,7 +6,7 @@ use reconciler_core::{
     fold::{Fact, Verdict},
     hold::HoldCode,
     id::Generation,
-    observed::{Handle, NodeRecord, Shared, Side},
+    observed::{AttemptSide, NodeRecord, ProviderMetadata, Shared},
     plan::{ChangeKind, Scope},
     reconcile::{explain, outlook, reconcile, standing},
     redact::Redacted,
@@ -47,7 +47,8 @@ fn live(world: &mut World, seconds: usize, code: Option<i32>) {
             let (status, tail) = (ExitStatus::Code(code), Redacted::default());
             let thing = world.things.get_mut(&one.attempt.uuid).expect("a lease");
             thing.workload = WorkloadState::Exited { status: status.clone(), tail: tail.clone() };
-            let (slot, attempt, workload) = (one.slot.clone(), one.attempt, Handle::default());
+            let (slot, attempt, workload) =
+                (one.slot.clone(), one.attempt, ProviderMetadata::default());
             let ended = Fact::Exited { slot, attempt, workload, status, tail };
             let _ended = world.state.fold(ended, world.now);
         }
@@ -132,7 +133,7 @@ fn a_lost_node_comes_back_beside_any_revision() {
         assert_eq!(world.state.fold(Fact::Paused(group("db"), true), world.now), Verdict::Applied);
         let lost = record(&world, "web-0");
         world.things.remove(&lost.attempt.uuid);
-        world.look(&lost.slot, Side::Present);
+        world.look(&lost.slot, AttemptSide::Present);
         let plan = plan_of(&world.state, &world.shape, Scope::All, world.now);
         let kinds: Vec<_> = plan.changes.iter().map(|change| change.kind).collect();
         assert_eq!(kinds, [ChangeKind::Replace, ChangeKind::Repair], "a candidate had begun");
@@ -177,7 +178,7 @@ fn a_job_that_becomes_a_service_is_shown_as_replaced() {
 fn lose(world: &mut World, name: &str) -> Shared<NodeRecord> {
     let lost = record(world, name);
     world.things.remove(&lost.attempt.uuid);
-    world.look(&lost.slot, Side::Present);
+    world.look(&lost.slot, AttemptSide::Present);
     lost
 }
 
@@ -271,7 +272,7 @@ fn forsaken() -> World {
     let mut world = up(of("v1"));
     world.reshape(of("v2"));
     live(&mut world, 15, None);
-    assert!(record(&world, "web-0").side(Side::Second).is_some_and(NodeRecord::is_ready));
+    assert!(record(&world, "web-0").side(AttemptSide::Second).is_some_and(NodeRecord::is_ready));
     switch(&mut world, "db", true);
     world
 }

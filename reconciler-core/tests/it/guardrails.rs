@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
-    desired::{ClusterShape, Deed, Demand, Guardrail},
+    desired::{ClusterShape, Demand, GuardedAction, Guardrail},
     id::PlanSerial,
     observed::{ClusterState, StageName},
     plan::{Demanded, LifecyclePlan, PlanInput, Scope, judge, project},
@@ -50,7 +50,7 @@ fn judged(rails: Vec<Guardrail>, counts: &[(&str, u32)]) -> Result<Option<Demand
 
 #[test]
 fn a_denied_deed_is_refused_with_its_reason() {
-    let deny = Guardrail { deny: BTreeSet::from([Deed::Destroy]), ..rail(Some("db")) };
+    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..rail(Some("db")) };
     let told = judged(vec![deny.clone()], &[("db", 0)]).unwrap_err();
     assert_eq!(
         told,
@@ -60,7 +60,7 @@ fn a_denied_deed_is_refused_with_its_reason() {
     // What it is not about, and what it does not deny, goes its way.
     assert_eq!(judged(vec![deny.clone()], &[("web", 0)]), Ok(None));
     assert_eq!(judged(vec![deny], &[("db", 4)]), Ok(None));
-    let all = Guardrail { deny: BTreeSet::from([Deed::Create]), ..rail(None) };
+    let all = Guardrail { deny: BTreeSet::from([GuardedAction::Create]), ..rail(None) };
     assert!(judged(vec![all], &[("web", 4)]).unwrap_err().contains("of the run"));
 }
 
@@ -106,7 +106,7 @@ fn what_must_be_said_is_the_most_that_is_asked_for() {
 #[test]
 fn a_plan_does_not_lower_the_guardrail_that_it_runs_against() {
     let (base, observed) = run();
-    let deny = Guardrail { deny: BTreeSet::from([Deed::Destroy]), ..rail(None) };
+    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..rail(None) };
     let guarded = base.clone().guarded(vec![deny.clone()]);
     let fewer = |shape: &ClusterShape| {
         shape.with_counts(&BTreeMap::from([("db".parse().expect("a name"), 0)])).expect("a shape")

@@ -7,16 +7,19 @@ use reconciler_core::{
     hold::{Hold, HoldCode},
     id::AttemptOrdinal,
     observed::{
-        Backoff, ClusterState, Hooked, NoWayBack, NodeRecord, Prior, Rollout, Second, StageName,
+        Backoff, ClusterState, Hooked, NodeRecord, Prior, RollbackUnavailable, Rollout, StageName,
+        SurgeAttempt,
     },
     reconcile::RolloutChange,
     redact::Redacted,
-    saga::{LeftToPerson, doubtful, left_to_person},
+    saga::{ManualRecoveryReason, doubtful, left_to_person},
     time::Millis,
 };
 
-use crate::fleet::{T0, ambiguity, at, group, in_stage, node_spec, shape, slot, stage, state};
-use crate::rollout::web;
+use crate::{
+    fleet::{T0, ambiguity, at, group, in_stage, node_spec, shape, slot, stage, state},
+    rollout::web,
+};
 
 fn one(change: impl FnOnce(&mut NodeRecord)) -> ClusterState {
     let mut record = in_stage(&shape(&[("web", 1)]), "web-0", stage(StageName::Dormant));
@@ -27,7 +30,7 @@ fn one(change: impl FnOnce(&mut NodeRecord)) -> ClusterState {
 fn left(state: &ClusterState) -> Option<(HoldCode, String)> {
     let seen = state.group(&group("web")).map(AsRef::as_ref);
     let left = left_to_person(seen, state.rollout(&group("web")));
-    left.map(|LeftToPerson { code, text }| (code, text))
+    left.map(|ManualRecoveryReason { code, text }| (code, text))
 }
 
 fn begin() -> RolloutChange {
@@ -121,7 +124,7 @@ fn what_is_in_doubt_is_looked_at_first() {
         let spec = shape.stamp(&spec, record.slot.clone(), record.born, ordinal);
         let mut second = NodeRecord::fresh(spec, Backoff::default(), T0);
         second.ambiguity = Some(Box::new(open.clone()));
-        record.second = Some(Box::new(Second::new(second)));
+        record.second = Some(Box::new(SurgeAttempt::new(second)));
     };
     assert_eq!(looked(&one(beside)), [2], "the one beside is looked at as well");
 }
@@ -136,10 +139,14 @@ fn an_update_on_the_way_back_is_not_reverted() {
         let rollout = state.rollout(&group("web")).expect("an update").clone();
         rollout.way_back(rollout.target).map(|prior| prior.revision)
     };
-    assert_eq!(way_back(begin().under(true)), Err(NoWayBack::GoesBack));
+    assert_eq!(way_back(begin().under(true)), Err(RollbackUnavailable::GoesBack));
     assert!(way_back(begin().under(false)).is_ok());
     let RolloutChange::Begin { target, prior, patience, .. } = begin() else { return };
     let back = RolloutChange::Begin { target, prior, patience, reverts: true };
-    assert_eq!(way_back(back.under(false)), Err(NoWayBack::GoesBack), "it was one already");
+    assert_eq!(
+        way_back(back.under(false)),
+        Err(RollbackUnavailable::GoesBack),
+        "it was one already"
+    );
     assert_eq!(RolloutChange::End.under(true), RolloutChange::End);
 }

@@ -5,17 +5,19 @@ use reconciler_core::{
     effect::{ActionKind, CommandKind, ExitStatus, FailureClass},
     fold::Fact,
     hold::HoldCode,
-    observed::{Handle, NodeRecord, Remains},
+    observed::{NodeRecord, ProviderMetadata, Remains},
     plan::{Scope, StoredPlan},
     redact::Redacted,
     time::Millis,
 };
 
-use crate::fleet::{T0, node_spec, powered, shape_with, slot};
-use crate::plan_steps::plan_of;
-use crate::rollout_ends::{refuse, run};
-use crate::trace::hooks;
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{T0, node_spec, powered, shape_with, slot},
+    plan_steps::plan_of,
+    rollout_ends::{refuse, run},
+    trace::hooks,
+    world::{Fate, World},
+};
 
 /// Every hook of a trace.
 pub(crate) const ALL: u64 = 3;
@@ -102,7 +104,7 @@ fn a_plan_shows_hooks_as_steps_that_nothing_undoes() {
 #[test]
 fn a_restart_runs_the_hooks_of_stop_and_start() {
     let mut world = settled(ALL);
-    world.reshape(powered(&world.shape, "web", reconciler_core::desired::Power::anew));
+    world.reshape(powered(&world.shape, "web", reconciler_core::desired::DesiredRunState::anew));
     assert!(world.settle().is_some());
     let both = [PRE_STOP, CANCEL, POST_STOP, PRE_START, START, POST_START, CLOSE];
     assert_eq!(sent(&mut world), both);
@@ -182,7 +184,7 @@ fn a_stop_goes_on_without_a_hook_that_fails() {
 fn what_ended_by_itself_is_not_stopped() {
     let mut world = settled(ALL);
     let attempt = node(&world).attempt;
-    let (workload, status) = (Handle::default(), ExitStatus::Code(3));
+    let (workload, status) = (ProviderMetadata::default(), ExitStatus::Code(3));
     let (slot, tail) = (slot("web-0"), Redacted::default());
     let _failed =
         world.state.fold(Fact::Exited { slot, attempt, workload, status, tail }, world.now);
@@ -203,7 +205,7 @@ fn an_exit_during_a_stop_is_no_failure() {
             world.deliver(0, Fate::Succeed);
         }
         let (slot, tail) = (slot("web-0"), Redacted::default());
-        let (workload, status) = (Handle::default(), ExitStatus::Code(0));
+        let (workload, status) = (ProviderMetadata::default(), ExitStatus::Code(0));
         let exited = Fact::Exited { slot, attempt, workload, status, tail };
         let _ignored = world.state.fold(exited, world.now);
     }
@@ -238,7 +240,7 @@ fn a_hook_of_a_failed_attempt_changes_nothing() {
     }
     let attempt = node(&world).attempt;
     let (slot, tail) = (slot("web-0"), Redacted::default());
-    let (workload, status) = (Handle::default(), ExitStatus::Code(3));
+    let (workload, status) = (ProviderMetadata::default(), ExitStatus::Code(3));
     let _failed =
         world.state.fold(Fact::Exited { slot, attempt, workload, status, tail }, world.now);
     let failed = node(&world);

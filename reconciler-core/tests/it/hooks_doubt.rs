@@ -3,21 +3,25 @@
 
 use reconciler_core::{
     desired::{HookPoint, Policy},
-    effect::{ActionKind, CommandKind, ExitStatus, HookSight, HookState, Look, WorkloadState},
+    effect::{
+        ActionKind, CommandKind, ExitStatus, HookSight, HookState, Inspection, WorkloadState,
+    },
     fold::{Fact, Transition, Verdict},
     hold::HoldCode,
     id::IdempotencyKey,
-    observed::{DeleteReason, NodeStage, Side, StageName},
+    observed::{AttemptSide, DeleteReason, NodeStage, StageName},
     reconcile::{explain, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{powered, shape_with, slot};
-use crate::hooks::{ALL, CANCEL, PRE_STOP, hooked, node, sent, settled};
-use crate::rollout_ends::run;
-use crate::thing::hook_key;
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{powered, shape_with, slot},
+    hooks::{ALL, CANCEL, PRE_STOP, hooked, node, sent, settled},
+    rollout_ends::run,
+    thing::hook_key,
+    world::{Fate, World},
+};
 
 /// What a look shows of a hook whose driver died.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,7 +176,7 @@ fn a_hook_that_runs_is_waited_for_to_the_moment() {
         let open = record.ambiguity.clone().expect("it is in doubt");
         let end = open.since.after(open.command.timeout(&record.policy));
         world.now = Timestamp::from_millis(end.as_millis() - early);
-        world.look(&slot("web-0"), Side::Present);
+        world.look(&slot("web-0"), AttemptSide::Present);
         let now = node(&world);
         let found = (held(&world), now.ambiguity.is_some(), now.stage.name());
         assert_eq!(found, want, "{early} ms early");
@@ -188,7 +192,7 @@ fn a_start_hook_in_doubt_keeps_nothing_that_goes() {
             Fact::Decided { slot: slot("web-0"), transition: Transition::BeginDelete(reason) };
         assert_eq!(world.state.fold(fact, world.now), Verdict::Applied);
         dies(&mut world, HookPoint::PreStart, Seen::Untold);
-        world.look(&slot("web-0"), Side::Present);
+        world.look(&slot("web-0"), AttemptSide::Present);
         assert_eq!((held(&world), node(&world).hooks.doubt), (None, None), "{reason:?}");
         assert!(node(&world).ambiguity.is_none());
     }
@@ -199,7 +203,7 @@ fn a_start_hook_in_doubt_keeps_nothing_that_goes() {
 fn a_failed_hook_says_how() {
     let mut world = under_way(HookPoint::PreStart);
     dies(&mut world, HookPoint::PreStart, Seen::Failed);
-    world.look(&slot("web-0"), Side::Present);
+    world.look(&slot("web-0"), AttemptSide::Present);
     let NodeStage::Failed { failure, .. } = &node(&world).stage else { panic!("it failed") };
     let said = failure.message.as_str();
     assert!(["pre-start hook", "3", "bye"].iter().all(|word| said.contains(word)), "{said}");
@@ -281,7 +285,7 @@ fn a_lost_lease_ends_the_doubt() {
     let looked = Fact::Looked {
         slot: slot("web-0"),
         attempt,
-        look: Look::Absent,
+        look: Inspection::Absent,
         visibility: Millis::ZERO,
         idle: None,
     };

@@ -9,13 +9,15 @@ use reconciler_core::{
     reconcile::standing,
 };
 
-use crate::fleet::{T0, group, slot};
-use crate::hooks::{ALL, POST_START, PRE_START, START};
-use crate::rollout::{policy, web};
-use crate::rollout_ends::{refuse, run};
-use crate::rollout_liveness::{serves, up, ways};
-use crate::trace::hooks;
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{T0, group, slot},
+    hooks::{ALL, POST_START, PRE_START, START},
+    rollout::{policy, web},
+    rollout_ends::{refuse, run},
+    rollout_liveness::{serves, up, ways},
+    trace::hooks,
+    world::{Fate, World},
+};
 
 /// Two nodes that serve, and an update of them under the hooks of a trace.
 fn updating(nth: u64, surge: u32) -> World {

@@ -1,7 +1,9 @@
 //! Ids: parsed at the edge, displayed the same, ordered as numbers, refused with the rule that they break.
 
-use std::fmt::{Debug, Display};
-use std::str::FromStr;
+use std::{
+    fmt::{Debug, Display},
+    str::FromStr,
+};
 
 use proptest::prelude::*;
 use reconciler_core::{

@@ -1,25 +1,27 @@
 //! Jobs: a good end completes, a bad one is a failure, and one that nobody saw is held (clarification 11).
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, Policy, Power},
+    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy},
     effect::{
-        ActionKind, CommandKind, EffectOutcome, ExitStatus, FailureClass, Listing, Look,
+        ActionKind, CommandKind, EffectOutcome, ExitStatus, FailureClass, Inspection, Listing,
         WorkloadState,
     },
     fold::{Fact, Verdict},
     hold::HoldCode,
-    observed::{ClusterState, DeleteReason, Handle, NodeStage, StageName},
+    observed::{ClusterState, DeleteReason, NodeStage, ProviderMetadata, StageName},
     plan::{PlanInput, Scope, project},
-    reconcile::{Rung, outlook, reconcile, standing},
+    reconcile::{Rule, outlook, reconcile, standing},
     redact::Redacted,
     time::Timestamp,
 };
 
-use crate::fleet::{
-    FENCE, Gated, T0, at, command_of, definite, dispatch, gated, in_stage, looked, of, powered,
-    present, provider, reported, slot, stage, state,
+use crate::{
+    fleet::{
+        FENCE, Gated, T0, at, command_of, definite, dispatch, gated, in_stage, looked, of, powered,
+        present, provider, reported, slot, stage, state,
+    },
+    world::World,
 };
-use crate::world::World;
 
 const SLOT: &str = "task-0";
 const RUNS: [StageName; 4] = [
@@ -39,7 +41,7 @@ fn at_stage(name: StageName) -> ClusterState {
 
 fn exit(state: &mut ClusterState, status: ExitStatus, now: Timestamp) -> Verdict {
     let attempt = of(state, SLOT).attempt;
-    let (workload, tail) = (Handle::default(), Redacted::default());
+    let (workload, tail) = (ProviderMetadata::default(), Redacted::default());
     state.fold(Fact::Exited { slot: slot(SLOT), attempt, workload, status, tail }, now)
 }
 
@@ -139,7 +141,7 @@ fn a_held_job_runs_again_when_someone_says_so() {
     let plan = reconcile(&released, &job(), at(7));
     let goes = |reason| reconciler_core::fold::Transition::BeginDelete(reason);
     assert_eq!(plan.transitions, [(slot(SLOT), goes(DeleteReason::Failed))]);
-    let again = powered(&job(), "task", Power::anew);
+    let again = powered(&job(), "task", DesiredRunState::anew);
     let plan = reconcile(&held, &again, at(7));
     assert_eq!(plan.transitions, [(slot(SLOT), goes(DeleteReason::Rerun))]);
 }
@@ -156,7 +158,7 @@ fn a_finished_job_is_not_doubted() {
         let grace = crate::world::GRACE;
         let _seen =
             state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, now);
-        let _looked = looked(&mut state, SLOT, Look::Absent, now);
+        let _looked = looked(&mut state, SLOT, Inspection::Absent, now);
     }
     let ended = WorkloadState::Exited { status: ExitStatus::Unknown, tail: Redacted::default() };
     let _looked = looked(&mut state, SLOT, present("l-1", ended), at(900_000));
@@ -210,7 +212,7 @@ fn an_end_before_the_start_is_known() {
 fn an_end_right_after_the_start_completes() {
     let mut state = at_stage(StageName::EndpointKnown);
     let _sent = dispatch(&mut state, SLOT, CommandKind::StartBootstrap, 1, at(0));
-    let started = EffectOutcome::Started { workload: Handle::default() };
+    let started = EffectOutcome::Started { workload: ProviderMetadata::default() };
     let mut report = crate::fleet::report(&state, SLOT, 1, Ok(started));
     let ended = WorkloadState::Exited { status: ExitStatus::Code(0), tail: Redacted::default() };
     report.look = Some(present("l-1", ended));
@@ -225,7 +227,7 @@ fn another_kind_is_another_end() {
     let _done = exit(&mut state, ExitStatus::Code(0), at(5));
     let service = gated(2, "v1", &[("task", 1, GroupKind::Service, &[])]).expect("a shape");
     let plan = reconcile(&state, &service, at(6));
-    assert_eq!(plan.reasons[0].1.rung, Rung::BeginDelete(DeleteReason::Rerun));
+    assert_eq!(plan.reasons[0].1.rung, Rule::BeginDelete(DeleteReason::Rerun));
     let off = powered(&job(), "task", |power| power.switched(true));
     assert!(reconcile(&state, &off, at(6)).is_empty());
     assert!(standing(&state, &off).converged);
@@ -251,7 +253,7 @@ fn a_completed_gate_opens_at_the_end_of_the_job() {
     assert!(last.is_none_or(|last| last < create("web", &world.log)));
     assert!(world.state.record(&slot("task-1")).is_some_and(|record| record.is_completed()));
     world.log.clear();
-    let again = powered(&world.shape, "task", Power::anew);
+    let again = powered(&world.shape, "task", DesiredRunState::anew);
     world.reshape(again);
     assert!(world.settle().is_some());
     assert!(world.log.iter().all(|(s, ..)| s.group.as_str() == "task"), "{:?}", world.log);

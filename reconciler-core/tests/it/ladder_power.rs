@@ -3,12 +3,12 @@
 //! What is wanted of shape and count stands in `ladder_table`.
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, Policy, Power},
+    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy},
     effect::CommandKind,
     fold::Transition,
     hold::{Hold, HoldCode},
     observed::{DeleteReason, Deletion, NodeRecord, NodeStage, StageName},
-    reconcile::{ReconcilePlan, Rung, reconcile},
+    reconcile::{ReconcilePlan, Rule, reconcile},
     redact::Redacted,
 };
 
@@ -72,7 +72,7 @@ impl Row {
         match self.asked {
             Asked::On => shape,
             Asked::Off => powered(&shape, "web", |power| power.switched(true)),
-            Asked::Anew => powered(&shape, "web", Power::anew),
+            Asked::Anew => powered(&shape, "web", DesiredRunState::anew),
         }
     }
 
@@ -147,20 +147,20 @@ impl Row {
         let retuned = matches!(moves, [Transition::Retune(_)]);
         match self.asked {
             Asked::Anew if runs && !self.gate_open => {
-                assert!(matches!(reason, Some(Rung::Gate(_))), "what could not start is not ended");
+                assert!(matches!(reason, Some(Rule::Gate(_))), "what could not start is not ended");
             }
             Asked::Off | Asked::Anew if runs => {
                 assert_eq!(commands, [CommandKind::CancelBootstrap]);
             }
             Asked::Off if self.completed => assert!(reason.is_none(), "what is done is steady"),
-            Asked::Off => assert_eq!(reason, Some(&Rung::Off)),
+            Asked::Off => assert_eq!(reason, Some(&Rule::Off)),
             Asked::Anew => assert!(retuned, "what does not run is of the present round at once"),
             Asked::On if self.stage == StageName::Dormant => assert!(reason.is_none()),
             Asked::On => {}
         }
         let waits = [StageName::New, StageName::EndpointKnown].contains(&self.stage);
         if waits && self.asked == Asked::On && !self.gate_open {
-            assert!(matches!(reason, Some(Rung::Gate(_))), "it says whom it waits for (P7)");
+            assert!(matches!(reason, Some(Rule::Gate(_))), "it says whom it waits for (P7)");
         }
     }
 }

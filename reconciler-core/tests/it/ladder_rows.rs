@@ -12,7 +12,7 @@ use reconciler_core::{
         Backoff, ClusterState, DeleteReason, Deletion, Endpoint, NodeRecord, NodeStage, Remains,
         StageName,
     },
-    reconcile::{Reason, ReconcilePlan, Rung, reconcile, reconcile_node},
+    reconcile::{Reason, ReconcilePlan, Rule, reconcile, reconcile_node},
     redact::Redacted,
     time::Timestamp,
 };
@@ -40,7 +40,7 @@ fn transition(plan: &ReconcilePlan) -> Option<&Transition> {
     plan.transitions.first().map(|(_, transition)| transition)
 }
 
-fn waits(plan: &ReconcilePlan, rung: &Rung, until: Option<Timestamp>) {
+fn waits(plan: &ReconcilePlan, rung: &Rule, until: Option<Timestamp>) {
     assert!(plan.is_empty(), "{plan:?}");
     let want = Reason { rung: rung.clone(), until };
     assert_eq!(plan.reasons.first().map(|(_, reason)| reason), Some(&want));
@@ -80,9 +80,9 @@ fn each_stage_asks_for_its_step() {
 #[test]
 fn what_runs_is_left_alone() {
     let running = in_named(StageName::BootstrapRunning);
-    waits(&decide(&running, &one(), at(249)), &Rung::Settling, Some(at(250)));
+    waits(&decide(&running, &one(), at(249)), &Rule::Settling, Some(at(250)));
     let ready = in_named(StageName::HandedOff);
-    waits(&decide(&ready, &one(), at(9_999)), &Rung::Stabilising, Some(at(10_000)));
+    waits(&decide(&ready, &one(), at(9_999)), &Rule::Stabilising, Some(at(10_000)));
     let plan = decide(&in_named(StageName::Dormant), &one(), at(999));
     assert_eq!(plan, ReconcilePlan::default(), "a dormant node is steady");
 }
@@ -101,7 +101,7 @@ fn settle_and_stable_times_are_exact() {
 fn an_effect_is_waited_for_to_its_deadline() {
     let mut record = in_named(StageName::LeaseRequested);
     record.pending = Some(pending(CommandKind::CreateLease, 1, at(100)));
-    let rung = Rung::EffectPending(CommandKind::CreateLease.into());
+    let rung = Rule::EffectPending(CommandKind::CreateLease.into());
     waits(&decide(&record, &one(), at(99)), &rung, Some(at(100)));
     for now in [at(100), at(101)] {
         assert_eq!(transition(&decide(&record, &one(), now)), Some(&Transition::Expire));
@@ -121,7 +121,7 @@ fn a_failed_attempt_is_cleaned_up_at_once_and_replaced_when_due() {
     let gone = NodeStage::Destroyed { at: at(0), failure: Some(failure(FailureClass::Workload)) };
     failed.stage = gone;
     failed.deletion = None;
-    let rung = Rung::Backoff { failures: 1, attempts: 5 };
+    let rung = Rule::Backoff { failures: 1, attempts: 5 };
     waits(&decide(&failed, &one(), at(499)), &rung, Some(at(500)));
     let plan = decide(&failed, &one(), at(500));
     let Some(Transition::Restart(spec)) = transition(&plan) else { panic!("{plan:?}") };
@@ -228,7 +228,7 @@ fn a_create_waits_for_room() {
     ];
     assert_eq!(kinds(&plan.per_node), want);
     assert_eq!(plan.waiting, [slot("web-1")]);
-    let rung = Rung::Overshoot { owning: 1, orphans: 0, count: 2 };
+    let rung = Rule::Overshoot { owning: 1, orphans: 0, count: 2 };
     assert_eq!(plan.reasons[1].1.rung, rung);
 }
 
@@ -242,7 +242,7 @@ fn what_is_not_admitted_waits_for_a_place() {
     plan.admit(1);
     assert_eq!(kinds(&plan.per_node), [("web-0".to_owned(), CommandKind::CreateLease)]);
     assert_eq!(plan.waiting, [slot("web-1"), slot("web-2")]);
-    assert!(plan.reasons[1..].iter().all(|(_, reason)| reason.rung == Rung::Parallelism));
+    assert!(plan.reasons[1..].iter().all(|(_, reason)| reason.rung == Rule::Parallelism));
 }
 
 /// C17: one record that makes no sense is held, and the others go on.
@@ -266,7 +266,7 @@ fn a_held_slot_waits_for_release_or_another_revision() {
     let text = Redacted::new("five failures");
     gone.hold =
         Some(Box::new(Hold { code: HoldCode::CrashLoop, text: text.clone(), since: at(0) }));
-    let rung = Rung::Held(HoldCode::CrashLoop, text);
+    let rung = Rule::Held(HoldCode::CrashLoop, text);
     waits(&decide(&gone, &one(), at(0)), &rung, None);
     let other = shape_with(2, &[("web", 1, "v2")], &Policy::default());
     let plan = decide(&gone, &other, at(0));
@@ -285,7 +285,7 @@ fn a_held_group_only_waits_and_looks() {
     for name in StageName::ALL.into_iter().filter(|name| *name != StageName::LeaseRequested) {
         assert!(decided(in_named(name)).is_empty(), "{name:?}");
     }
-    let rung = Rung::GroupHeld(HoldCode::Implausible);
+    let rung = Rule::GroupHeld(HoldCode::Implausible);
     waits(&decided(in_named(StageName::HandedOff)), &rung, None);
     let mut record = in_named(StageName::LeaseRequested);
     record.pending = Some(pending(CommandKind::CreateLease, 1, at(100)));

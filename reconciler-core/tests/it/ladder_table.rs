@@ -8,7 +8,7 @@ use reconciler_core::{
     fold::Transition,
     hold::{Hold, HoldCode},
     observed::{DeleteReason, Deletion, NodeRecord, Retry, StageName},
-    reconcile::{ReconcilePlan, Rung},
+    reconcile::{ReconcilePlan, Rule},
     redact::Redacted,
     time::Timestamp,
 };
@@ -206,7 +206,7 @@ fn whoever_is_not_steady_says_why() {
         if steady {
             assert_eq!(row.stage, StageName::Dormant, "{row:?}");
         }
-        assert!(plan.reasons.iter().all(|(_, reason)| reason.rung != Rung::Steady));
+        assert!(plan.reasons.iter().all(|(_, reason)| reason.rung != Rule::Steady));
         assert!(plan.reasons.iter().all(|(_, reason)| !reason.to_string().is_empty()));
     }
 }

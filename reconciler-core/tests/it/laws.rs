@@ -2,18 +2,21 @@
 //!
 //! The laws of each single pass are checked by `laws_single`, which every pass of a world goes through.
 
-use proptest::prelude::*;
-use proptest::test_runner::Config;
-use reconciler_core::desired::RunNodeGroupSpec;
-use reconciler_core::effect::{CommandKind, FailureClass};
-use reconciler_core::plan::{Scope, StoredPlan};
-use reconciler_core::time::Millis;
+use proptest::{prelude::*, test_runner::Config};
+use reconciler_core::{
+    desired::RunNodeGroupSpec,
+    effect::{CommandKind, FailureClass},
+    plan::{Scope, StoredPlan},
+    time::Millis,
+};
 
-use crate::fleet::{T0, shape, slot};
-use crate::laws_single::{decide_the_same, journaled, records};
-use crate::plan_steps::plan_of;
-use crate::trace::{Asked, Input, apply, begin, input};
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{T0, shape, slot},
+    laws_single::{decide_the_same, journaled, records},
+    plan_steps::plan_of,
+    trace::{Asked, Input, apply, begin, input},
+    world::{Fate, World},
+};
 
 /// So many cases, unless `PROPTEST_CASES` asks for another number.
 fn config(cases: u32) -> Config {

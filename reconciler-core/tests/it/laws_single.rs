@@ -8,7 +8,9 @@ use reconciler_core::{
     fold::Transition,
     hold::Hold,
     id::{GroupId, LogicalNodeId, Uuid},
-    observed::{ClusterState, GroupState, NodeRecord, Shared, Side, Slots, StageName, next_due},
+    observed::{
+        AttemptSide, ClusterState, GroupState, NodeRecord, Shared, Slots, StageName, next_due,
+    },
     reconcile::{ReconcilePlan, outlook, reconcile, reconcile_some, standing},
     time::Timestamp,
 };
@@ -109,8 +111,8 @@ fn present_steps(plan: &ReconcilePlan) {
 /// A lease is asked for only by a record without one, and only while there is room (R35, D10).
 fn room(state: &ClusterState, shape: &ClusterShape, plan: &ReconcilePlan) {
     let mut creates: BTreeMap<&GroupId, u32> = BTreeMap::new();
-    let present = plan.per_node.iter().map(|(slot, command)| (slot, Side::Present, command));
-    let second = plan.per_second.iter().map(|(slot, command)| (slot, Side::Second, command));
+    let present = plan.per_node.iter().map(|(slot, command)| (slot, AttemptSide::Present, command));
+    let second = plan.per_second.iter().map(|(slot, command)| (slot, AttemptSide::Second, command));
     for (slot, side, command) in present.chain(second) {
         if command.kind() == CommandKind::CreateLease {
             let record = state.record(slot).and_then(|record| record.side(side));
@@ -171,7 +173,7 @@ pub(crate) fn counts_agree(group: &GroupState) {
     assert_eq!(group.busy(), either(&|r| r.pending.is_some() || r.ambiguity.is_some()));
     let serves = |r: &NodeRecord| r.is_ready() || r.is_completed();
     assert_eq!(group.failing(), either(&|r| r.backoff.failures > 0 && !serves(r)));
-    let beside = count(&|r| r.side(Side::Second).is_some_and(NodeRecord::may_own));
+    let beside = count(&|r| r.side(AttemptSide::Second).is_some_and(NodeRecord::may_own));
     assert_eq!(group.owning_seconds(), beside);
     assert_eq!(group.owning(), count(&|r| r.may_own()) + beside);
     assert_eq!(group.seconds(), count(&|r| r.second.is_some()));

@@ -2,21 +2,23 @@
 
 use reconciler_core::{
     desired::ClusterShape,
-    effect::{ExitStatus, Listing, Look, OwnedLease, WorkloadState},
-    fold::{Fact, NoteKind, Verdict},
+    effect::{ExitStatus, Inspection, Listing, OwnedLease, WorkloadState},
+    fold::{EventKind, Fact, Verdict},
     hold::HoldCode,
     id::Fence,
     observed::{ClusterState, NodeRecord, NodeStage, Remains, StageName},
-    reconcile::{Rung, reconcile},
+    reconcile::{Rule, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    FENCE, at, group, in_stage, lease, looked, member, of, owned, present, provider, shape, slot,
-    stage, state,
+use crate::{
+    fleet::{
+        FENCE, at, group, in_stage, lease, looked, member, of, owned, present, provider, shape,
+        slot, stage, state,
+    },
+    world::GRACE,
 };
-use crate::world::GRACE;
 
 /// A time at which every record of these tests is old.
 const LATER: u64 = 600_000;
@@ -84,7 +86,7 @@ fn an_empty_listing_is_not_believed() {
     assert_eq!((hold(&state), lost(&state)), (Some(HoldCode::Implausible), 0));
     still(&state, &shape);
     let told = state.take_notes().into_iter();
-    let n_held = told.filter(|note| matches!(note.what, NoteKind::Held(..))).count();
+    let n_held = told.filter(|note| matches!(note.what, EventKind::Held(..))).count();
     assert_eq!(n_held, 1, "an event once");
     assert_eq!(state.missing().len(), 10, "each gets a look by its id");
 }
@@ -174,7 +176,7 @@ fn proven_losses_are_no_doubt() {
     let (shape, mut state) = ten();
     complete(&mut state, Vec::new(), LATER);
     for (missing, _) in state.missing() {
-        let _proof = looked(&mut state, &missing.to_string(), Look::Absent, at(LATER + 1));
+        let _proof = looked(&mut state, &missing.to_string(), Inspection::Absent, at(LATER + 1));
     }
     assert_eq!(lost(&state), 10);
     complete(&mut state, Vec::new(), LATER + 2);
@@ -246,10 +248,10 @@ fn an_orphan_is_counted_and_left_alone() {
     assert_eq!(found.len(), 1);
     let plan = reconcile(&state, &shape, at(LATER));
     assert!(plan.is_empty(), "no create beside it, and no destroy: {plan:?}");
-    let rung = Rung::Overshoot { owning: 1, orphans: 1, count: 2 };
+    let rung = Rule::Overshoot { owning: 1, orphans: 1, count: 2 };
     assert_eq!(plan.reasons[0].1.rung, rung);
     let told = state.take_notes().into_iter();
-    assert_eq!(told.filter(|n| matches!(n.what, NoteKind::Orphan(..))).count(), 1);
+    assert_eq!(told.filter(|n| matches!(n.what, EventKind::Orphan(..))).count(), 1);
 
     let part = Listing::Partial(holds(&state, 0..1), Redacted::new("cut short"));
     let _trouble = list(&mut state, part, at(LATER + 2));
@@ -275,7 +277,7 @@ fn each_orphan_is_told_once() {
         complete(state, listed, LATER);
         let mut leases = Vec::new();
         for note in state.take_notes() {
-            if let NoteKind::Orphan(_, lease) = note.what {
+            if let EventKind::Orphan(_, lease) = note.what {
                 leases.push(lease);
             }
         }
@@ -350,7 +352,7 @@ fn the_hold_ends_with_the_last_loss_that_is_proven() {
         for n in 0..10 {
             assert_eq!(hold(&state), Some(HoldCode::Implausible));
             let look = if gone {
-                Look::Absent
+                Inspection::Absent
             } else {
                 present(&format!("l-{n}"), WorkloadState::Unknown)
             };

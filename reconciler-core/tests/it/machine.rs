@@ -5,7 +5,7 @@ use reconciler_core::{
     effect::{Action, EffectOutcome, EffectReport, FailureClass},
     fold::{Fact, Verdict},
     id::{AttemptId, LogicalNodeId, StepId},
-    observed::{ClusterState, Shared, Side},
+    observed::{AttemptSide, ClusterState, Shared},
     reconcile::{ReconcilePlan, reconcile, reconcile_node},
     time::Millis,
 };
@@ -19,15 +19,15 @@ use crate::{
 };
 
 /// The identity of one side of a slot.
-fn attempt(state: &ClusterState, slot: &LogicalNodeId, side: Side) -> AttemptId {
+fn attempt(state: &ClusterState, slot: &LogicalNodeId, side: AttemptSide) -> AttemptId {
     let record = state.record(slot).and_then(|record| record.side(side));
     record.expect("a step is for a record").attempt
 }
 
 /// Folds all that was decided; everything is legal.
 fn folded(state: &mut ClusterState, mut plan: ReconcilePlan) -> Result<(), TestCaseError> {
-    let steps = plan.per_node.drain(..).map(|(slot, step)| (slot, Side::Present, step));
-    let beside = plan.per_second.drain(..).map(|(slot, step)| (slot, Side::Second, step));
+    let steps = plan.per_node.drain(..).map(|(slot, step)| (slot, AttemptSide::Present, step));
+    let beside = plan.per_second.drain(..).map(|(slot, step)| (slot, AttemptSide::Second, step));
     let steps: Vec<_> = steps.chain(beside).collect();
     for (slot, transition) in plan.take_transitions() {
         let told = format!("{slot}: {transition:?}");

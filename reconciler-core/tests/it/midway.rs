@@ -2,13 +2,14 @@
 //!
 //! What a plan and an outlook say of such states stands in `midway_told`.
 
+use StageName::{Destroyed, Dormant, EndpointKnown, New};
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, Policy, ProbeKind, RunNodeGroupSpec},
     effect::{CommandKind, Listing},
     fold::{Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
     observed::{ClusterState, NodeRecord, Slots, StageName},
-    reconcile::{Parked, RolloutChange, Rung, reconcile},
+    reconcile::{Parked, RolloutChange, Rule, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -22,8 +23,6 @@ use crate::{
     rollout::{beside, policy, rung, web},
     world::GRACE,
 };
-
-use StageName::{Destroyed, Dormant, EndpointKnown, New};
 
 const PATIENCE: Millis = Millis::from_secs(300);
 
@@ -182,7 +181,7 @@ fn a_revision_that_has_served_waits_for_no_other_update() {
         let state = state([node(&old, "db-0", Dormant), node(&new, "web-0", EndpointKnown)]);
         let state = changed(changed(state, begin(&new, reverts)), progress(done));
         let why = rung(&reconcile(&state, &new, T0), "web-0");
-        assert_eq!(why == Rung::Step(CommandKind::StartBootstrap.into()), starts, "{why:?}");
+        assert_eq!(why == Rule::Step(CommandKind::StartBootstrap.into()), starts, "{why:?}");
     }
 }
 
@@ -254,7 +253,7 @@ fn what_an_update_cannot_replace_begins_anew() {
         let fact = Fact::Listed { provider, listing, asked_at, grace: GRACE, fence: FENCE };
         let _verdict = state.fold(fact, at(1));
         let anew = powered(&new, "web", |power| power.anew_slot(0));
-        let stops = Rung::Step(CommandKind::CancelBootstrap.into());
+        let stops = Rule::Step(CommandKind::CancelBootstrap.into());
         assert_eq!(rung(&reconcile(&state, &anew, at(1)), "web-0"), stops, "{occupied}");
     }
 }

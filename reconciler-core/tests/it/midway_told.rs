@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use StageName::{BootstrapRunning, Destroyed, Dormant, EndpointKnown, Failed, New};
 use reconciler_core::{
     desired::{HookPoint, ProbeKind, UpdateMode},
     effect::CommandKind,
     hold::HoldCode,
     observed::{ClusterState, DeleteReason, StageName},
     plan::{ChangeKind, Scope, StoredPlan},
-    reconcile::{RolloutChange, Rung, WaitsFor, Why, outlook, reconcile},
+    reconcile::{RolloutChange, Rule, WaitsFor, Why, outlook, reconcile},
     redact::Redacted,
 };
 
@@ -19,8 +20,6 @@ use crate::{
     probes::probed,
     rollout::{beside, nodes, policy, web, with as update},
 };
-
-use StageName::{BootstrapRunning, Destroyed, Dormant, EndpointKnown, Failed, New};
 
 /// P3: under a pause a node is replaced only by a candidate that is still there.
 #[test]
@@ -96,7 +95,7 @@ fn a_held_candidate_does_not_speak_for_a_node_that_moves() {
     let state = updating([both], &new);
     let rows = outlook(&state, &new, &reconcile(&state, &new, T0), T0).outstanding;
     let whys: Vec<_> = rows.into_iter().map(|row| row.why).collect();
-    assert_eq!(whys, [Why::Rung(Rung::BeginDelete(DeleteReason::Failed))]);
+    assert_eq!(whys, [Why::Rung(Rule::BeginDelete(DeleteReason::Failed))]);
 }
 
 /// P7, R172: liveness is awaited of new nodes that are not held; once the update has stalled, no time ends that wait.
@@ -105,7 +104,7 @@ fn an_outlook_names_whose_liveness_is_awaited() {
     let [old, new] = ["v1", "v2"].map(|image| web(1, 3, image, &probed(&[ProbeKind::Liveness])));
     let awaited = |state: &ClusterState| {
         let rows = outlook(state, &new, &reconcile(state, &new, T0), T0).outstanding.into_iter();
-        let rows = rows.filter(|row| matches!(row.why, Why::Rung(Rung::AwaitProbe(..))));
+        let rows = rows.filter(|row| matches!(row.why, Why::Rung(Rule::AwaitProbe(..))));
         rows.map(|row| (row.slot, row.count, row.waits_for)).collect::<Vec<_>>()
     };
     let held = with(node(&new, "web-1", Dormant), |one| {

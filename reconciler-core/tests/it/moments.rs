@@ -4,13 +4,14 @@
 use reconciler_core::{
     desired::Policy,
     effect::{
-        ActionKind, CommandKind, ExitStatus, FailureClass, Listing, Look, OwnedLease, WorkloadState,
+        ActionKind, CommandKind, ExitStatus, FailureClass, Inspection, Listing, OwnedLease,
+        WorkloadState,
     },
-    fold::{Fact, NoteKind, StepEnd, Transition, Verdict},
+    fold::{EventKind, Fact, StepEnd, Transition, Verdict},
     id::{AttemptOrdinal, SessionId},
     observed::{
-        ClusterState, DeleteReason, Deletion, Handle, NodeRecord, NodeStage, Remains, Second,
-        SessionStage, StageName,
+        ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, ProviderMetadata, Remains,
+        SessionStage, StageName, SurgeAttempt,
     },
     redact::Redacted,
 };
@@ -35,8 +36,8 @@ fn going(name: StageName) -> NodeRecord {
     with(node(name), |r| r.deletion = deletion)
 }
 
-fn beside(name: StageName) -> Box<Second> {
-    Box::new(Second::new(node(name)))
+fn beside(name: StageName) -> Box<SurgeAttempt> {
+    Box::new(SurgeAttempt::new(node(name)))
 }
 
 fn decided(state: &mut ClusterState, transition: Transition) -> Verdict {
@@ -87,18 +88,18 @@ fn a_transition_out_of_place_is_illegal() {
 /// Each change of a stage is told, once, with both of its ends; what stays in its stage is told of none.
 #[test]
 fn a_change_of_stage_is_told_with_both_ends() {
-    let stages = |state: &mut ClusterState| -> Vec<NoteKind> {
+    let stages = |state: &mut ClusterState| -> Vec<EventKind> {
         let notes = state.take_notes().into_iter().map(|note| note.what);
-        notes.filter(|what| matches!(what, NoteKind::Stage { .. })).collect()
+        notes.filter(|what| matches!(what, EventKind::Stage { .. })).collect()
     };
     let mut moved = state([node(StageName::BootstrapRunning)]);
     assert_eq!(decided(&mut moved, Transition::Settle), Verdict::Applied);
     let (from, to) = (Some(StageName::BootstrapRunning), StageName::SwactorJoined);
-    assert_eq!(stages(&mut moved), [NoteKind::Stage { from, to }]);
+    assert_eq!(stages(&mut moved), [EventKind::Stage { from, to }]);
     // What is left of a failed attempt gets less, and stays failed.
     let failed = with(node(StageName::Failed), |r| r.deletion = going(StageName::New).deletion);
     let mut stays = state([failed]);
-    let gone = looked(&mut stays, SLOT, Look::Absent, at(1));
+    let gone = looked(&mut stays, SLOT, Inspection::Absent, at(1));
     assert_eq!((gone, of(&stays, SLOT).stage.lease()), (Verdict::Applied, None));
     assert_eq!(stages(&mut stays), []);
 }
@@ -124,7 +125,7 @@ fn a_look_counts_from_the_very_moment() {
         let mut state = state([node(StageName::LeaseCreated)]);
         let _sent = dispatch(&mut state, SLOT, CommandKind::LookupEndpoint, 1, at(0));
         let _open = reported(&mut state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(1));
-        let _seen = looked(&mut state, SLOT, Look::Absent, at(now));
+        let _seen = looked(&mut state, SLOT, Inspection::Absent, at(now));
         assert_eq!(of(&state, SLOT).stage.lease().is_none(), gone, "{now}");
     }
 }
@@ -141,7 +142,7 @@ fn an_absence_ends_a_cleanup_well() {
         let open = Some(ambiguity(kind, at(0)));
         let mut state =
             state([with(going(StageName::HandedOff), |r| r.ambiguity = open.map(Box::new))]);
-        let _seen = looked(&mut state, SLOT, Look::Absent, at(100_000));
+        let _seen = looked(&mut state, SLOT, Inspection::Absent, at(100_000));
         let ends: Vec<_> = state.take_settled().iter().map(|settled| settled.end).collect();
         assert_eq!(ends, [end], "{kind:?}");
         let record = of(&state, SLOT);
@@ -153,7 +154,7 @@ fn an_absence_ends_a_cleanup_well() {
         (node(StageName::Failed), StageName::Failed),
     ] {
         let mut state = state([record]);
-        let _seen = looked(&mut state, SLOT, Look::Absent, at(100_000));
+        let _seen = looked(&mut state, SLOT, Inspection::Absent, at(100_000));
         let record = of(&state, SLOT);
         assert_eq!((record.stage.name(), record.backoff.failures), (name, 0));
         assert_eq!(record.stage.lease(), None);
@@ -162,7 +163,7 @@ fn an_absence_ends_a_cleanup_well() {
     let open = Some(ambiguity(CommandKind::CancelBootstrap, at(0)));
     let mut stopped =
         state([with(node(StageName::HandedOff), |r| r.ambiguity = open.map(Box::new))]);
-    let _seen = looked(&mut stopped, SLOT, Look::Absent, at(100_000));
+    let _seen = looked(&mut stopped, SLOT, Inspection::Absent, at(100_000));
     assert_eq!(of(&stopped, SLOT).stage.name(), StageName::Failed);
 }
 
@@ -204,7 +205,7 @@ fn exited() -> WorkloadState {
 }
 
 fn running() -> WorkloadState {
-    WorkloadState::Running { workload: Handle::default() }
+    WorkloadState::Running { workload: ProviderMetadata::default() }
 }
 
 /// R103: a session that may have been closed, and surely was not, is tried three times, as one that was refused.

@@ -4,10 +4,10 @@
 use reconciler_core::{
     desired::ClusterShape,
     effect::{CommandKind, Listing, OwnedLease, Site},
-    fold::{Fact, NoteKind},
+    fold::{EventKind, Fact},
     id::Uuid,
     observed::{ClusterState, NodeStage, StageName},
-    reconcile::{RolloutChange, Rung, explain, outlook, reconcile, standing},
+    reconcile::{RolloutChange, Rule, explain, outlook, reconcile, standing},
     redact::Redacted,
     time::Millis,
 };
@@ -84,7 +84,7 @@ fn what_is_of_the_attempt_itself_is_no_squatter() {
     let seen = group_of(&mut state).expect("the group");
     assert!(seen.squatter(&of(&state, "web-3")).is_none());
     let plan = reconcile(&state, &shape, at(20));
-    assert!(plan.reasons.iter().all(|(_, why)| !matches!(why.rung, Rung::Occupied(..))));
+    assert!(plan.reasons.iter().all(|(_, why)| !matches!(why.rung, Rule::Occupied(..))));
 }
 
 /// C4: what has ended takes no place, so that the rest of the group is as wanted; its name is taken until it is removed.
@@ -95,7 +95,7 @@ fn what_has_ended_takes_its_name_alone() {
         list(&mut state, &[stray(true)], 10);
         let plan = reconcile(&state, &shape, at(20));
         assert_eq!(kinds(&plan.per_node).len(), creates, "{plan:?}");
-        let taken = plan.reasons.iter().any(|(_, why)| matches!(why.rung, Rung::Occupied(..)));
+        let taken = plan.reasons.iter().any(|(_, why)| matches!(why.rung, Rule::Occupied(..)));
         assert_eq!(taken, wanted == 5);
         assert_eq!(standing(&state, &shape).converged, wanted == 3);
         let seen = state.group(&group("web")).expect("the group");
@@ -109,19 +109,19 @@ fn what_is_told_of_an_orphan_reads_back() {
     let (_, mut state) = fleet(3);
     list(&mut state, &[stray(false)], 10);
     list(&mut state, &[], 20);
-    let told: Vec<NoteKind> = state
+    let told: Vec<EventKind> = state
         .take_notes()
         .into_iter()
         .map(|note| note.what)
-        .filter(|what| what.word() == NoteKind::ORPHAN)
+        .filter(|what| what.word() == EventKind::ORPHAN)
         .collect();
     let held = "web-3.1 (process 4711, directory /runs/web-3.1)".to_owned();
-    let gone = NoteKind::OrphanGone(provider(), "web-3.1".to_owned());
-    assert_eq!(told, [NoteKind::Orphan(provider(), held), gone]);
+    let gone = EventKind::OrphanGone(provider(), "web-3.1".to_owned());
+    assert_eq!(told, [EventKind::Orphan(provider(), held), gone]);
     for note in told {
-        assert_eq!(NoteKind::read_orphan(&note.to_string()), Some(note));
+        assert_eq!(EventKind::read_orphan(&note.to_string()), Some(note));
     }
-    assert_eq!(NoteKind::read_orphan("fake holds its breath"), None);
+    assert_eq!(EventKind::read_orphan("fake holds its breath"), None);
 }
 
 /// D10, C4: an update is over when all that can be made serve: a name that is taken is a person's matter, and a node

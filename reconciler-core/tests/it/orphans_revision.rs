@@ -2,11 +2,11 @@
 
 use reconciler_core::{
     drift::classify,
-    effect::{CommandKind, Listing, MadeOf, OwnedLease, WorkloadState},
+    effect::{CommandKind, LeaseRevision, Listing, OwnedLease, WorkloadState},
     fixture::{parse, print},
     fold::Fact,
     observed::{ClusterState, NodeRecord, NodeStage, StageName},
-    reconcile::{Rung, reconcile},
+    reconcile::{Rule, reconcile},
     time::Millis,
 };
 
@@ -16,14 +16,14 @@ use crate::fleet::{
 };
 
 /// What a provider may say of the revision where `v1` is wanted, and whether the lease is adopted then.
-fn rows() -> [(Option<MadeOf>, bool); 4] {
+fn rows() -> [(Option<LeaseRevision>, bool); 4] {
     let [same, other] = ["v1", "v2"].map(|image| node_spec(image).revision());
     let unversed = format!("0-{other}").parse().expect("a digest of another version");
     [
-        (Some(MadeOf::new(same)), true),
+        (Some(LeaseRevision::new(same)), true),
         (None, true),
         (Some(unversed), true),
-        (Some(MadeOf::new(other)), false),
+        (Some(LeaseRevision::new(other)), false),
     ]
 }
 
@@ -31,7 +31,7 @@ fn record(stage: NodeStage) -> NodeRecord {
     in_stage(&shape(&[("web", 1)]), "web-0", stage)
 }
 
-fn list(state: &mut ClusterState, like: &NodeRecord, revision: Option<MadeOf>) {
+fn list(state: &mut ClusterState, like: &NodeRecord, revision: Option<LeaseRevision>) {
     list_one(state, OwnedLease { revision, ..owned("web-0", like.attempt, "l-1") });
 }
 
@@ -70,7 +70,7 @@ fn a_new_record_waits_for_an_orphan_of_another_revision() {
         let state = inserted(state);
         assert_eq!(is_adopted(&state), adopted, "{revision:?}");
         let plan = reconcile(&state, &shape, at(30));
-        let waits = plan.reasons.iter().any(|(_, why)| matches!(why.rung, Rung::Occupied(..)));
+        let waits = plan.reasons.iter().any(|(_, why)| matches!(why.rung, Rule::Occupied(..)));
         assert_eq!((waits, plan.is_empty()), (!adopted, !adopted), "{plan:?}");
     }
 }
@@ -115,7 +115,7 @@ fn a_revision_reads_back_with_its_version() {
         assert_eq!(serde_json::from_str(&json).ok(), Some(revision));
     }
     let digest = node_spec("v1").revision();
-    let read = |text: String| text.parse::<MadeOf>().ok().map(String::from);
+    let read = |text: String| text.parse::<LeaseRevision>().ok().map(String::from);
     assert_eq!(read(format!("1-{digest}")), Some(digest.to_string()));
     assert_eq!([format!("x-{digest}"), "1-x".to_owned()].map(read), [None, None]);
 }
@@ -123,7 +123,7 @@ fn a_revision_reads_back_with_its_version() {
 /// R150, C1: an orphan of another revision hides no other lease from a look, and makes no node with a lease absent.
 #[test]
 fn an_orphan_of_another_revision_takes_no_lease_away() {
-    let revision = Some(MadeOf::new(node_spec("v2").revision()));
+    let revision = Some(LeaseRevision::new(node_spec("v2").revision()));
     for (name, shown) in [(StageName::New, "l-1"), (StageName::Dormant, "l-2")] {
         let record = record(stage(name));
         let orphan = OwnedLease { revision, ..owned("web-0", record.attempt, "l-2") };

@@ -2,11 +2,13 @@
 
 use reconciler_core::{
     desired::{ClusterShape, HookPoint},
-    effect::{CommandKind, Listing, MadeOf, OwnedLease, WorkloadState},
+    effect::{CommandKind, LeaseRevision, Listing, OwnedLease, WorkloadState},
     fold::Fact,
     hold::{Hold, HoldCode},
     id::SessionId,
-    observed::{ClusterState, DeleteReason, Deletion, Endpoint, Handle, NodeRecord, StageName},
+    observed::{
+        ClusterState, DeleteReason, Deletion, Endpoint, NodeRecord, ProviderMetadata, StageName,
+    },
     plan::{ChangeKind, Scope},
     time::Millis,
 };
@@ -21,7 +23,7 @@ use crate::{
 };
 
 fn runs() -> WorkloadState {
-    WorkloadState::Running { workload: Handle::default() }
+    WorkloadState::Running { workload: ProviderMetadata::default() }
 }
 
 fn node(name: StageName) -> NodeRecord {
@@ -136,7 +138,7 @@ fn a_plan_foresees_the_workload_that_is_adopted() {
     let off = powered(&on, "web", |power| power.switched(true));
     let off = with_generation_of(off, &on);
     let adopted = (ChangeKind::Create, "it is there already, and is adopted");
-    let revision = Some(MadeOf::new(node_spec("v2").revision()));
+    let revision = Some(LeaseRevision::new(node_spec("v2").revision()));
     let rows = [
         (shown(runs()), &on, adopted, vec![CommandKind::BootstrapConvergenceObserved.into()]),
         (

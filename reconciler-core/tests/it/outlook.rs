@@ -3,7 +3,7 @@
 //! That everything that is missing is named is asked in every pass of every trace, in `laws_single`.
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, OnFailure, Power},
+    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, OnFailure},
     effect::{CommandKind, ExitStatus, Listing, OwnedLease},
     fold::Fact,
     hold::{Hold, HoldCode},
@@ -15,13 +15,15 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    FENCE, Gated, T0, at, gated, group, in_stage, of, owned, powered, provider, shape, shape_with,
-    slot, stage, state,
+use crate::{
+    fleet::{
+        FENCE, Gated, T0, at, gated, group, in_stage, of, owned, powered, provider, shape,
+        shape_with, slot, stage, state,
+    },
+    rollout::{policy, web, with},
+    rollout_ends::{refuse, run},
+    world::{Fate, GRACE, World},
 };
-use crate::rollout::{policy, web, with};
-use crate::rollout_ends::{refuse, run};
-use crate::world::{Fate, GRACE, World};
 
 fn seen(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Outlook {
     outlook(state, shape, &reconcile(state, shape, now), now)
@@ -41,7 +43,10 @@ fn row(one: &Outstanding) -> (String, u32, WaitsFor, Option<&str>) {
 }
 
 /// A `db` in this stage, and two of `app` that wait for it to be ready.
-fn behind(power: impl FnOnce(&Power) -> Power, db: StageName) -> (ClusterState, ClusterShape) {
+fn behind(
+    power: impl FnOnce(&DesiredRunState) -> DesiredRunState,
+    db: StageName,
+) -> (ClusterState, ClusterShape) {
     let groups: [Gated<'_>; 2] = [
         ("app", 2, GroupKind::Service, &[("db", GateCondition::Ready)]),
         ("db", 1, GroupKind::Service, &[]),
@@ -65,7 +70,7 @@ fn a_gate_on_what_is_off_waits_for_a_person() {
 /// A group behind one that comes up by itself is waited for, whatever keeps that one for a time.
 #[test]
 fn a_gate_on_what_moves_is_waited_for() {
-    let plain = |power: &Power| power.clone();
+    let plain = |power: &DesiredRunState| power.clone();
     for name in [StageName::New, StageName::BootstrapRunning, StageName::Failed] {
         let (state, shape) = behind(plain, name);
         assert!(!seen(&state, &shape, at(1)).is_stuck(), "{name:?}");

@@ -5,7 +5,7 @@ use reconciler_core::{
     id::{Fence, GroupId, ProviderName},
     ownership::{
         Capacity, ControllerId, Demand, Finalizer, FinalizerState, Finalizers, HolderLife,
-        LeaseLength, Ledger, OperationLease, Resource, Standing,
+        LeaseLength, Ledger, OperationLease, Resource, ResourceStatus,
     },
     time::Timestamp,
 };
@@ -77,22 +77,22 @@ fn a_controller_has_a_name_of_one_word() {
 fn finalizers_move_forwards_only() {
     use FinalizerState::{Active, Quarantined, Released, Releasing};
     let since = at(1);
-    let (ending, idle) = (Standing::Ending { since }, Standing::Idle { since });
+    let (ending, idle) = (ResourceStatus::Ending { since }, ResourceStatus::Idle { since });
     let table = [
-        ((Active, Active), Standing::Active, (Active, Active)),
+        ((Active, Active), ResourceStatus::Active, (Active, Active)),
         ((Active, Active), ending, (Releasing, Releasing)),
         ((Active, Active), idle, (Released, Releasing)),
-        ((Active, Active), Standing::Absent, (Released, Released)),
-        ((Releasing, Releasing), Standing::Active, (Releasing, Releasing)),
+        ((Active, Active), ResourceStatus::Absent, (Released, Released)),
+        ((Releasing, Releasing), ResourceStatus::Active, (Releasing, Releasing)),
         ((Releasing, Releasing), idle, (Released, Releasing)),
-        ((Released, Releasing), Standing::Active, (Released, Releasing)),
+        ((Released, Releasing), ResourceStatus::Active, (Released, Releasing)),
         ((Released, Releasing), ending, (Releasing, Releasing)),
-        ((Released, Releasing), Standing::Absent, (Released, Released)),
-        ((Released, Released), Standing::Active, (Released, Released)),
+        ((Released, Releasing), ResourceStatus::Absent, (Released, Released)),
+        ((Released, Released), ResourceStatus::Active, (Released, Released)),
         ((Released, Released), ending, (Released, Released)),
         ((Released, Released), idle, (Released, Released)),
-        ((Active, Active), Standing::Doubtful, (Quarantined, Quarantined)),
-        ((Quarantined, Quarantined), Standing::Active, (Active, Active)),
+        ((Active, Active), ResourceStatus::Doubtful, (Quarantined, Quarantined)),
+        ((Quarantined, Quarantined), ResourceStatus::Active, (Active, Active)),
         ((Quarantined, Quarantined), idle, (Released, Releasing)),
     ];
     for ((dependents, absence), seen, expected) in table {

@@ -5,10 +5,10 @@ use reconciler_core::{
     effect::{CommandKind, Intent, NodeManagerCommand},
     hold::{Hold, HoldCode},
     id::{AttemptId, AttemptOrdinal, Fence, IdempotencyKey, OperationId, StepId, Uuid},
-    observed::{DeleteReason, Deletion, Endpoint, NodeRecord, NodeStage, Second, StageName},
+    observed::{DeleteReason, Deletion, Endpoint, NodeRecord, NodeStage, StageName, SurgeAttempt},
     ownership::{
         Admission, Capacity, ControllerId, Demand, Finalizer, FinalizerState, Finalizers, Ledger,
-        Ownership, OwnershipError, Standing, holds, is_unremarkable, standing,
+        Ownership, OwnershipError, ResourceStatus, holds, is_unremarkable, standing,
     },
     redact::Redacted,
     time::Millis,
@@ -228,7 +228,7 @@ fn a_row_goes_once_its_absence_was_seen() {
     let said = "attempt 1 of web-0 would be forgotten, and its absence was not seen";
     assert_eq!(forgotten.to_string(), said);
     // Beside another attempt it is still its slot's.
-    let second = Some(Box::new(Second::new(going(StageName::EndpointKnown))));
+    let second = Some(Box::new(SurgeAttempt::new(going(StageName::EndpointKnown))));
     let beside = with(stranger, |record| record.second = second);
     let stays = row.recorded(Some(&beside)).expect("its record").expect("it stays");
     assert!(stays.tenure.finalizers.allow_destroy());
@@ -267,19 +267,21 @@ fn a_record_without_a_row_is_owned_as_it_stands() {
 fn a_record_says_how_its_property_stands() {
     use StageName as S;
     let since = at(7);
-    let (ending, idle) = (Standing::Ending { since }, Standing::Idle { since });
+    let (ending, idle) = (ResourceStatus::Ending { since }, ResourceStatus::Idle { since });
     let lost = NodeStage::EndpointKnown { lease: lease("l-1"), endpoint: Endpoint::default() };
     for name in S::ALL {
         let (up, down) = match name {
-            S::New | S::Destroyed => (Standing::Absent, Standing::Absent),
-            S::LeaseRequested | S::LeaseCreated | S::EndpointKnown => (Standing::Active, idle),
+            S::New | S::Destroyed => (ResourceStatus::Absent, ResourceStatus::Absent),
+            S::LeaseRequested | S::LeaseCreated | S::EndpointKnown => {
+                (ResourceStatus::Active, idle)
+            }
             S::BootstrapRunning | S::SwactorJoined | S::HandedOff | S::Dormant | S::Failed => {
-                (Standing::Active, ending)
+                (ResourceStatus::Active, ending)
             }
         };
         for (record, stands) in [(node(name), up), (going(name), down)] {
             assert_eq!(standing(&record), stands, "{name:?}");
-            assert_eq!(holds(&record), stands != Standing::Absent, "{name:?}");
+            assert_eq!(holds(&record), stands != ResourceStatus::Absent, "{name:?}");
         }
     }
     let (create, start) = (CommandKind::CreateLease, CommandKind::StartBootstrap);
@@ -288,7 +290,7 @@ fn a_record_says_how_its_property_stands() {
     let starting = with(going(S::New), |r| {
         (r.stage, r.ambiguity) = (lost, Some(ambiguity(start, at(9)).into()));
     });
-    for (record, stands) in [(asked, Standing::Active), (doubted, idle), (starting, ending)] {
+    for (record, stands) in [(asked, ResourceStatus::Active), (doubted, idle), (starting, ending)] {
         assert_eq!(standing(&record), stands, "{:?}", record.stage);
     }
 }
@@ -300,7 +302,7 @@ fn two_holds_leave_a_property_in_doubt() {
         let doubtful = matches!(code, HoldCode::NewerFence | HoldCode::DuplicateIdentity);
         for record in [node(StageName::Dormant), going(StageName::Destroyed)] {
             let seen = standing(&held(code, record));
-            assert_eq!(seen == Standing::Doubtful, doubtful, "{}", code.as_str());
+            assert_eq!(seen == ResourceStatus::Doubtful, doubtful, "{}", code.as_str());
         }
     }
 }
@@ -308,7 +310,7 @@ fn two_holds_leave_a_property_in_doubt() {
 /// A record that a row need not follow is up, alone, and free.
 #[test]
 fn a_record_is_unremarkable_while_nothing_is_to_be_said_of_it() {
-    let beside = Some(Box::new(Second::new(node(StageName::New))));
+    let beside = Some(Box::new(SurgeAttempt::new(node(StageName::New))));
     let rows = [
         (node(StageName::Dormant), true),
         (node(StageName::LeaseRequested), true),

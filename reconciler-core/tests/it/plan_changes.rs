@@ -1,12 +1,14 @@
 //! What a plan says of each slot, whom it leaves where it is, and what it does to availability (R91, R170, P7).
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, Policy, Power, RunNodeGroupSpec},
+    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy, RunNodeGroupSpec},
     effect::CommandKind,
     fold::{Fact, Verdict},
     hold::{Hold, HoldCode},
     id::SessionId,
-    observed::{ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Second, StageName},
+    observed::{
+        ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, StageName, SurgeAttempt,
+    },
     plan::{ChangeKind, LifecyclePlan, Scope},
     reconcile::RolloutChange,
     redact::Redacted,
@@ -88,8 +90,10 @@ fn a_plan_says_what_it_means_for_a_node() {
 fn a_plan_says_what_it_means_for_a_job() {
     use ChangeKind as C;
     let job = gated(1, "v1", &[("web", 1, GroupKind::Job, &[])]).expect("a shape");
-    let (again, off) =
-        (powered(&job, "web", Power::anew), powered(&job, "web", |power| power.switched(true)));
+    let (again, off) = (
+        powered(&job, "web", DesiredRunState::anew),
+        powered(&job, "web", |power| power.switched(true)),
+    );
     let ended = |completed: Option<Timestamp>| {
         let (lease, endpoint) = (lease("l-1"), reconciler_core::observed::Endpoint::default());
         let stage = NodeStage::Dormant { lease, endpoint, member: member(), completed };
@@ -117,7 +121,7 @@ fn a_plan_says_that_a_candidate_ends() {
     let candidate = |shape: &ClusterShape, going: bool| {
         let mut record = beside(node.clone(), shape, 2, stage(StageName::HandedOff));
         let deletion = Some(Deletion { reason: DeleteReason::Replaced, since: T0 });
-        let second: &mut Second = record.second.as_mut().expect("a candidate");
+        let second: &mut SurgeAttempt = record.second.as_mut().expect("a candidate");
         second.record.deletion = deletion.filter(|_| going);
         record
     };

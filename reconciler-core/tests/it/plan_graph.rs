@@ -15,8 +15,10 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::fleet::{RUN, T0, command_of, group, node_spec, shape, shape_with, state};
-use crate::world::World;
+use crate::{
+    fleet::{RUN, T0, command_of, group, node_spec, shape, shape_with, state},
+    world::World,
+};
 
 fn plan_to(observed: &ClusterState, target: &ClusterShape, parallelism: u32) -> LifecyclePlan {
     let input = PlanInput {

@@ -15,12 +15,12 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    FENCE, T0, ambiguity, at, group, in_stage, owned, provider, shape_with, stage, state,
+use crate::{
+    fleet::{FENCE, T0, ambiguity, at, group, in_stage, owned, provider, shape_with, stage, state},
+    laws_single::journaled,
+    trace::{apply, begin, input},
+    world::GRACE,
 };
-use crate::laws_single::journaled;
-use crate::trace::{apply, begin, input};
-use crate::world::GRACE;
 
 /// Everything that a plan is made from.
 #[derive(Clone)]

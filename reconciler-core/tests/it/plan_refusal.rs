@@ -12,14 +12,14 @@ use reconciler_core::{
     id::{Fence, PlanSerial, Uuid},
     observed::{ClusterState, NodeRecord, StageName},
     plan::{LifecyclePlan, PlanInput, ProjectError, Scope, project},
-    reconcile::{Rung, reconcile},
+    reconcile::{Rule, reconcile},
     redact::Redacted,
 };
 
-use crate::fleet::{
-    FENCE, T0, at, group, in_stage, of, owned, provider, shape, slot, stage, state,
+use crate::{
+    fleet::{FENCE, T0, at, group, in_stage, of, owned, provider, shape, slot, stage, state},
+    world::GRACE,
 };
-use crate::world::GRACE;
 
 fn plan(
     state: &ClusterState,
@@ -89,7 +89,7 @@ fn one_identity_in_two_places_refuses_until_one_is_gone() {
     assert!(told.starts_with("web-0: duplicate-identity: "), "{told}");
     let reasons = reconcile(&state, &wider, T0).reasons;
     let of_slot = reasons.iter().find(|(s, _)| *s == slot("web-0")).map(|(_, r)| &r.rung);
-    assert!(matches!(of_slot, Some(Rung::Held(HoldCode::DuplicateIdentity, _))), "{of_slot:?}");
+    assert!(matches!(of_slot, Some(Rule::Held(HoldCode::DuplicateIdentity, _))), "{of_slot:?}");
     list(&mut state, [], 2);
     assert_eq!(of(&state, "web-0").hold, None, "one of the two is gone");
     assert!(plan(&state, &base, &wider, Scope::All).is_ok());

@@ -11,18 +11,20 @@ use reconciler_core::{
     fold::Fact,
     hold::HoldCode,
     id::{Fence, PlanSerial},
-    observed::{ClusterState, NodeStage, Side},
+    observed::{AttemptSide, ClusterState, NodeStage},
     plan::{ChangeKind, LifecyclePlan, PlanInput, Scope, StepKey, project},
-    reconcile::Rung,
+    reconcile::Rule,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    T0, at, command_of, definite, dispatch, fleet, in_stage, reported, shape, shape_with, slot,
-    state,
+use crate::{
+    fleet::{
+        T0, at, command_of, definite, dispatch, fleet, in_stage, reported, shape, shape_with, slot,
+        state,
+    },
+    trace::{hooks, updates},
+    world::{Fate, World},
 };
-use crate::trace::{hooks, updates};
-use crate::world::{Fate, World};
 
 /// A plan for `scope` from `observed` to `target`.
 pub(crate) fn plan_of(
@@ -139,8 +141,8 @@ fn what_cannot_move_is_named() {
     let plan = plan(&state, &shape(&[("web", 4)]));
     let blocked: Vec<_> = plan.blocked.iter().map(|(slot, r)| (slot.clone(), &r.rung)).collect();
     assert_eq!(blocked.len(), 2);
-    assert!(matches!(&blocked[0], (s, Rung::Held(HoldCode::CrashLoop, _)) if *s == slot("web-0")));
-    assert_eq!(blocked[1], (slot("web-1"), &Rung::Ambiguous(CommandKind::CreateLease.into())));
+    assert!(matches!(&blocked[0], (s, Rule::Held(HoldCode::CrashLoop, _)) if *s == slot("web-0")));
+    assert_eq!(blocked[1], (slot("web-1"), &Rule::Ambiguous(CommandKind::CreateLease.into())));
     assert_eq!(actions(&plan), steps("web-2", 1, &UP[1..]), "what is on its way succeeds");
 }
 
@@ -177,7 +179,7 @@ fn a_plan_may_be_about_some_slots() {
     for text in ["web-0", "web-2"] {
         let attempt = world.state.record(&slot(text)).expect("a record").attempt;
         world.things.remove(&attempt.uuid);
-        world.look(&slot(text), Side::Present);
+        world.look(&slot(text), AttemptSide::Present);
     }
     let slots = BTreeSet::from([slot("web-2")]);
     let some = plan_of(&world.state, &world.shape, Scope::Slots(&slots), world.now);

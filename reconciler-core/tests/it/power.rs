@@ -3,26 +3,28 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::{ClusterShape, GroupKind, Power},
+    desired::{ClusterShape, DesiredRunState, GroupKind},
     effect::{CommandKind, EffectOutcome, ExitStatus, FailureClass, HandleFacts, WorkloadState},
     fold::{Fact, Verdict},
     id::{Fence, PlanSerial},
-    observed::{Handle, NodeStage, Shared, StageName},
+    observed::{NodeStage, ProviderMetadata, Shared, StageName},
     plan::{ChangeKind, LifecyclePlan, PlanInput, Scope, project},
-    reconcile::{Rung, reconcile, standing},
+    reconcile::{Rule, reconcile, standing},
     redact::Redacted,
     time::Millis,
 };
 
-use crate::fleet::{
-    T0, at, command_of, definite, dispatch, gated, group, in_stage, of, powered, present, reported,
-    shape, slot, stage, state,
+use crate::{
+    fleet::{
+        T0, at, command_of, definite, dispatch, gated, group, in_stage, of, powered, present,
+        reported, shape, slot, stage, state,
+    },
+    laws_single::records,
+    world::{Fate, World},
 };
-use crate::laws_single::records;
-use crate::world::{Fate, World};
 
 /// What is asked of a group's workloads.
-type Ask = dyn Fn(&Power) -> Power;
+type Ask = dyn Fn(&DesiredRunState) -> DesiredRunState;
 
 const CANCEL: CommandKind = CommandKind::CancelBootstrap;
 const START: CommandKind = CommandKind::StartBootstrap;
@@ -36,7 +38,7 @@ fn settled(shape: ClusterShape) -> World {
 }
 
 /// Asks for another power of `web`, and lets the world follow.
-fn ask(world: &mut World, change: impl FnOnce(&Power) -> Power) {
+fn ask(world: &mut World, change: impl FnOnce(&DesiredRunState) -> DesiredRunState) {
     let shape = powered(&world.shape, "web", change);
     world.reshape(shape);
 }
@@ -85,7 +87,7 @@ fn what_is_stopped_keeps_its_lease() {
     let stands = standing(&world.state, &world.shape);
     assert_eq!((stands.converged, stands.want, stands.ready), (true, 0, 0));
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert!(plan.reasons.iter().all(|(_, reason)| reason.rung == Rung::Off), "{plan:?}");
+    assert!(plan.reasons.iter().all(|(_, reason)| reason.rung == Rule::Off), "{plan:?}");
 
     ask(&mut world, |power| power.switched(false));
     assert_eq!(follow(&mut world), steps(&["web-0", "web-1"], &[START, CLOSE]));
@@ -135,7 +137,7 @@ fn what_rests_can_go() {
 fn a_restart_goes_one_by_one() {
     let mut world = settled(shape(&[("web", 3)]));
     let leases: Vec<_> = world.things.keys().copied().collect();
-    ask(&mut world, Power::anew);
+    ask(&mut world, DesiredRunState::anew);
     let mut least = 3;
     for _ in 0..200 {
         let _plan = world.pass();
@@ -170,7 +172,7 @@ fn a_restart_happens_once() {
 /// A node that does not serve begins anew without waiting; one that serves waits while another is away.
 #[test]
 fn a_turn_is_for_those_that_serve() {
-    let shape = powered(&shape(&[("web", 3)]), "web", Power::anew);
+    let shape = powered(&shape(&[("web", 3)]), "web", DesiredRunState::anew);
     let mut records = ["web-0", "web-1"].map(|s| in_stage(&shape, s, stage(StageName::Dormant)));
     let mut young = in_stage(&shape, "web-2", stage(StageName::BootstrapRunning));
     young.round = 0;
@@ -180,7 +182,7 @@ fn a_turn_is_for_those_that_serve() {
     let [one, two] = records;
     let plan = reconcile(&state([one, two, young]), &shape, at(0));
     assert_eq!(crate::fleet::kinds(&plan.per_node), steps(&["web-2"], &[CANCEL]));
-    let turn = Rung::Turn { ready: 2, want: 3 };
+    let turn = Rule::Turn { ready: 2, want: 3 };
     assert!(plan.reasons.iter().take(2).all(|(_, reason)| reason.rung == turn), "{plan:?}");
 }
 
@@ -193,7 +195,7 @@ fn a_restart_leaves_a_crash_loop() {
     let code = reconciler_core::hold::HoldCode::CrashLoop;
     held.hold = Some(Box::new(reconciler_core::hold::Hold { code, text, since: at(0) }));
     assert!(reconcile(&state([held.clone()]), &shape, at(0)).is_empty());
-    let again = powered(&shape, "web", Power::anew);
+    let again = powered(&shape, "web", DesiredRunState::anew);
     let plan = reconcile(&state([held]), &again, at(0));
     assert_eq!(plan.transitions.len(), 1, "{plan:?}");
 }
@@ -205,7 +207,7 @@ fn the_end_of_what_was_stopped_fails_nothing() {
     let shape = powered(&shape(&[("web", 1)]), "web", |power| power.switched(true));
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::Dormant))]);
     let attempt = of(&state, "web-0").attempt;
-    let exit = |workload: Handle| Fact::Exited {
+    let exit = |workload: ProviderMetadata| Fact::Exited {
         slot: slot("web-0"),
         attempt,
         workload,
@@ -213,15 +215,15 @@ fn the_end_of_what_was_stopped_fails_nothing() {
         tail: Redacted::default(),
     };
     let _sent = dispatch(&mut state, "web-0", CANCEL, 1, at(0));
-    assert_eq!(state.fold(exit(Handle::default()), at(1)), Verdict::Unchanged);
+    assert_eq!(state.fold(exit(ProviderMetadata::default()), at(1)), Verdict::Unchanged);
     let _done = reported(&mut state, "web-0", 1, Ok(EffectOutcome::Cancelled), at(2));
     assert_eq!(of(&state, "web-0").stage.name(), StageName::EndpointKnown);
-    assert_eq!(state.fold(exit(Handle::default()), at(3)), Verdict::Unchanged);
+    assert_eq!(state.fold(exit(ProviderMetadata::default()), at(3)), Verdict::Unchanged);
     let _sent = dispatch(&mut state, "web-0", START, 2, at(4));
-    let later = Handle::new(HandleFacts::from([("pid".to_owned(), "2".to_owned())]));
+    let later = ProviderMetadata::new(HandleFacts::from([("pid".to_owned(), "2".to_owned())]));
     let started = EffectOutcome::Started { workload: later };
     let _started = reported(&mut state, "web-0", 2, Ok(started), at(5));
-    assert_eq!(state.fold(exit(Handle::default()), at(6)), Verdict::Stale);
+    assert_eq!(state.fold(exit(ProviderMetadata::default()), at(6)), Verdict::Stale);
     assert_eq!(of(&state, "web-0").stage.name(), StageName::BootstrapRunning);
 }
 
@@ -232,13 +234,17 @@ fn a_stop_in_doubt_is_looked_for() {
     let off = powered(&base, "web", |power| power.switched(true));
     for (workload, found) in [
         (Some(WorkloadState::Absent), StageName::EndpointKnown),
-        (Some(WorkloadState::Running { workload: Handle::default() }), StageName::Dormant),
+        (
+            Some(WorkloadState::Running { workload: ProviderMetadata::default() }),
+            StageName::Dormant,
+        ),
         (None, StageName::Failed),
     ] {
         let mut state = state([in_stage(&off, "web-0", stage(StageName::Dormant))]);
         let _sent = dispatch(&mut state, "web-0", CANCEL, 1, at(0));
         let _lost = state.fold(Fact::Resumed, at(1));
-        let look = workload.map_or(reconciler_core::effect::Look::Absent, |w| present("l-1", w));
+        let look =
+            workload.map_or(reconciler_core::effect::Inspection::Absent, |w| present("l-1", w));
         let _seen = crate::fleet::looked(&mut state, "web-0", look, at(2));
         assert_eq!(of(&state, "web-0").stage.name(), found);
     }
@@ -283,7 +289,7 @@ fn a_plan_shows_what_power_does() {
     let asks: [(&Ask, ChangeKind, &[&str]); 3] = [
         (&|power| power.switched_slot(1, true, 3), ChangeKind::Stop, &["web-1"]),
         (&|power| power.switched(false), ChangeKind::Start, &["web-1"]),
-        (&Power::anew, ChangeKind::Restart, &["web-0", "web-1", "web-2"]),
+        (&DesiredRunState::anew, ChangeKind::Restart, &["web-0", "web-1", "web-2"]),
     ];
     for (change, kind, slots) in asks {
         let target = powered(&world.shape, "web", change);
@@ -316,7 +322,7 @@ fn a_declaration_begins_nothing_anew() {
 /// Rounds of slots and of the group rise together, and the JSON of a plain group has no word of them (C13).
 #[test]
 fn rounds_only_rise() {
-    let power = Power::default().anew_slot(3).anew_slot(3).anew_slot(1);
+    let power = DesiredRunState::default().anew_slot(3).anew_slot(3).anew_slot(1);
     assert_eq!((power.round(0), power.round(1), power.round(3)), (0, 1, 2));
     let all = power.anew();
     assert_eq!((all.round(0), all.round(1), all.round(3)), (3, 3, 3));

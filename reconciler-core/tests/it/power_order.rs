@@ -5,7 +5,7 @@ use reconciler_core::{
     effect::CommandKind,
     fold::Verdict,
     observed::StageName,
-    reconcile::{Rung, reconcile},
+    reconcile::{Rule, reconcile},
 };
 
 use crate::{
@@ -28,7 +28,7 @@ fn a_dependent_that_is_being_started_is_waited_for() {
     let off = ["db", "web"]
         .into_iter()
         .fold(on, |shape, name| powered(&shape, name, |power| power.switched(true)));
-    let waits = Rung::Dependents([group("web")].into());
+    let waits = Rule::Dependents([group("web")].into());
     assert_ne!(rung(&reconcile(&state, &off, T0), "db-0"), waits);
     assert_eq!(dispatch(&mut state, "web-0", CommandKind::StartBootstrap, 1, T0), Verdict::Applied);
     assert_eq!(rung(&reconcile(&state, &off, T0), "db-0"), waits);

@@ -11,10 +11,10 @@ use reconciler_core::{
     fold::{Fact, Transition, Verdict},
     id::SessionId,
     observed::{
-        ClusterState, Endpoint, Handle, NodeRecord, NodeStage, ProbeAnswer, ProbeVerdict, Second,
-        StageName,
+        ClusterState, Endpoint, NodeRecord, NodeStage, ProbeAnswer, ProbeVerdict, ProviderMetadata,
+        StageName, SurgeAttempt,
     },
-    reconcile::{Rung, explain, group_converged, lacks, reconcile},
+    reconcile::{Rule, explain, group_converged, lacks, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -296,14 +296,14 @@ fn a_promotion_waits_for_every_probe() {
     let spec = two.stamp(&spec, slot("web-0"), old.born, old.next_ordinal());
     let mut candidate = NodeRecord::fresh(spec, old.backoff.clone(), T0);
     candidate.stage = stage(StageName::HandedOff);
-    old.second = Some(Box::new(Second::new(candidate)));
+    old.second = Some(Box::new(SurgeAttempt::new(candidate)));
     let mut state = state([old]);
     let why = |state: &ClusterState| {
         let plan = reconcile(state, &two, at(100));
         plan.second_reasons.first().map(|(_, reason)| reason.rung.clone())
     };
     for kind in ProbeKind::ALL {
-        let waits = Some(Rung::AwaitProbe(kind, ProbeVerdict::Unproven, Redacted::default()));
+        let waits = Some(Rule::AwaitProbe(kind, ProbeVerdict::Unproven, Redacted::default()));
         assert_eq!(why(&state), waits);
         for _ in 0..2 {
             let second = of(&state, "web-0").second.clone().expect("a candidate");
@@ -315,9 +315,9 @@ fn a_promotion_waits_for_every_probe() {
             assert_eq!(state.fold(fact, at(90)), Verdict::Applied);
         }
     }
-    assert_eq!(why(&state), Some(Rung::Verifying), "a look from before the probes passed is none");
+    assert_eq!(why(&state), Some(Rule::Verifying), "a look from before the probes passed is none");
     let attempt = of(&state, "web-0").second.as_ref().expect("a candidate").record.attempt;
-    let look = present("l-1", WorkloadState::Running { workload: Handle::default() });
+    let look = present("l-1", WorkloadState::Running { workload: ProviderMetadata::default() });
     let visibility = Millis::ZERO;
     let fact = Fact::Looked { slot: slot("web-0"), attempt, look, visibility, idle: None };
     assert_eq!(state.fold(fact, at(100)), Verdict::Applied);

@@ -7,7 +7,7 @@ use reconciler_core::{
     hold::HoldCode,
     limits,
     observed::{ClusterState, NodeRecord, ProbeAnswer, StageName},
-    reconcile::{Rung, outlook, reconcile, standing},
+    reconcile::{Rule, outlook, reconcile, standing},
     time::{Millis, Timestamp},
 };
 
@@ -187,7 +187,7 @@ fn a_mass_of_failing_nodes_is_held_and_not_replaced() {
         |state: &ClusterState| state.group(&group("web")).map(|g| g.in_stage(StageName::Failed));
     assert_eq!(ended(&state), Some(2), "two of five are believed");
     let plan = reconcile(&state, &shape, T0);
-    assert_eq!(rung(&plan, "web-3"), Rung::GroupHeld(HoldCode::MassUnhealthy));
+    assert_eq!(rung(&plan, "web-3"), Rule::GroupHeld(HoldCode::MassUnhealthy));
     for _ in 0..2 {
         let _counted = answer(&mut state, "web-2", ProbeKind::Liveness, ProbeAnswer::Passed, at(1));
         assert_eq!(

@@ -3,11 +3,15 @@
 
 use std::sync::Arc;
 
+use ProbeKind::{Liveness, Readiness, Startup};
 use reconciler_core::{
     desired::{ClusterShape, Policy, Probe, ProbeKind},
     fold::{Fact, Transition, Verdict},
     id::{AttemptOrdinal, SessionId},
-    observed::{ClusterState, Health, NodeRecord, ProbeVerdict, Second, Side, StageName, Trial},
+    observed::{
+        AttemptSide, ClusterState, Health, NodeRecord, ProbeStatus, ProbeVerdict, StageName,
+        SurgeAttempt,
+    },
 };
 
 use crate::{
@@ -15,12 +19,10 @@ use crate::{
     probes::{probe, probed, web},
 };
 
-use ProbeKind::{Liveness, Readiness, Startup};
-
 const ALL: [ProbeKind; 3] = [Startup, Liveness, Readiness];
 
-fn passing() -> Trial {
-    Trial { verdict: ProbeVerdict::Passing, since: T0, ..Trial::default() }
+fn passing() -> ProbeStatus {
+    ProbeStatus { verdict: ProbeVerdict::Passing, since: T0, ..ProbeStatus::default() }
 }
 
 /// A node that serves and passes all of its probes.
@@ -45,14 +47,14 @@ fn another(policy: &Policy, kind: ProbeKind) -> Policy {
 }
 
 /// What each probe counts as once `side` of web-0 is treated by `policy`.
-fn retuned(record: NodeRecord, side: Side, policy: &Policy) -> [ProbeVerdict; 3] {
+fn retuned(record: NodeRecord, side: AttemptSide, policy: &Policy) -> [ProbeVerdict; 3] {
     let shape = web(1, policy);
     let group = shape.groups().next().expect("a group").clone();
     let spec = shape.stamp(&group, slot("web-0"), shape.generation, AttemptOrdinal::new(1));
     let retune = Transition::Retune(Box::new(spec));
     let transition = match side {
-        Side::Present => retune,
-        Side::Second => Transition::Beside(Box::new(retune)),
+        AttemptSide::Present => retune,
+        AttemptSide::Second => Transition::Beside(Box::new(retune)),
     };
     let mut state: ClusterState = state([record]);
     let fact = Fact::Decided { slot: slot("web-0"), transition };
@@ -68,7 +70,7 @@ fn what_serves_goes_on_serving_under_another_probe() {
     let policy = probed(&ALL);
     let shape = web(1, &policy);
     for (changed, kind) in ALL.into_iter().enumerate() {
-        let verdicts = retuned(serving(&shape), Side::Present, &another(&policy, kind));
+        let verdicts = retuned(serving(&shape), AttemptSide::Present, &another(&policy, kind));
         let mut want = [ProbeVerdict::Passing; 3];
         if kind == Liveness {
             want[changed] = ProbeVerdict::Unproven;
@@ -83,9 +85,9 @@ fn a_candidate_proves_itself_anew() {
     let policy = probed(&ALL);
     let shape = web(1, &policy);
     for (changed, kind) in ALL.into_iter().enumerate() {
-        let second = Some(Box::new(Second::new(serving(&shape))));
+        let second = Some(Box::new(SurgeAttempt::new(serving(&shape))));
         let record = with(serving(&shape), |r| r.second = second);
-        let verdicts = retuned(record, Side::Second, &another(&policy, kind));
+        let verdicts = retuned(record, AttemptSide::Second, &another(&policy, kind));
         let mut want = [ProbeVerdict::Passing; 3];
         want[changed] = ProbeVerdict::Unproven;
         assert_eq!(verdicts, want, "{kind:?}");
@@ -97,10 +99,10 @@ fn a_candidate_proves_itself_anew() {
 fn what_is_asked_no_more_counts_for_nothing() {
     let (policy, shape) = (probed(&[Startup, Liveness]), web(1, &probed(&ALL)));
     let unproven = ProbeVerdict::Unproven;
-    let verdicts = retuned(serving(&shape), Side::Present, &policy);
+    let verdicts = retuned(serving(&shape), AttemptSide::Present, &policy);
     assert_eq!(verdicts, [ProbeVerdict::Passing, ProbeVerdict::Passing, unproven]);
     let other = Policy { settle: reconciler_core::time::Millis::new(7), ..probed(&ALL) };
-    assert_eq!(retuned(serving(&shape), Side::Present, &other), [ProbeVerdict::Passing; 3]);
+    assert_eq!(retuned(serving(&shape), AttemptSide::Present, &other), [ProbeVerdict::Passing; 3]);
 }
 
 /// What was proven counts from when the probe became another one: that is when it was vouched for.

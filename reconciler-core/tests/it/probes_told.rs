@@ -9,7 +9,7 @@ use reconciler_core::{
     fold::Verdict,
     observed::{ClusterState, DeleteReason, Deletion, NodeRecord, ProbeAnswer, StageName},
     plan::Scope,
-    reconcile::{Explanation, Known, Rung, explain, reconcile},
+    reconcile::{Explanation, Known, Rule, explain, reconcile},
     time::Millis,
 };
 
@@ -180,6 +180,6 @@ fn a_trial_is_told_in_counts_and_words() {
     let known = told.facts.iter().find(|(of, _)| *of == "replaced for liveness");
     let budget = probed(&[]).probes.budget.restarts;
     assert_eq!(known.map(|(_, known)| known.to_string()), Some(format!("1 of {budget} times")));
-    let over = Rung::GiveUp(ProbeKind::Liveness).to_string();
+    let over = Rule::GiveUp(ProbeKind::Liveness).to_string();
     assert_eq!(over, "its liveness probe fails: the attempt is over");
 }

@@ -4,23 +4,25 @@
 use std::collections::BTreeSet;
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, Power},
+    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind},
     effect::{ActionKind, CommandKind, FailureClass, Listing, OwnedLease},
     fold::Fact,
     hold::{Hold, HoldCode},
     id::Uuid,
     observed::{ClusterState, DeleteReason, NodeRecord, NodeStage, Retry, StageName},
-    reconcile::{Explanation, Rung, explain, reconcile},
+    reconcile::{Explanation, Rule, explain, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{
-    FENCE, Gated, at, definite, dispatch, failure, gated, group, in_stage, of, owned, powered,
-    provider, reported, shape, shape_with, slot, stage, state,
+use crate::{
+    fleet::{
+        FENCE, Gated, at, definite, dispatch, failure, gated, group, in_stage, of, owned, powered,
+        provider, reported, shape, shape_with, slot, stage, state,
+    },
+    ladder_table::rows,
+    world::GRACE,
 };
-use crate::ladder_table::rows;
-use crate::world::GRACE;
 
 /// A time as an explanation writes it without a face.
 fn ms(at: Timestamp) -> String {
@@ -28,7 +30,7 @@ fn ms(at: Timestamp) -> String {
 }
 
 /// Everything that the rung read of a record: each must stand in the full text.
-fn read(rung: &Rung, record: &NodeRecord) -> Vec<String> {
+fn read(rung: &Rule, record: &NodeRecord) -> Vec<String> {
     let mut facts = vec![record.stage.name().as_str().to_owned(), ms(record.since)];
     facts.extend(record.deletion.map(|deletion| deletion.reason.as_str().to_owned()));
     let pending =
@@ -36,56 +38,56 @@ fn read(rung: &Rung, record: &NodeRecord) -> Vec<String> {
     let open = record.ambiguity.iter();
     let open = open.flat_map(|a| [a.command.as_str().to_owned(), ms(a.since), ms(a.look_at)]);
     match rung {
-        Rung::Expire | Rung::EffectPending(_) => facts.extend(pending),
-        Rung::Ambiguous(_) => facts.extend(open),
-        Rung::Held(HoldCode::Unrecognised, why) => facts.push(why.to_string()),
-        Rung::Held(..) => facts.extend(held(record)),
-        Rung::Retry { tries, message } => {
+        Rule::Expire | Rule::EffectPending(_) => facts.extend(pending),
+        Rule::Ambiguous(_) => facts.extend(open),
+        Rule::Held(HoldCode::Unrecognised, why) => facts.push(why.to_string()),
+        Rule::Held(..) => facts.extend(held(record)),
+        Rule::Retry { tries, message } => {
             let retry = record.retry.as_ref().expect("a retry");
             facts.extend([tries.to_string(), message.to_string(), ms(retry.at)]);
         }
-        Rung::Backoff { failures, attempts } => {
+        Rule::Backoff { failures, attempts } => {
             let until = record.backoff.not_before.expect("a time");
             facts.extend([failures.to_string(), attempts.to_string(), ms(until)]);
         }
-        Rung::BeginDelete(DeleteReason::Failed) => facts.push(failed(record)),
-        Rung::BeginDelete(DeleteReason::Replaced) => facts.push(record.revision.short()),
-        Rung::BeginDelete(DeleteReason::Undesired) => facts.push("count".to_owned()),
-        Rung::Step(command) => facts.extend(of_step(*command, record)),
-        Rung::Settle
-        | Rung::Settling
-        | Rung::Rest
-        | Rung::Stabilising
-        | Rung::AwaitEndpoint
-        | Rung::AwaitAgent
-        | Rung::TimeOut => facts.extend(times(record)),
-        Rung::Restart => facts.push(record.backoff.failures.to_string()),
-        Rung::MarkDestroyed | Rung::Reap | Rung::Retune | Rung::Steady => {}
-        Rung::Insert
-        | Rung::GroupHeld(_)
-        | Rung::ProviderPaused
-        | Rung::Parallelism
-        | Rung::Overshoot { .. }
-        | Rung::Occupied(..)
-        | Rung::Gate(_)
-        | Rung::Dependents(_)
-        | Rung::Off
-        | Rung::Turn { .. }
-        | Rung::BeginDelete(DeleteReason::Rerun | DeleteReason::Superseded)
-        | Rung::Working
-        | Rung::Completed
-        | Rung::AwaitTurn { .. }
-        | Rung::UpdatePaused
-        | Rung::AwaitOthersGone { .. }
-        | Rung::AwaitCandidate(_)
-        | Rung::AwaitSecondGone(_)
-        | Rung::Candidate
-        | Rung::Observing
-        | Rung::Verifying
-        | Rung::Promote
-        | Rung::CameBack(_)
-        | Rung::AwaitProbe(..)
-        | Rung::GiveUp(_) => panic!("these need more than one record: {rung:?}"),
+        Rule::BeginDelete(DeleteReason::Failed) => facts.push(failed(record)),
+        Rule::BeginDelete(DeleteReason::Replaced) => facts.push(record.revision.short()),
+        Rule::BeginDelete(DeleteReason::Undesired) => facts.push("count".to_owned()),
+        Rule::Step(command) => facts.extend(of_step(*command, record)),
+        Rule::Settle
+        | Rule::Settling
+        | Rule::Rest
+        | Rule::Stabilising
+        | Rule::AwaitEndpoint
+        | Rule::AwaitAgent
+        | Rule::TimeOut => facts.extend(times(record)),
+        Rule::Restart => facts.push(record.backoff.failures.to_string()),
+        Rule::MarkDestroyed | Rule::Reap | Rule::Retune | Rule::Steady => {}
+        Rule::Insert
+        | Rule::GroupHeld(_)
+        | Rule::ProviderPaused
+        | Rule::Parallelism
+        | Rule::Overshoot { .. }
+        | Rule::Occupied(..)
+        | Rule::Gate(_)
+        | Rule::Dependents(_)
+        | Rule::Off
+        | Rule::Turn { .. }
+        | Rule::BeginDelete(DeleteReason::Rerun | DeleteReason::Superseded)
+        | Rule::Working
+        | Rule::Completed
+        | Rule::AwaitTurn { .. }
+        | Rule::UpdatePaused
+        | Rule::AwaitOthersGone { .. }
+        | Rule::AwaitCandidate(_)
+        | Rule::AwaitSecondGone(_)
+        | Rule::Candidate
+        | Rule::Observing
+        | Rule::Verifying
+        | Rule::Promote
+        | Rule::CameBack(_)
+        | Rule::AwaitProbe(..)
+        | Rule::GiveUp(_) => panic!("these need more than one record: {rung:?}"),
     }
     facts
 }
@@ -151,7 +153,7 @@ fn every_slot_in_every_state_is_explained_in_full() {
         let plan = reconcile(&state, &shape, now);
         let reason = plan.reasons.first().map(|(_, reason)| reason);
         let explained = explain(&record.slot, reason, &state, &shape, now);
-        let rung = reason.map_or(Rung::Steady, |reason| reason.rung.clone());
+        let rung = reason.map_or(Rule::Steady, |reason| reason.rung.clone());
         rungs.insert(explained.rung);
         assert_eq!(explained.rung, rung.name());
         assert_eq!(explained.line, rung.to_string(), "the line is the reason's own");
@@ -160,7 +162,7 @@ fn every_slot_in_every_state_is_explained_in_full() {
             assert_eq!(explained.due, Some(until));
             names(&explained, &[format!("due: {}", ms(until))]);
         }
-        let held = matches!(rung, Rung::Held(..));
+        let held = matches!(rung, Rule::Held(..));
         let command =
             explained.blockers.iter().any(|b| b.to_string().contains("levelhead release web-0"));
         assert_eq!(held, command, "a hold names its way out (P6)");
@@ -208,7 +210,7 @@ fn waiting_names_its_numbers_and_its_end() {
     );
     (record.backoff.failures, record.backoff.not_before) = (2, Some(at(5_000)));
     let explained = told(&state([record.clone()]), &shape, "web-0", at(1));
-    let mut facts = read(&Rung::Backoff { failures: 2, attempts: 5 }, &record);
+    let mut facts = read(&Rule::Backoff { failures: 2, attempts: 5 }, &record);
     facts.push("it broke".to_owned());
     names(&explained, &facts);
     assert_eq!((explained.rung, explained.due), ("backoff", Some(at(5_000))));
@@ -219,7 +221,7 @@ fn waiting_names_its_numbers_and_its_end() {
     }
     let explained = told(&state([record.clone()]), &shape, "web-0", at(1));
     assert_eq!((explained.rung, explained.due), ("await-endpoint", Some(at(2_000))));
-    let mut facts = read(&Rung::AwaitEndpoint, &record);
+    let mut facts = read(&Rule::AwaitEndpoint, &record);
     facts.push(format!("next look: {}", ms(at(2_000))));
     names(&explained, &facts);
 
@@ -228,7 +230,7 @@ fn waiting_names_its_numbers_and_its_end() {
         Some(Box::new(Retry { tries: 1, at: at(9), message: Redacted::new("no answer") }));
     let explained = told(&state([record.clone()]), &shape, "web-0", late);
     assert_eq!(explained.rung, "time-out");
-    names(&explained, &read(&Rung::TimeOut, &record));
+    names(&explained, &read(&Rule::TimeOut, &record));
 }
 
 /// P7: what a group, a provider and the width of a pass hold back names them.
@@ -317,7 +319,7 @@ fn what_other_groups_hold_back_names_them() {
     assert_eq!(explained.rung, "dependents");
     names(&explained, &["nodes of web that go first".to_owned()]);
 
-    let anew = powered(&shape, "web", Power::anew);
+    let anew = powered(&shape, "web", DesiredRunState::anew);
     let explained = told(&state(up.clone()), &anew, "web-1", at(1));
     assert_eq!(explained.rung, "turn");
     names(

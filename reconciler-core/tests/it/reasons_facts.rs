@@ -1,12 +1,12 @@
 //! Reasons fact by fact: under which name an explanation tells what, with times that no two facts share (P7).
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, Power},
+    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind},
     effect::{CommandKind, FailureClass, Listing, OwnedLease},
     fold::Fact,
     id::{StepId, Uuid},
     observed::{
-        Ambiguity, ClusterState, DeleteReason, Deletion, Failing, Respite, Retry, Rollout,
+        Ambiguity, ClusterState, DeadlinePause, DeleteReason, Deletion, Failing, Retry, Rollout,
         StageName,
     },
     reconcile::{Explanation, explain, held_back, reconcile},
@@ -92,7 +92,7 @@ fn an_update_is_told_in_full() {
         deadline: Some(at(900)),
         paused: false,
         hooked: None,
-        respite: Respite::default(),
+        respite: DeadlinePause::default(),
         failing: Some(Failing { slot: slot("web-2"), why: Redacted::new("no such option") }),
     };
     let state = state([first, node("web-1"), node("web-2")]);
@@ -141,7 +141,7 @@ fn what_has_to_come_first_is_named() {
     let gate = gated(1, "v1", &groups).expect("a shape");
     let waits = state([in_stage(&gate, "web-0", stage(StageName::New))]);
     assert_eq!(blockers(&told(&waits, &gate, "web-0")), ["db (0 of 1 ready)"]);
-    let off = powered(&gate, "db", |power: &Power| power.switched(true));
+    let off = powered(&gate, "db", |power: &DesiredRunState| power.switched(true));
     let led = ["db (0 of 1 ready, 1 off); levelhead start db"];
     assert_eq!(blockers(&told(&waits, &off, "web-0")), led);
 }

@@ -4,13 +4,14 @@
 
 use reconciler_core::{
     desired::{Amount, ClusterShape, Policy, UpdateMode, UpdatePolicy},
-    effect::{Look, WorkloadState},
+    effect::{Inspection, WorkloadState},
     fold::{Fact, Transition, Verdict},
     id::{AttemptId, AttemptOrdinal},
     observed::{
-        Backoff, ClusterState, DeleteReason, Handle, NodeRecord, NodeStage, Second, Side, StageName,
+        AttemptSide, Backoff, ClusterState, DeleteReason, NodeRecord, NodeStage, ProviderMetadata,
+        StageName, SurgeAttempt,
     },
-    reconcile::{ReconcilePlan, Rung, reconcile, standing},
+    reconcile::{ReconcilePlan, Rule, reconcile, standing},
     time::Millis,
 };
 
@@ -60,9 +61,9 @@ fn moves(plan: &ReconcilePlan) -> Vec<(String, String)> {
     plan.transitions.iter().map(|(slot, t)| (slot.to_string(), word(t))).collect()
 }
 
-pub(crate) fn rung(plan: &ReconcilePlan, text: &str) -> Rung {
+pub(crate) fn rung(plan: &ReconcilePlan, text: &str) -> Rule {
     let found = plan.reasons.iter().find(|(at, _)| *at == slot(text));
-    found.map_or(Rung::Steady, |(_, reason)| reason.rung.clone())
+    found.map_or(Rule::Steady, |(_, reason)| reason.rung.clone())
 }
 
 /// Nodes of `image` in these stages, in the order of their indices.
@@ -86,7 +87,7 @@ pub(crate) fn beside(
     let spec = shape.stamp(&group, record.slot.clone(), record.born, AttemptOrdinal::new(ordinal));
     let mut second = NodeRecord::fresh(spec, Backoff::default(), T0);
     second.stage = in_stage;
-    record.second = Some(Box::new(Second::new(second)));
+    record.second = Some(Box::new(SurgeAttempt::new(second)));
     record
 }
 
@@ -99,7 +100,7 @@ fn without_surge_as_many_go_as_may_be_missing() {
     let plan = reconcile(&state(nodes(&[READY; 4], "v1", &policy)), &web(2, 4, "v2", &policy), T0);
     let goes = |text: &str| (text.to_owned(), "goes: another revision is wanted".to_owned());
     assert_eq!(moves(&plan), [goes("web-0"), goes("web-1")]);
-    let waits = Rung::AwaitTurn { unavailable: 0, unavailable_max: 2, surge: 0, surge_max: 0 };
+    let waits = Rule::AwaitTurn { unavailable: 0, unavailable_max: 2, surge: 0, surge_max: 0 };
     assert_eq!((rung(&plan, "web-2"), rung(&plan, "web-3")), (waits.clone(), waits.clone()));
     assert!(waits.to_string().contains("0 missing and 2 may be"), "{waits}");
 }
@@ -140,14 +141,14 @@ fn with_surge_a_candidate_begins_beside() {
     let two = web(2, 3, "v2", &policy);
     let plan = reconcile(&state(nodes(&[READY; 3], "v1", &policy)), &two, T0);
     assert_eq!(moves(&plan), [("web-0".to_owned(), "candidate 2".to_owned())]);
-    assert!(matches!(rung(&plan, "web-1"), Rung::AwaitTurn { surge: 0, surge_max: 1, .. }));
+    assert!(matches!(rung(&plan, "web-1"), Rule::AwaitTurn { surge: 0, surge_max: 1, .. }));
     let mut records = nodes(&[READY; 3], "v1", &policy);
     records[0] = beside(records[0].clone(), &two, 2, NodeStage::New);
     let plan = reconcile(&state(records), &two, T0);
     assert_eq!(moves(&plan), []);
     assert_eq!(plan.per_second.len(), 1);
-    assert_eq!(rung(&plan, "web-0"), Rung::AwaitCandidate(AttemptOrdinal::new(2)));
-    assert!(matches!(rung(&plan, "web-1"), Rung::AwaitTurn { surge: 1, surge_max: 1, .. }));
+    assert_eq!(rung(&plan, "web-0"), Rule::AwaitCandidate(AttemptOrdinal::new(2)));
+    assert!(matches!(rung(&plan, "web-1"), Rule::AwaitTurn { surge: 1, surge_max: 1, .. }));
 }
 
 /// R170: where all old nodes go first, none comes before the last of them is gone.
@@ -160,7 +161,7 @@ fn recreate_takes_all_down_before_it_makes_one() {
     let half = [StageName::Destroyed, READY, StageName::Destroyed];
     let plan = reconcile(&state(nodes(&half, "v1", &policy)), &two, T0);
     assert_eq!(moves(&plan), [("web-1".to_owned(), "goes: another revision is wanted".to_owned())]);
-    assert_eq!(rung(&plan, "web-0"), Rung::AwaitOthersGone { left: 1 });
+    assert_eq!(rung(&plan, "web-0"), Rule::AwaitOthersGone { left: 1 });
     let plan = reconcile(&state(nodes(&[StageName::Destroyed; 3], "v1", &policy)), &two, T0);
     assert!(moves(&plan).iter().all(|(_, what)| what == "restarts as 2"), "{plan:?}");
 }
@@ -195,10 +196,10 @@ fn a_candidate_takes_over_after_every_gate() {
         let plan = reconcile(&state([record.clone()]), &two, now);
         (plan.second_reasons.first().map(|(_, r)| r.rung.clone()), plan.second_looks.len())
     };
-    assert_eq!(why(&candidate(StageName::BootstrapRunning), at(0)).0, Some(Rung::Settling));
+    assert_eq!(why(&candidate(StageName::BootstrapRunning), at(0)).0, Some(Rule::Settling));
     let ready = candidate(StageName::HandedOff);
-    assert_eq!(why(&ready, at(4_999)), (Some(Rung::Observing), 0));
-    assert_eq!(why(&ready, at(5_000)), (Some(Rung::Verifying), 1));
+    assert_eq!(why(&ready, at(4_999)), (Some(Rule::Observing), 0));
+    assert_eq!(why(&ready, at(5_000)), (Some(Rule::Verifying), 1));
     let seen = |at| {
         let mut record = ready.clone();
         if let Some(second) = &mut record.second {
@@ -226,7 +227,7 @@ fn an_unclear_look_promotes_nobody() {
     let attempt = second(&state).attempt;
     let mut look = |workload| {
         let hook = reconciler_core::effect::HookSight::Untold;
-        let look = Look::Present { lease: lease("l-1"), endpoint: None, workload, hook };
+        let look = Inspection::Present { lease: lease("l-1"), endpoint: None, workload, hook };
         let (slot, visibility) = (slot("web-0"), Millis::ZERO);
         let _verdict =
             state.fold(Fact::Looked { slot, attempt, look, visibility, idle: None }, at(10));
@@ -234,13 +235,13 @@ fn an_unclear_look_promotes_nobody() {
         plan.transitions.iter().any(|(_, t)| matches!(t, Transition::Promote))
     };
     assert!(!look(WorkloadState::Unknown));
-    assert!(look(WorkloadState::Running { workload: Handle::default() }));
+    assert!(look(WorkloadState::Running { workload: ProviderMetadata::default() }));
     assert!(!look(WorkloadState::Absent));
 }
 
 fn second(state: &ClusterState) -> NodeRecord {
     let record = state.record(&slot("web-0")).expect("a record");
-    record.side(Side::Second).expect("a second attempt").clone()
+    record.side(AttemptSide::Second).expect("a second attempt").clone()
 }
 
 /// One fold makes the candidate the present attempt and lets the other go; no ordinal comes twice.
@@ -303,7 +304,7 @@ fn a_fact_is_about_its_attempt_alone() {
     let exited = |state: &mut ClusterState, attempt: AttemptId| {
         let status = reconciler_core::effect::ExitStatus::Code(1);
         let tail = reconciler_core::redact::Redacted::default();
-        let (slot, workload) = (slot("web-0"), Handle::default());
+        let (slot, workload) = (slot("web-0"), ProviderMetadata::default());
         state.fold(Fact::Exited { slot, attempt, workload, status, tail }, at(5))
     };
     let candidate = second(&state).attempt;

@@ -6,8 +6,10 @@ use reconciler_core::{
     effect::CommandKind,
     fold::{Fact, Transition, Verdict},
     hold::HoldCode,
-    observed::{ClusterState, NodeRecord, Prior, ProbeAnswer, Respite, Rollout, Slots, StageName},
-    reconcile::{Parked, Parking, RolloutChange, Rung, reconcile},
+    observed::{
+        ClusterState, DeadlinePause, NodeRecord, Prior, ProbeAnswer, Rollout, Slots, StageName,
+    },
+    reconcile::{Parked, Parking, RolloutChange, Rule, reconcile},
     redact::Redacted,
     time::Millis,
 };
@@ -43,7 +45,7 @@ fn known(target: &ClusterShape) -> Rollout {
         deadline: None,
         paused: false,
         hooked: None,
-        respite: Respite::default(),
+        respite: DeadlinePause::default(),
         failing: None,
     }
 }
@@ -105,14 +107,14 @@ fn a_turn_waits_for_those_that_are_to_serve() {
     let beyond = node(&web(2, 9, "v2", &policy), 3, StageName::BootstrapRunning);
     let state = stalled(state([first, second, off, beyond]), &new);
     let plan = reconcile(&state, &anew, at(1));
-    assert_eq!(rung(&plan, "web-1"), Rung::Turn { ready: 1, want: 1 });
+    assert_eq!(rung(&plan, "web-1"), Rule::Turn { ready: 1, want: 1 });
 }
 
 /// Who is parked for its turn stays so while nobody has one.
 #[test]
 fn nobody_is_taken_out_of_turn() {
     let shape = web(1, 2, "v1", &policy(0, 1));
-    let anew = powered(&shape, "web", reconciler_core::desired::Power::anew);
+    let anew = powered(&shape, "web", reconciler_core::desired::DesiredRunState::anew);
     let sent = Some(pending(CommandKind::CancelBootstrap, 1, at(9_000)));
     let first = |busy: bool| {
         let sent = sent.clone().filter(|_| busy);
@@ -178,7 +180,7 @@ fn a_sign_too_many_waits_for_the_hold_of_its_update() {
         let plan = reconcile(&state, &new, T0);
         let wants = (slot("web-0"), Transition::GiveUp(kind));
         assert_eq!(plan.transitions.contains(&wants), ends, "{kind:?} {signs} {believed}");
-        let stands = rung(&plan, "web-0") == Rung::GroupHeld(HoldCode::UpdateStalled);
+        let stands = rung(&plan, "web-0") == Rule::GroupHeld(HoldCode::UpdateStalled);
         assert_eq!(stands, !ends, "{kind:?} {signs} {believed}");
     }
 }

@@ -2,25 +2,26 @@
 //!
 //! Who gives way within them stands in `rollout`.
 
-use proptest::prelude::*;
-use proptest::test_runner::Config;
+use proptest::{prelude::*, test_runner::Config};
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, OnFailure, Policy, Power, RunNodeGroupSpec},
+    desired::{ClusterShape, DesiredRunState, GateCondition, OnFailure, Policy, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind, FailureClass},
     fold::{Fact, Verdict},
     hold::HoldCode,
     id::Generation,
     plan::{ChangeKind, Scope},
-    reconcile::{RolloutChange, Rung, reconcile, standing},
+    reconcile::{RolloutChange, Rule, reconcile, standing},
     time::Millis,
 };
 
-use crate::fleet::{RUN, T0, group, node_spec, powered, slot};
-use crate::plan_steps::plan_of;
-use crate::rollout::{policy, rung, web, with};
-use crate::rollout_liveness::{serves, up, ways};
-use crate::trace::updates;
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{RUN, T0, group, node_spec, powered, slot},
+    plan_steps::plan_of,
+    rollout::{policy, rung, web, with},
+    rollout_liveness::{serves, up, ways},
+    trace::updates,
+    world::{Fate, World},
+};
 
 /// A failed candidate backs off and begins again beside; its ordinals rise, and no lease is left.
 #[test]
@@ -170,7 +171,7 @@ fn a_paused_update_waits_and_does_not_fail() {
     paused(&mut world, true);
     run(&mut world, 500, |_, _| Fate::Succeed);
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert_eq!((rung(&plan, "web-2"), plan.is_empty()), (Rung::UpdatePaused, true));
+    assert_eq!((rung(&plan, "web-2"), plan.is_empty()), (Rule::UpdatePaused, true));
     let ready = world.state.group(&group("web")).map(|g| g.ready());
     assert_eq!((ready, world.reverts), (Some(3), 0));
     paused(&mut world, false);
@@ -269,7 +270,7 @@ fn a_candidate_behind_a_gate_goes_on_when_it_opens() {
     world.reshape(behind(5, "v2", true));
     run(&mut world, 20, |_, _| Fate::Succeed);
     assert!(!standing(&world.state, &world.shape).converged, "the gate is closed");
-    let open = powered(&world.shape, "db", |power: &Power| power.switched(false));
+    let open = powered(&world.shape, "db", |power: &DesiredRunState| power.switched(false));
     world.reshape(open);
     run(&mut world, 120, |_, _| Fate::Succeed);
     assert!(

@@ -1,8 +1,7 @@
 //! Updates that move nothing, because they are paused or because they stalled: what is asked of the nodes goes on, at
 //! the revision that each has (R175, D4, P6, P7).
 
-use proptest::prelude::*;
-use proptest::test_runner::Config;
+use proptest::{prelude::*, test_runner::Config};
 use reconciler_core::{
     desired::{OnFailure, Policy, UpdateMode},
     effect::{ActionKind, CommandKind, ExitStatus},
@@ -11,16 +10,18 @@ use reconciler_core::{
     id::RevisionDigest,
     observed::{Freeze, NodeStage},
     plan::{Change, ChangeKind, Scope},
-    reconcile::{Rung, reconcile, standing},
+    reconcile::{Rule, reconcile, standing},
     redact::Redacted,
     time::Millis,
 };
 
-use crate::fleet::{T0, group, of, powered, slot};
-use crate::plan_steps::plan_of;
-use crate::rollout::{policy, rung, web, with};
-use crate::rollout_ends::{refuse, run};
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{T0, group, of, powered, slot},
+    plan_steps::plan_of,
+    rollout::{policy, rung, web, with},
+    rollout_ends::{refuse, run},
+    world::{Fate, World},
+};
 
 /// Three nodes in an update that an operator paused: one at a time, the first is of the new revision; where all go
 /// first, all were on their way out.
@@ -134,7 +135,7 @@ fn what_is_stopped_in_a_pause_rests() {
     assert_eq!(record.attempt, before);
     assert!(matches!(record.stage, NodeStage::EndpointKnown { .. }), "{:?}", record.stage);
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert_eq!(rung(&plan, "web-2"), Rung::Off);
+    assert_eq!(rung(&plan, "web-2"), Rule::Off);
 }
 
 /// A candidate that fails in a pause does not begin again before the update goes on.
@@ -203,7 +204,7 @@ fn nothing_new_is_made_of_what_stalled() {
     run(&mut world, 20, |_, _| Fate::Succeed);
     assert_eq!(world.log.len(), sent, "{:?}", world.log.get(sent..));
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert_eq!(rung(&plan, "web-3"), Rung::GroupHeld(HoldCode::UpdateStalled));
+    assert_eq!(rung(&plan, "web-3"), Rule::GroupHeld(HoldCode::UpdateStalled));
     let release = [Fact::ReleasedGroup(group("web")), Fact::ReleasedSlot(slot("web-0"))];
     for fact in release {
         assert_eq!(world.state.fold(fact, world.now), Verdict::Applied);

@@ -3,12 +3,14 @@
 use reconciler_core::{
     desired::{ClusterShape, Policy},
     observed::{DeleteReason, Deletion, NodeRecord, StageName},
-    reconcile::{Rung, reconcile},
+    reconcile::{Rule, reconcile},
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{T0, at, in_stage, stage, state};
-use crate::rollout::{rung, web, with};
+use crate::{
+    fleet::{T0, at, in_stage, stage, state},
+    rollout::{rung, web, with},
+};
 
 /// How long a node is observed here.
 const OBSERVED: u64 = 30_000;
@@ -43,7 +45,7 @@ fn the_next_node_goes_when_the_last_is_proven() {
     assert_eq!(go(records().to_vec(), &shape, at(OBSERVED - 1)), [""; 0]);
     assert_eq!(go(records().to_vec(), &shape, at(OBSERVED)), ["web-1"]);
     let plan = reconcile(&state(records()), &shape, at(OBSERVED - 1));
-    assert!(matches!(rung(&plan, "web-1"), Rung::AwaitTurn { unavailable: 0, .. }));
+    assert!(matches!(rung(&plan, "web-1"), Rule::AwaitTurn { unavailable: 0, .. }));
 }
 
 /// What is of another revision has nothing to prove, however lately it became ready.

@@ -1,21 +1,23 @@
 //! An update in a group that is stopped or begins anew, and how long it keeps its way back (R172, R175, C10).
 
 use reconciler_core::{
-    desired::{Policy, Power},
+    desired::{DesiredRunState, Policy},
     effect::CommandKind,
     fold::{Fact, Verdict},
     observed::NodeRecord,
     plan::{Scope, StoredPlan},
-    reconcile::{Rung, Why, outlook, reconcile, standing},
+    reconcile::{Rule, Why, outlook, reconcile, standing},
     time::Millis,
 };
 
-use crate::fleet::{T0, group, powered};
-use crate::laws_single::records;
-use crate::plan_steps::plan_of;
-use crate::rollout::{policy, web};
-use crate::rollout_ends::{refuse, run};
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{T0, group, powered},
+    laws_single::records,
+    plan_steps::plan_of,
+    rollout::{policy, web},
+    rollout_ends::{refuse, run},
+    world::{Fate, World},
+};
 
 fn live(world: &mut World, seconds: usize) {
     run(world, seconds, |_, _| Fate::Succeed);
@@ -32,7 +34,7 @@ fn updating(surge: u32, seconds: usize) -> World {
     world
 }
 
-fn ask(world: &mut World, power: fn(&Power) -> Power) {
+fn ask(world: &mut World, power: fn(&DesiredRunState) -> DesiredRunState) {
     world.reshape(powered(&world.shape, "web", power));
 }
 
@@ -77,7 +79,7 @@ fn an_update_lasts_until_its_last_node_was_observed() {
     assert_eq!(stands(&world), (false, true));
     let plan = reconcile(&world.state, &world.shape, world.now);
     let told = outlook(&world.state, &world.shape, &plan, world.now);
-    assert_eq!((&told.outstanding[0].why, told.is_stuck()), (&Why::Rung(Rung::Observing), false));
+    assert_eq!((&told.outstanding[0].why, told.is_stuck()), (&Why::Rung(Rule::Observing), false));
     live(&mut world, 20);
     assert_eq!(stands(&world), (true, false));
 }
@@ -87,7 +89,7 @@ fn an_update_lasts_until_its_last_node_was_observed() {
 fn a_step_that_comes_again_has_a_name_of_its_own() {
     let mut world = updating(1, 12);
     pause(&mut world);
-    ask(&mut world, Power::anew);
+    ask(&mut world, DesiredRunState::anew);
     let plan = plan_of(&world.state, &world.shape, Scope::All, world.now);
     let keys = plan.steps.iter().map(|step| step.key().to_string());
     let stops: Vec<_> = keys.filter(|key| key.starts_with("web-0.1.Cancel")).collect();
@@ -100,7 +102,7 @@ fn a_step_that_comes_again_has_a_name_of_its_own() {
 fn an_update_and_a_restart_share_the_node_that_may_be_missing() {
     let mut world = World::new(web(1, 3, "v1", &policy(0, 1)), T0);
     live(&mut world, 20);
-    world.reshape(powered(&web(2, 3, "v2", &policy(0, 1)), "web", Power::anew));
+    world.reshape(powered(&web(2, 3, "v2", &policy(0, 1)), "web", DesiredRunState::anew));
     for _ in 0..60 {
         live(&mut world, 1);
         assert!(standing(&world.state, &world.shape).ready >= 2);
@@ -114,7 +116,7 @@ fn what_an_update_replaces_does_not_begin_anew() {
     for paused in [false, true] {
         let mut world = World::new(web(1, 3, "v1", &policy(1, 0)), T0);
         live(&mut world, 20);
-        world.reshape(powered(&web(2, 3, "v2", &policy(1, 0)), "web", Power::anew));
+        world.reshape(powered(&web(2, 3, "v2", &policy(1, 0)), "web", DesiredRunState::anew));
         for _ in 0..if paused { 5 } else { 60 } {
             live(&mut world, 1);
             assert_eq!(standing(&world.state, &world.shape).ready, 3);

@@ -1,11 +1,11 @@
 //! Which revision an update goes back to, where none simply serves as it begins (R130, R171, C10).
 
 use reconciler_core::{
-    desired::{GroupKind, Policy, Power, ProbeKind},
+    desired::{DesiredRunState, GroupKind, Policy, ProbeKind},
     effect::{CommandKind, ExitStatus},
     fold::{Fact, Verdict},
     id::RevisionDigest,
-    observed::{ClusterState, Handle, StageName},
+    observed::{ClusterState, ProviderMetadata, StageName},
     reconcile::reconcile,
     redact::Redacted,
     time::Timestamp,
@@ -30,7 +30,8 @@ fn live(world: &mut World, seconds: usize) {
 fn kill(state: &mut ClusterState, now: Timestamp) {
     let (slot, status, tail) = (slot("web-0"), ExitStatus::Signal(9), Redacted::default());
     let attempt = state.record(&slot).expect("a record").attempt;
-    let exited = Fact::Exited { slot, attempt, workload: Handle::default(), status, tail };
+    let exited =
+        Fact::Exited { slot, attempt, workload: ProviderMetadata::default(), status, tail };
     assert_eq!(state.fold(exited, now), Verdict::Applied);
 }
 
@@ -50,7 +51,7 @@ fn what_served_until_it_died_is_gone_back_to() {
         let mut world = World::new(shape.clone(), T0);
         world.state = state([in_stage(&shape, "web-0", stage(StageName::Dormant))]);
         kill(&mut world.state, T0);
-        world.reshape(powered(&shape, "web", Power::anew));
+        world.reshape(powered(&shape, "web", DesiredRunState::anew));
         live(&mut world, seconds);
         world.reshape(web(3, 1, "v2", &policy(0, 1)));
         for _ in 0..40 {

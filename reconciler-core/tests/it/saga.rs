@@ -6,40 +6,47 @@ use reconciler_core::{
     fold::{Fact, Verdict},
     hold::HoldCode,
     id::{AttemptOrdinal, Generation, LogicalNodeId, StepId},
-    observed::{ClusterState, Failing, Handle, Prior, ProbeAnswer, Rollout, Side, StageName},
+    observed::{
+        AttemptSide, ClusterState, Failing, Prior, ProbeAnswer, ProviderMetadata, Rollout,
+        StageName,
+    },
     reconcile::{RolloutChange, reconcile, standing},
     redact::Redacted,
     saga::{
-        Answer, Compensation, Decision, HoldMark, Sight, WrittenStep, audit, decide, is_retry_safe,
-        of_wave,
+        Answer, Compensation, Decision, EffectEvidence, HoldMark, WrittenStep, audit, decide,
+        is_retry_safe, of_wave,
     },
     time::Millis,
 };
 
-use crate::fleet::{self, RUN, T0, group, in_stage, node_spec, of, slot, stage};
-use crate::probes::{answer, probed};
-use crate::rollout::{policy, web, with};
-use crate::rollout_ends::{refuse, run};
-use crate::world::{Fate, Flight, World};
+use crate::{
+    fleet::{self, RUN, T0, group, in_stage, node_spec, of, slot, stage},
+    probes::{answer, probed},
+    rollout::{policy, web, with},
+    rollout_ends::{refuse, run},
+    world::{Fate, Flight, World},
+};
 
 /// R102, R103: every pair of an answer and a sight, for every try.
 #[test]
 fn the_table_holds_row_by_row() {
     for nth in 1..=4 {
         for answer in Answer::ALL {
-            for sight in Sight::ALL {
+            for sight in EffectEvidence::ALL {
                 let wanted = match (answer, sight) {
-                    (_, Sight::Satisfied) => Decision::Verified,
-                    (_, Sight::Unmet) => Decision::CompensateThis,
-                    (_, Sight::Ambiguous) => Decision::Hold(HoldMark::AmbiguousEffect),
-                    (Answer::Accepted, Sight::NoEffect) => {
+                    (_, EffectEvidence::Satisfied) => Decision::Verified,
+                    (_, EffectEvidence::Unmet) => Decision::CompensateThis,
+                    (_, EffectEvidence::Ambiguous) => Decision::Hold(HoldMark::AmbiguousEffect),
+                    (Answer::Accepted, EffectEvidence::NoEffect) => {
                         Decision::Hold(HoldMark::AcceptedWithoutEffect)
                     }
-                    (Answer::Cancelled, Sight::NoEffect) => Decision::Interrupt,
-                    (Answer::Failed { retry_safe: true }, Sight::NoEffect) if nth < 3 => {
+                    (Answer::Cancelled, EffectEvidence::NoEffect) => Decision::Interrupt,
+                    (Answer::Failed { retry_safe: true }, EffectEvidence::NoEffect) if nth < 3 => {
                         Decision::Retry
                     }
-                    (Answer::Failed { .. }, Sight::NoEffect) => Decision::CompensateEarlier,
+                    (Answer::Failed { .. }, EffectEvidence::NoEffect) => {
+                        Decision::CompensateEarlier
+                    }
                 };
                 assert_eq!(decide(answer, sight, nth), wanted, "{answer:?} {sight:?} {nth}");
             }
@@ -133,7 +140,7 @@ fn a_failure_turns_the_update_back_after_as_many_tries_as_make_sense() {
 fn a_workload_that_ends_before_it_is_ready_turns_the_update_back_at_once() {
     let mut world = updating(&policy(1, 0));
     let running = |world: &World| {
-        let second = world.state.record(&slot("web-0"))?.side(Side::Second)?;
+        let second = world.state.record(&slot("web-0"))?.side(AttemptSide::Second)?;
         Some((second.attempt, second.stage.workload()?.clone()))
     };
     for _ in 0..20 {
@@ -183,7 +190,8 @@ fn a_doubt_in_the_wave_is_looked_into_before_anything_is_taken_back() {
     let mut seen = state;
     for index in 0..2 {
         let at = slot(&format!("web-{index}"));
-        let attempt = of(&seen, &at.to_string()).side(Side::Second).expect("a candidate").attempt;
+        let attempt =
+            of(&seen, &at.to_string()).side(AttemptSide::Second).expect("a candidate").attempt;
         let look = world.sight(attempt.uuid);
         let fact = Fact::Looked { slot: at, attempt, look, visibility: Millis::ZERO, idle: None };
         let _verdict = seen.fold(fact, world.now);
@@ -276,7 +284,7 @@ fn only_who_never_served_turns_an_update_back() {
     let joined =
         |shape: &ClusterShape, text: &str| in_stage(shape, text, stage(StageName::HandedOff));
     let exits = |state: &mut ClusterState, text: &str| {
-        let (attempt, workload) = (of(state, text).attempt, Handle::default());
+        let (attempt, workload) = (of(state, text).attempt, ProviderMetadata::default());
         let (status, tail) = (ExitStatus::Code(1), Redacted::default());
         let fact = Fact::Exited { slot: slot(text), attempt, workload, status, tail };
         assert_eq!(state.fold(fact, T0), Verdict::Applied);

@@ -7,14 +7,16 @@ use reconciler_core::{
     id::{Generation, Uuid},
     limits,
     observed::StageName,
-    reconcile::{Standing, reconcile, standing},
+    reconcile::{ConvergenceStatus, reconcile, standing},
     time::Millis,
 };
 
-use crate::fleet::{
-    RUN, T0, group, in_stage, node_spec, powered, record, shape, shape_with, stage, state,
+use crate::{
+    fleet::{
+        RUN, T0, group, in_stage, node_spec, powered, record, shape, shape_with, stage, state,
+    },
+    world::World,
 };
-use crate::world::World;
 
 fn made(groups: Vec<RunNodeGroupSpec>) -> Result<ClusterShape, ShapeError> {
     let name = "demo".parse().expect("a run name");
@@ -120,7 +122,7 @@ fn a_revision_follows_what_a_node_is() {
 #[test]
 fn a_run_converges_when_all_is_as_wanted() {
     let wanted = shape(&[("web", 2)]);
-    let empty = Standing { want: 2, ..Standing::default() };
+    let empty = ConvergenceStatus { want: 2, ..ConvergenceStatus::default() };
     assert_eq!(standing(&state([]), &wanted), empty);
     let mut world = World::new(wanted.clone(), T0);
     let _records = world.pass();

@@ -2,7 +2,7 @@
 
 use reconciler_core::{
     effect::{Listing, OwnedLease},
-    fold::{Fact, NoteKind, Transition, Verdict},
+    fold::{EventKind, Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
     id::{AttemptId, Uuid},
     observed::{ClusterState, NodeRecord, StageName},
@@ -72,7 +72,7 @@ fn a_listing_from_before_a_reaping_forgets_no_stranger() {
     assert_eq!(state.fold(reap, at(700_000)), Verdict::Applied);
     complete(&mut state, &["x"], 650_000);
     assert_eq!(known(&state), ["x"]);
-    assert!(state.take_notes().iter().all(|note| note.what.word() != NoteKind::ORPHAN));
+    assert!(state.take_notes().iter().all(|note| note.what.word() != EventKind::ORPHAN));
 }
 
 /// C4: a lease that comes in the place of another is another stranger, and is told.
@@ -81,7 +81,7 @@ fn another_lease_is_another_stranger() {
     let mut state = state([node()]);
     let told = |state: &mut ClusterState| {
         let notes = state.take_notes().into_iter();
-        notes.filter(|note| matches!(note.what, NoteKind::Orphan(..))).count()
+        notes.filter(|note| matches!(note.what, EventKind::Orphan(..))).count()
     };
     for (now, id, news) in [(600_000, "x", 1), (700_000, "x", 0), (800_000, "y", 1)] {
         complete(&mut state, &[id], now);

@@ -2,12 +2,12 @@
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
-    effect::{Action, CommandKind, EffectOutcome, EffectReport, Listing, Look, OwnedLease},
+    effect::{Action, CommandKind, EffectOutcome, EffectReport, Inspection, Listing, OwnedLease},
     fold::{Fact, Returned, Transition, Verdict},
     hold::{Hold, HoldCode},
     id::{AttemptId, AttemptOrdinal, Fence, ProviderName, StepId, Uuid},
-    observed::{ClusterState, NodeRecord, Side, StageName},
-    reconcile::{Rung, reconcile, reconcile_some},
+    observed::{AttemptSide, ClusterState, NodeRecord, StageName},
+    reconcile::{Rule, reconcile, reconcile_some},
     redact::Redacted,
     time::Millis,
 };
@@ -52,12 +52,12 @@ fn list(state: &mut ClusterState, provider: ProviderName, more: Vec<OwnedLease>,
 }
 
 /// Folds what a pass decides of changes; gives its commands, of either attempt.
-fn pass(state: &mut ClusterState, shape: &ClusterShape, now: u64) -> Vec<(Side, String)> {
+fn pass(state: &mut ClusterState, shape: &ClusterShape, now: u64) -> Vec<(AttemptSide, String)> {
     let mut plan = reconcile(state, shape, at(now));
     agrees(state, shape, at(now), &plan);
     let word = |side, action: &Action| (side, action.kind().as_str().to_owned());
-    let present = plan.per_node.iter().map(|(_, action)| word(Side::Present, action));
-    let second = plan.per_second.iter().map(|(_, action)| word(Side::Second, action));
+    let present = plan.per_node.iter().map(|(_, action)| word(AttemptSide::Present, action));
+    let second = plan.per_second.iter().map(|(_, action)| word(AttemptSide::Second, action));
     let steps = present.chain(second).collect();
     for (slot, transition) in plan.take_transitions() {
         assert_eq!(state.fold(Fact::Decided { slot, transition }, at(now)), Verdict::Applied);
@@ -73,11 +73,11 @@ fn what_comes_back_is_ended_once() {
     let mut state = state([record.clone(), third(&shape, "web-1")]);
     list(&mut state, provider(), vec![of(&record, 2, "back")], 1);
     assert_eq!(pass(&mut state, &shape, 1), []);
-    let back = state.record(&slot("web-0")).expect("it serves").side(Side::Second).cloned();
+    let back = state.record(&slot("web-0")).expect("it serves").side(AttemptSide::Second).cloned();
     let back = back.expect("it is accounted for");
     assert_eq!((back.attempt, back.stage.lease()), (attempt(&record, 2), Some(&lease("back"))));
     assert_eq!(state.group(&group("web")).expect("the group").orphans().count(), 0);
-    assert_eq!(pass(&mut state, &shape, 1), [(Side::Second, "DestroyLease".to_owned())]);
+    assert_eq!(pass(&mut state, &shape, 1), [(AttemptSide::Second, "DestroyLease".to_owned())]);
     let (slot_0, two, command) = (slot("web-0"), back.attempt, CommandKind::DestroyLease.into());
     let sent = Fact::Dispatched {
         slot: slot_0.clone(),
@@ -86,7 +86,7 @@ fn what_comes_back_is_ended_once() {
     };
     assert_eq!(state.fold(sent, at(1)), Verdict::Applied);
     let (step, result) = (StepId::new(7), Ok(EffectOutcome::Released));
-    let look = Some(Look::Absent);
+    let look = Some(Inspection::Absent);
     let report = EffectReport { step, slot: slot_0, attempt: two, command, result, look };
     assert_eq!(state.fold(Fact::Reported(report), at(2)), Verdict::Applied);
     for _ in 0..3 {
@@ -141,7 +141,7 @@ fn what_is_not_proven_is_left_alone() {
         list(&mut state, provider(), vec![owned], 1);
         let plan = reconcile(&state, &shape, at(1));
         agrees(&state, &shape, at(1), &plan);
-        plan.reasons.iter().any(|(_, reason)| matches!(reason.rung, Rung::CameBack(_)))
+        plan.reasons.iter().any(|(_, reason)| matches!(reason.rung, Rule::CameBack(_)))
     };
     let back = || of(&record, 2, "back");
     assert!(is_going(record.clone(), back()));
@@ -178,7 +178,7 @@ fn it_goes_where_it_is() {
     list(&mut state, elsewhere.clone(), vec![of(&record, 1, "back")], 1);
     assert_eq!(pass(&mut state, &shape, 1), []);
     let serves = state.record(&slot("web-0")).expect("it serves").clone();
-    let back = serves.side(Side::Second).expect("what came back");
+    let back = serves.side(AttemptSide::Second).expect("what came back");
     assert_eq!((&back.spec.provider, &serves.spec.provider), (&elsewhere, &provider()));
     assert_eq!(back.revision, back.spec.revision());
 }
@@ -192,8 +192,8 @@ fn it_is_no_candidate() {
     let mut state = state([record.clone()]);
     list(&mut state, provider(), vec![of(&record, 2, "back")], 1);
     assert_eq!(pass(&mut state, &new, 1), []);
-    assert_eq!(pass(&mut state, &new, 1), [(Side::Second, "DestroyLease".to_owned())]);
-    let look = Look::Absent;
+    assert_eq!(pass(&mut state, &new, 1), [(AttemptSide::Second, "DestroyLease".to_owned())]);
+    let look = Inspection::Absent;
     let two = attempt(&record, 2);
     let seen = Fact::Looked {
         slot: slot("web-0"),

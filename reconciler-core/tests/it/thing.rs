@@ -13,8 +13,10 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use crate::fleet::definite;
-use crate::world::{Flight, World};
+use crate::{
+    fleet::definite,
+    world::{Flight, World},
+};
 
 /// What the provider really holds for one attempt.
 #[derive(Clone, Debug)]

@@ -4,75 +4,77 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::{Amount, GroupKind, Hook, HookPoint, Hooks, Policy, Power, Probes},
+    desired::{Amount, DesiredRunState, GroupKind, Hook, HookPoint, Hooks, Policy, Probes},
     durable::Durable,
     effect::{CommandKind, ExitStatus, Listing, Site, WorkloadState},
     fixture::{parse, print},
-    fold::{Fact, NoteKind, Verdict},
+    fold::{EventKind, Fact, Verdict},
     hold::HoldCode,
     id::{AttemptOrdinal, Fence, Generation, OperationId, StepId, Uuid},
-    observed::{About, Handle, NodeStage, Prior, StageName},
+    observed::{About, NodeStage, Prior, ProviderMetadata, StageName},
     plan::{Impact, Scope},
     reconcile::{RolloutChange, reconcile},
     redact::{Redacted, shows},
     time::Millis,
 };
 
-use crate::fleet::{
-    FENCE, Gated, RUN, T0, at, catalogue, gated, group, in_stage, lease, node_spec, of, owned,
-    provider, shape, stage, state,
+use crate::{
+    fleet::{
+        FENCE, Gated, RUN, T0, at, catalogue, gated, group, in_stage, lease, node_spec, of, owned,
+        provider, shape, stage, state,
+    },
+    plan_steps::plan_of,
+    rollout::{policy, web},
 };
-use crate::plan_steps::plan_of;
-use crate::rollout::{policy, web};
 
 /// Every note has a line, and only a failure is one, also of the attempt beside.
 #[test]
 fn every_note_says_what_happened() {
     let text = || Redacted::new("it broke");
     let (create, point) = (CommandKind::CreateLease.into(), HookPoint::PreStop);
-    let failure = NoteKind::Failure { command: Some(create), message: text() };
-    let beside = |note| NoteKind::Beside(AttemptOrdinal::new(2), Box::new(note));
+    let failure = EventKind::Failure { command: Some(create), message: text() };
+    let beside = |note| EventKind::Beside(AttemptOrdinal::new(2), Box::new(note));
     let lease = "l-9".to_owned();
     let (from, to) = (AttemptOrdinal::new(1), AttemptOrdinal::new(2));
-    let rows: [(NoteKind, &str, bool); 19] = [
-        (NoteKind::Stage { from: None, to: StageName::New }, "begins as new", false),
+    let rows: [(EventKind, &str, bool); 19] = [
+        (EventKind::Stage { from: None, to: StageName::New }, "begins as new", false),
         (
-            NoteKind::Stage { from: Some(StageName::New), to: StageName::Failed },
+            EventKind::Stage { from: Some(StageName::New), to: StageName::Failed },
             "new -> failed",
             false,
         ),
         (failure.clone(), "CreateLease failed: it broke", true),
-        (NoteKind::Failure { command: None, message: text() }, "failed: it broke", true),
-        (NoteKind::Ambiguous(create), "outcome of CreateLease is unknown; looking", false),
-        (NoteKind::Adopted(create), "found what CreateLease had made", false),
-        (NoteKind::Hook { point, completed: true }, "the pre-stop hook completed", false),
-        (NoteKind::Hook { point, completed: false }, "goes on without its pre-stop hook", false),
+        (EventKind::Failure { command: None, message: text() }, "failed: it broke", true),
+        (EventKind::Ambiguous(create), "outcome of CreateLease is unknown; looking", false),
+        (EventKind::Adopted(create), "found what CreateLease had made", false),
+        (EventKind::Hook { point, completed: true }, "the pre-stop hook completed", false),
+        (EventKind::Hook { point, completed: false }, "goes on without its pre-stop hook", false),
         (
-            NoteKind::Held(HoldCode::Refused, text()),
+            EventKind::Held(HoldCode::Refused, text()),
             &format!("held, {}: it broke", HoldCode::Refused.as_str()),
             false,
         ),
         (
-            NoteKind::Released(HoldCode::Refused),
+            EventKind::Released(HoldCode::Refused),
             &format!("no longer held ({})", HoldCode::Refused.as_str()),
             false,
         ),
         (
-            NoteKind::Orphan(provider(), lease),
+            EventKind::Orphan(provider(), lease),
             "fake holds l-9, which no record accounts for; left alone",
             false,
         ),
         (
-            NoteKind::OrphanGone(provider(), "l-9".to_owned()),
+            EventKind::OrphanGone(provider(), "l-9".to_owned()),
             "fake holds l-9 as an orphan no more",
             false,
         ),
-        (NoteKind::Blind(provider(), text()), "fake could not be observed: it broke", false),
-        (NoteKind::Paused(provider()), "fake asks for a pause", false),
-        (NoteKind::Completed, "completed", false),
-        (NoteKind::Reaped, "gone", false),
-        (NoteKind::Promoted { from, to }, "attempt 2 takes the place of attempt 1", false),
-        (beside(NoteKind::Reaped), "attempt 2: gone", false),
+        (EventKind::Blind(provider(), text()), "fake could not be observed: it broke", false),
+        (EventKind::Paused(provider()), "fake asks for a pause", false),
+        (EventKind::Completed, "completed", false),
+        (EventKind::Reaped, "gone", false),
+        (EventKind::Promoted { from, to }, "attempt 2 takes the place of attempt 1", false),
+        (beside(EventKind::Reaped), "attempt 2: gone", false),
         (beside(failure), "attempt 2: CreateLease failed: it broke", true),
     ];
     for (note, line, fails) in rows {
@@ -93,7 +95,7 @@ fn a_proof_names_what_it_proves() {
 #[test]
 fn ids_and_handles_show_what_they_hold() {
     assert_eq!(format!("{RUN:?}"), RUN.to_string());
-    let handle = Handle::new(BTreeMap::from([("pid".to_owned(), "17".to_owned())]));
+    let handle = ProviderMetadata::new(BTreeMap::from([("pid".to_owned(), "17".to_owned())]));
     assert_eq!((handle.get("pid"), handle.get("port")), (Some("17"), None));
 }
 
@@ -103,7 +105,7 @@ fn a_shape_counts_its_groups() {
     let groups: [Gated<'_>; 2] =
         [("db", 2, GroupKind::Service, &[]), ("web", 3, GroupKind::Service, &[])];
     let shape = gated(7, "v1", &groups).expect("a shape");
-    let power = Power::default().switched_slot(1, true, 3);
+    let power = DesiredRunState::default().switched_slot(1, true, 3);
     let shape = shape.with_power([(group("web"), power)].into());
     assert_eq!(shape.counts(), [(group("db"), 2), (group("web"), 3)].into());
     assert_eq!(shape.offs(), [(group("db"), 0), (group("web"), 1)].into());
@@ -114,8 +116,10 @@ fn a_shape_counts_its_groups() {
 /// What is asked of the whole group stands for all that was asked of its slots.
 #[test]
 fn a_round_of_the_group_is_one_of_every_slot() {
-    assert!(Power::switched_off().is_all_off() && !Power::switched_off().is_plain());
-    let slots = Power::default().anew_slot(1).anew_slot(1);
+    assert!(
+        DesiredRunState::switched_off().is_all_off() && !DesiredRunState::switched_off().is_plain()
+    );
+    let slots = DesiredRunState::default().anew_slot(1).anew_slot(1);
     let all = slots.anew();
     assert_eq!((all.round(0), all.round(1), all.round(9)), (3, 3, 3));
     assert_eq!(all.slot_rounds().count(), 0, "no slot is ahead of its group");

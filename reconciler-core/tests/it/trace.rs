@@ -8,13 +8,15 @@ use reconciler_core::{
     },
     effect::{ExitStatus, FailureClass, Listing, OwnedLease, WorkloadState},
     fold::Fact,
-    observed::Handle,
+    observed::ProviderMetadata,
     redact::Redacted,
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{at, gated};
-use crate::world::{Fate, World};
+use crate::{
+    fleet::{at, gated},
+    world::{Fate, World},
+};
 
 /// One thing that happens.
 #[derive(Clone, Debug)]
@@ -239,7 +241,7 @@ fn exit(world: &mut World, at: usize) {
     let record = world.state.record(&slot).cloned();
     let attempts = || record.iter().flat_map(|record| record.attempts());
     if let Some(attempt) = attempts().map(|one| one.attempt).find(|one| one.uuid == uuid) {
-        let workload = Handle::default();
+        let workload = ProviderMetadata::default();
         let fact = Fact::Exited { slot, attempt, workload, status, tail };
         let _verdict = world.state.fold(fact, world.now);
     }

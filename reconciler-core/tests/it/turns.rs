@@ -3,7 +3,7 @@
 use reconciler_core::{
     desired::{ClusterShape, Policy, UpdateMode},
     hold::{Hold, HoldCode},
-    observed::{ClusterState, NodeRecord, Respite, Rollout, StageName},
+    observed::{ClusterState, DeadlinePause, NodeRecord, Rollout, StageName},
     reconcile::reconcile_some,
     redact::Redacted,
     time::Millis,
@@ -33,7 +33,7 @@ fn paused(state: ClusterState, shape: &ClusterShape) -> ClusterState {
         deadline: None,
         paused: true,
         hooked: None,
-        respite: Respite::default(),
+        respite: DeadlinePause::default(),
         failing: None,
     };
     state.with_rollouts([(group("web"), rollout)], T0)

@@ -2,7 +2,7 @@
 
 use reconciler_core::{
     effect::{Listing, OwnedLease, WorkloadState},
-    observed::Handle,
+    observed::ProviderMetadata,
 };
 
 use crate::fleet::{fleet, of, owned, provider, slot};
@@ -28,7 +28,10 @@ fn a_lease_that_is_lacking_is_left_open_unless_it_moves_or_is_done() {
 
 #[test]
 fn a_workload_is_left_open_unless_it_is_shown_running() {
-    assert!(!is_left_open("dormant", Some(WorkloadState::Running { workload: Handle::default() })));
+    assert!(!is_left_open(
+        "dormant",
+        Some(WorkloadState::Running { workload: ProviderMetadata::default() })
+    ));
     for shown in [WorkloadState::Unknown, WorkloadState::Absent] {
         assert!(is_left_open("dormant", Some(shown)));
     }

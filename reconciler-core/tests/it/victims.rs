@@ -1,9 +1,9 @@
 //! Whom a change of counts and names touches: victims by their number, never by chance (C11, C12, D9).
 
 use reconciler_core::{
-    effect::{Listing, Look, OwnedLease, WorkloadState},
-    observed::{Handle, StageName},
-    reconcile::{Rung, reconcile},
+    effect::{Inspection, Listing, OwnedLease, WorkloadState},
+    observed::{ProviderMetadata, StageName},
+    reconcile::{Rule, reconcile},
 };
 
 use crate::{
@@ -26,7 +26,7 @@ fn the_highest_numbers_go_whatever_the_nodes_are_doing() {
             assert_eq!(plan.to_destroy, [slot("web-3"), slot("web-4")], "{low:?} {high:?}");
             assert_eq!(reconcile(&state, &three, at(0)), plan, "the same input, the same victims");
             let kept: Vec<_> = plan.reasons.iter().filter(|(slot, _)| slot.index < 3).collect();
-            let leaves = |rung: &Rung| matches!(rung, Rung::BeginDelete(reason) if *reason != reconciler_core::observed::DeleteReason::Failed);
+            let leaves = |rung: &Rule| matches!(rung, Rule::BeginDelete(reason) if *reason != reconciler_core::observed::DeleteReason::Failed);
             assert!(kept.iter().all(|(_, reason)| !leaves(&reason.rung)), "{kept:?}");
         }
     }
@@ -56,7 +56,7 @@ fn a_replacement_has_the_number_and_not_the_identity() {
     assert!(world.settle().is_some());
     let lost = of(&world.state, "web-1").attempt;
     world.things.remove(&lost.uuid);
-    let _verdict = looked(&mut world.state, "web-1", Look::Absent, world.now);
+    let _verdict = looked(&mut world.state, "web-1", Inspection::Absent, world.now);
     assert!(world.settle().is_some());
     let next = of(&world.state, "web-1").attempt;
     assert_eq!(next.ordinal, lost.ordinal.next());
@@ -80,7 +80,7 @@ fn an_edited_label_makes_and_ends_nothing() {
     for _ in 0..4 {
         world.advance(GRACE);
         world.list(Listing::Complete(edited(&world)));
-        let running = WorkloadState::Running { workload: Handle::default() };
+        let running = WorkloadState::Running { workload: ProviderMetadata::default() };
         for (missing, _) in world.state.missing() {
             let id = of(&world.state, &missing.to_string())
                 .stage

@@ -6,11 +6,11 @@ use reconciler_core::{
     effect::{
         Action, Certainty, CommandKind, FailureClass, FailureKind, HookRun, NodeManagerCommand,
     },
-    fold::{NoteKind, StepEnd},
+    fold::{EventKind, StepEnd},
     hold::HoldCode,
     id::{AttemptOrdinal, SessionId},
-    observed::{AgentNews, Endpoint, Handle, ProbeVerdict, StageName},
-    reconcile::Rung,
+    observed::{AgentNews, Endpoint, ProbeVerdict, ProviderMetadata, StageName},
+    reconcile::Rule,
     redact::Redacted,
     time::Millis,
 };
@@ -80,7 +80,7 @@ fn three_holds_are_of_an_update() {
 fn an_action_says_what_it_is_about() {
     let request = in_stage(&shape(&[("web", 1)]), "web-0", stage(StageName::New)).request(RUN);
     let (lease, session) = (lease("l-1"), SessionId::new(4));
-    let (workload, endpoint) = (Handle::default(), Endpoint::default());
+    let (workload, endpoint) = (ProviderMetadata::default(), Endpoint::default());
     let (of_lease, of_session) = (Some(lease.clone()), Some(session));
     let hook = Hook { argv: vec!["true".to_owned()], timeout: Millis::from_secs(1) };
     let (timeout, grace) = (Millis::from_secs(9), Millis::from_secs(2));
@@ -138,10 +138,10 @@ fn an_action_says_what_it_is_about() {
 fn a_handle_is_kept_as_it_is() {
     let facts =
         [("pid", "7"), ("start", "99")].map(|(name, fact)| (name.to_owned(), fact.to_owned()));
-    let handle = Handle::new(facts.into_iter().collect());
+    let handle = ProviderMetadata::new(facts.into_iter().collect());
     let kept = serde_json::to_string(&handle).expect("it can be written");
     assert_eq!(kept, r#"{"pid":"7","start":"99"}"#);
-    assert_eq!(serde_json::from_str::<Handle>(&kept).expect("it can be read"), handle);
+    assert_eq!(serde_json::from_str::<ProviderMetadata>(&kept).expect("it can be read"), handle);
     assert_eq!((handle.get("start"), handle.get("end")), (Some("99"), None));
 }
 
@@ -165,12 +165,12 @@ fn an_end_is_a_checkpoint_and_open_while_looks_decide() {
 /// Every note is of a kind that has a word, by which events are chosen; that of the attempt beside is of its own kind.
 #[test]
 fn a_note_has_the_word_of_its_kind() {
-    use NoteKind as N;
+    use EventKind as N;
     let text = || Redacted::new("a reason");
     let (create, point) = (CommandKind::CreateLease.into(), HookPoint::PreStop);
     let (kind, verdict) = (ProbeKind::Liveness, ProbeVerdict::Failing);
     let (from, to) = (AttemptOrdinal::new(1), AttemptOrdinal::new(2));
-    let rows: [(&str, Vec<NoteKind>); 9] = [
+    let rows: [(&str, Vec<EventKind>); 9] = [
         (
             "stage",
             vec![
@@ -220,20 +220,20 @@ fn counsel_has_its_words() {
 /// P7: not every wait without an end is a hold, and one that time ends is neither.
 #[test]
 fn a_wait_is_told_from_a_hold() {
-    let sort = |rung: Rung| (rung.is_hold(), rung.is_open_ended());
-    assert_eq!(sort(Rung::GroupHeld(HoldCode::UpdateStalled)), (true, true));
-    assert_eq!(sort(Rung::UpdatePaused), (false, true));
-    assert_eq!(sort(Rung::Settling), (false, false));
-    assert!(Rung::Held(HoldCode::CrashLoop, Redacted::default()).is_hold());
+    let sort = |rung: Rule| (rung.is_hold(), rung.is_open_ended());
+    assert_eq!(sort(Rule::GroupHeld(HoldCode::UpdateStalled)), (true, true));
+    assert_eq!(sort(Rule::UpdatePaused), (false, true));
+    assert_eq!(sort(Rule::Settling), (false, false));
+    assert!(Rule::Held(HoldCode::CrashLoop, Redacted::default()).is_hold());
 }
 
 /// P7: what is there beyond what is wanted is told with its numbers.
 #[test]
 fn what_is_too_much_is_told_in_numbers() {
     assert_eq!(
-        Rung::Overshoot { owning: 2, orphans: 1, count: 3 }.to_string(),
+        Rule::Overshoot { owning: 2, orphans: 1, count: 3 }.to_string(),
         "would be one too many: 2 with a record and 1 without one exist, 3 are wanted"
     );
-    let back = Rung::CameBack(AttemptOrdinal::new(4));
+    let back = Rule::CameBack(AttemptOrdinal::new(4));
     assert_eq!(back.to_string(), "serves; what attempt 4 had is there again, and goes");
 }

@@ -9,18 +9,20 @@ use reconciler_core::{
     desired::ClusterShape,
     effect::{
         Action, ActionKind, CommandKind, EffectFailure, EffectOutcome, EffectReport, FailureClass,
-        HookSight, Listing, Look, NodeManagerCommand, OwnedLease, Site, WorkloadState,
+        HookSight, Inspection, Listing, NodeManagerCommand, OwnedLease, Site, WorkloadState,
     },
     fold::{Fact, Verdict},
     id::{AttemptId, AttemptOrdinal, LogicalNodeId, StepId, Uuid},
-    observed::{ClusterState, Endpoint, Handle, Side, Slots},
+    observed::{AttemptSide, ClusterState, Endpoint, ProviderMetadata, Slots},
     reconcile::{Parked, ReconcilePlan},
     time::{Millis, Timestamp},
 };
 
-use crate::fleet::{FENCE, ambiguous, definite, lease, pending, provider, state};
-use crate::laws_single;
-use crate::thing::Thing;
+use crate::{
+    fleet::{FENCE, ambiguous, definite, lease, pending, provider, state},
+    laws_single,
+    thing::Thing,
+};
 
 /// How long a new thing may stay invisible here.
 const VISIBILITY: Millis = Millis::from_secs(5);
@@ -135,22 +137,22 @@ impl World {
             self.update(group, change);
         }
         for (slot, command) in plan.per_node {
-            self.dispatch(slot, Side::Present, command);
+            self.dispatch(slot, AttemptSide::Present, command);
         }
         for (slot, command) in plan.per_second {
-            self.dispatch(slot, Side::Second, command);
+            self.dispatch(slot, AttemptSide::Second, command);
         }
         for slot in plan.looks {
-            self.look(&slot, Side::Present);
+            self.look(&slot, AttemptSide::Present);
         }
         for slot in plan.second_looks {
-            self.look(&slot, Side::Second);
+            self.look(&slot, AttemptSide::Second);
         }
         laws_single::consistent(&self.state, self.now);
         whole
     }
 
-    fn dispatch(&mut self, slot: LogicalNodeId, side: Side, action: Action) {
+    fn dispatch(&mut self, slot: LogicalNodeId, side: AttemptSide, action: Action) {
         let record = self.state.record(&slot).and_then(|record| record.side(side));
         let record = record.expect("a command is for a record").clone();
         let kind = action.kind();
@@ -219,8 +221,8 @@ impl World {
         Ok(match command.kind() {
             CommandKind::LookupEndpoint => EffectOutcome::Endpoint(Some(Endpoint::default())),
             CommandKind::StartBootstrap => {
-                thing.workload = WorkloadState::Running { workload: Handle::default() };
-                EffectOutcome::Started { workload: Handle::default() }
+                thing.workload = WorkloadState::Running { workload: ProviderMetadata::default() };
+                EffectOutcome::Started { workload: ProviderMetadata::default() }
             }
             CommandKind::CancelBootstrap => {
                 thing.workload = WorkloadState::Absent;
@@ -253,8 +255,8 @@ impl World {
     }
 
     /// What a look by id shows.
-    pub(crate) fn sight(&self, attempt: Uuid) -> Look {
-        self.things.get(&attempt).map_or(Look::Absent, |thing| Look::Present {
+    pub(crate) fn sight(&self, attempt: Uuid) -> Inspection {
+        self.things.get(&attempt).map_or(Inspection::Absent, |thing| Inspection::Present {
             lease: thing.lease.clone(),
             endpoint: None,
             workload: thing.workload.clone(),
@@ -263,7 +265,7 @@ impl World {
     }
 
     /// Looks at one attempt of a slot by its id.
-    pub(crate) fn look(&mut self, slot: &LogicalNodeId, side: Side) {
+    pub(crate) fn look(&mut self, slot: &LogicalNodeId, side: AttemptSide) {
         let record = self.state.record(slot).and_then(|record| record.side(side));
         let Some(attempt) = record.map(|record| record.attempt) else { return };
         self.look_at(slot, attempt);

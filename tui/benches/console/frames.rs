@@ -10,6 +10,7 @@ use driver::view::{Difference, WatchLine, diff};
 use ratatui::{Terminal, TerminalOptions, Viewport, backend::CrosstermBackend, layout::Rect};
 use reconciler_core::time::{Millis, Timestamp};
 use tui::{
+    command_hint::Place,
     console::{
         keymap::Keymap,
         message::{Key, Moment, Msg},
@@ -18,7 +19,6 @@ use tui::{
         update::update,
         view,
     },
-    place::Place,
 };
 
 use crate::{

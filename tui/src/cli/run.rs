@@ -8,43 +8,52 @@ use std::{
 };
 
 use clap::{CommandFactory as _, FromArgMatches as _, error::ErrorKind};
-use driver::config::Catalogue;
+use driver::config::ProviderRegistry;
 use reconciler_core::redact::excerpt;
 
 use super::{
-    agent, apply,
-    args::{AloneVerb, Cli, RunVerb, Verb},
-    completions, config, console,
-    context::Context,
-    doctor, down, drive, events,
-    exit::{Exit, Failure, Outcome},
-    explain, export,
-    flags::{Powering, Updating},
-    global::Global,
-    init, journal, logs, man, names, next, node, out, ownership, plan,
-    power::{self, Ask},
-    provider, recovery,
-    recovery_args::RecoveryCommand,
-    release, runs, scale, status, style, token, up, update, validate,
-    values::{LogFormat, Screen, UpdateWhat},
-    visible, wait, watch,
+    args::{
+        commands::{AloneVerb, Cli, RunVerb, Verb},
+        flags::{Powering, Updating},
+        global::Global,
+        recovery::RecoveryCommand,
+        values::{LogFormat, Screen, UpdateWhat},
+    },
+    commands::{
+        daemon::{agent, supervise},
+        default,
+        deploy::{
+            apply, down, init, node, plan, scale, start_stop, start_stop::Ask, up, update,
+            validate, wait,
+        },
+        inspect::{console, doctor, events, explain, export, status, status_all, watch},
+        logs::command,
+        repair::{journal, ownership, provider, recovery, release},
+        setup::{completions, config, man, names, token},
+    },
+    output::{
+        escape,
+        exit::{Exit, Failure, Outcome},
+        print, style,
+    },
+    session::context::Context,
 };
-use crate::place::Place;
+use crate::command_hint::Place;
 
 /// Runs the command line with the providers of `catalogue`.
-pub fn main(catalogue: &Catalogue) -> ExitCode {
+pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
     let cli = match parse(std::env::args_os().collect()) {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
     };
     style::decide(cli.global.color);
     let Some(verb) = cli.verb else {
-        return ended(next::run(&cli.global, catalogue).map(out::code), cli.global.json);
+        return ended(default::run(&cli.global, catalogue).map(print::code), cli.global.json);
     };
     let as_json = cli.global.json || logs_json(&verb);
     // Where a person may be asked, what is asked about is shown all the same.
     if as_json && !std::io::stdin().is_terminal() {
-        out::be_quiet();
+        print::be_quiet();
     }
     ended(run(verb, &cli.global, catalogue), as_json)
 }
@@ -59,17 +68,17 @@ fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
 /// The exit code of what a verb came to, after a failure was told.
 fn ended(outcome: Result<ExitCode, Failure>, as_json: bool) -> ExitCode {
     match outcome {
-        Ok(_) if out::was_lost() => {
+        Ok(_) if print::was_lost() => {
             let failure =
                 Failure::new(Exit::Internal, "what was to be printed could not be written");
-            out::failure(&failure, as_json);
-            out::code(failure.exit)
+            print::failure(&failure, as_json);
+            print::code(failure.exit)
         }
         Ok(code) => code,
         Err(failure) => {
             let failure = failure.helped();
-            out::failure(&failure, as_json);
-            out::code(failure.exit)
+            print::failure(&failure, as_json);
+            print::code(failure.exit)
         }
     }
 }
@@ -81,39 +90,40 @@ const fn logs_json(verb: &Verb) -> bool {
 
 fn usage(error: &clap::Error) -> ExitCode {
     if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
-        out::wrote(error.print().and_then(|()| std::io::stdout().flush()));
-        return ended(Ok(out::code(Exit::Done)), false);
+        print::wrote(error.print().and_then(|()| std::io::stdout().flush()));
+        return ended(Ok(print::code(Exit::Done)), false);
     }
     // It quotes what was typed, which may be anything: it is made anew of words that can be told.
     let words = std::env::args_os()
-        .map(|word| visible::line(&excerpt(&word.to_string_lossy())).into_owned().into());
+        .map(|word| escape::line(&excerpt(&word.to_string_lossy())).into_owned().into());
     let again = parse(words.collect()).err();
     let error = again.as_ref().unwrap_or(error);
     // What comes from the environment stands in it as it is.
     let plain = error.render().to_string();
-    if plain.lines().all(|line| visible::line(line) == line) {
+    if plain.lines().all(|line| escape::line(line) == line) {
         // Where stderr is gone there is nobody to tell.
         drop(error.print());
     } else {
-        out::told(plain.trim_end());
+        print::told(plain.trim_end());
     }
-    out::code(Exit::Usage)
+    print::code(Exit::Usage)
 }
 
-fn run(verb: Verb, global: &Global, catalogue: &Catalogue) -> Result<ExitCode, Failure> {
+fn run(verb: Verb, global: &Global, catalogue: &ProviderRegistry) -> Result<ExitCode, Failure> {
     match verb {
         // It ends as its workload does.
         Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),
         Verb::Agent { below: None, command } => agent::run(&command),
-        Verb::Alone(verb) => alone(verb, global, catalogue).map(out::code),
-        Verb::Run(_) if super::pid1::is_init() => {
-            super::pid1::run().map_err(|error| Failure::internal("cannot run as process 1", &error))
+        Verb::Alone(verb) => alone(verb, global, catalogue).map(print::code),
+        Verb::Run(_) if super::commands::daemon::pid1::is_init() => {
+            super::commands::daemon::pid1::run()
+                .map_err(|error| Failure::internal("cannot run as process 1", &error))
         }
-        Verb::Run(verb) => on_run(verb, global, catalogue).map(out::code),
+        Verb::Run(verb) => on_run(verb, global, catalogue).map(print::code),
     }
 }
 
-fn alone(verb: AloneVerb, global: &Global, catalogue: &Catalogue) -> Outcome {
+fn alone(verb: AloneVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     match verb {
         AloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
         AloneVerb::Validate { file } => {
@@ -134,7 +144,7 @@ fn alone(verb: AloneVerb, global: &Global, catalogue: &Catalogue) -> Outcome {
     }
 }
 
-fn on_run(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Outcome {
+fn on_run(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     refuse_far(&verb, global)?;
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
@@ -247,7 +257,11 @@ const fn here_alone(verb: &RunVerb) -> Option<&'static str> {
 }
 
 /// What the console works with: a driver that was named is looked at whatever the file here says.
-fn to_watch(global: &Global, catalogue: &Catalogue, file: &Path) -> Result<Context, Failure> {
+fn to_watch(
+    global: &Global,
+    catalogue: &ProviderRegistry,
+    file: &Path,
+) -> Result<Context, Failure> {
     if global.driver.attach.is_some() {
         Context::open_to_look(global, catalogue, file)
     } else {
@@ -256,18 +270,23 @@ fn to_watch(global: &Global, catalogue: &Catalogue, file: &Path) -> Result<Conte
 }
 
 /// The console of a run, or of a record.
-async fn screen(global: &Global, catalogue: &Catalogue, file: &Path, how: &Screen) -> Outcome {
+async fn screen(
+    global: &Global,
+    catalogue: &ProviderRegistry,
+    file: &Path,
+    how: &Screen,
+) -> Outcome {
     match &how.replay {
         Some(record) => console::replay(global, file, how, record).await,
         None => console::run(&to_watch(global, catalogue, file)?, how).await,
     }
 }
 
-async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Outcome {
+async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let context = |file: &Path| Context::open(global, catalogue, file);
     let look = |file: &Path| Context::open_to_look(global, catalogue, file);
     let asked =
-        async |ask, rest: Powering| power::run(&context(&rest.file.file)?, ask, &rest).await;
+        async |ask, rest: Powering| start_stop::run(&context(&rest.file.file)?, ask, &rest).await;
     let updated =
         async |what, of: Updating| update::run(&context(&of.rest.file.file)?, what, of).await;
     match verb {
@@ -287,7 +306,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
         RunVerb::Restart { subjects, rest } => asked(Ask::Restart(subjects), rest).await,
         RunVerb::Run { groups, rest } => asked(Ask::Run(groups), rest).await,
         RunVerb::Rm { groups, data, rest } => asked(Ask::Remove(groups, data), rest).await,
-        RunVerb::Status { all: true, .. } => runs::run(global).await,
+        RunVerb::Status { all: true, .. } => status_all::run(global).await,
         RunVerb::Ownership(verb) => ownership::run(&look(verb.file())?, &verb),
         RunVerb::Status { file, fixture, problems, watch, .. } => {
             status::run(&look(&file.file)?, fixture, problems, watch).await
@@ -306,7 +325,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
             explain::run(&look(&file.file)?, &subject, short).await
         }
         RunVerb::Logs { slot, file, follow, previous, lines } => {
-            logs::run(&look(&file.file)?, &slot, follow, previous, lines).await
+            command::run(&look(&file.file)?, &slot, follow, previous, lines).await
         }
         RunVerb::Release { subjects, file, confirm, yes } => {
             release::run(&context(&file.file)?, &subjects, confirm, yes).await
@@ -314,7 +333,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
         RunVerb::Recovery { file, verb } => recover(global, catalogue, &file.file, verb).await,
         RunVerb::Export { file, write } => export::run(&context(&file.file)?, write).await,
         RunVerb::Driver { file, pace, log_format, listening } => {
-            drive::run(&context(&file.file)?, pace, log_format, &listening).await
+            supervise::run(&context(&file.file)?, pace, log_format, &listening).await
         }
         RunVerb::Console { file, how } => screen(global, catalogue, &file.file, &how).await,
         RunVerb::Names { what, file } => names::run(&look(&file.file)?, what).await,
@@ -327,7 +346,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &Catalogue) -> Out
 /// What only looks does so also where the file is not valid any more.
 async fn recover(
     global: &Global,
-    catalogue: &Catalogue,
+    catalogue: &ProviderRegistry,
     file: &Path,
     verb: Option<RecoveryCommand>,
 ) -> Outcome {

@@ -9,12 +9,11 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
+pub use super::{key::Key, style::time::Moment};
 use super::{
-    confirm::Confirmed,
-    link::{Lost, Reply},
-    release::ConfirmedRelease,
+    model::{confirm::Confirmed, release::ConfirmedRelease},
+    runtime::connection::{Lost, Reply},
 };
-pub use super::{key::Key, moment::Moment};
 
 /// Everything that can happen to the console.
 #[derive(Clone, Debug, Serialize, Deserialize)]

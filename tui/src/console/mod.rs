@@ -4,44 +4,24 @@
 //! commands, [`view::draw`] paints the model. Those three are pure; `run` and `terminal` are all that touches
 //! the outside. Not here: the driver behind [`link::ConsoleLink`].
 
-mod backoff;
-mod census;
-mod clock;
-mod confirm;
-mod cursor;
-mod draft;
-mod files;
-pub mod filter;
-mod glyphs;
 pub mod key;
 pub mod keymap;
-mod layout;
-pub mod link;
 pub mod message;
 pub mod model;
-mod moment;
 pub mod options;
-mod order;
-mod palette;
-mod past;
-mod popup;
-mod release;
-mod replay;
-mod rows;
-mod run;
-pub mod stage;
-mod steer;
-pub mod tape;
+pub mod runtime;
+pub mod style;
 mod terminal;
-mod text;
 pub mod update;
 pub mod view;
-mod wake;
-mod wish;
 
-pub(crate) use backoff::Backoff;
-pub use confirm::Confirmed;
-pub(crate) use confirm::Ladder;
-pub use release::ConfirmedRelease;
-pub use replay::replay;
-pub use run::{ConsoleError, run};
+pub(crate) use model::confirm::Ladder;
+pub use model::{confirm::Confirmed, release::ConfirmedRelease};
+pub(crate) use runtime::backoff::Backoff;
+pub use runtime::{
+    replay::replay,
+    run::{ConsoleError, run},
+};
+
+#[doc(hidden)]
+pub use crate::compat::console::*;

@@ -1,7 +1,7 @@
 //! What the console is told once, at its start, and how the environment decides colours and glyphs.
 
 use super::keymap::Keymap;
-use crate::place::Place;
+use crate::command_hint::Place;
 
 /// How the console was started.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,6 +15,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 use tui::{
+    command_hint::Place,
     console::{
         keymap::Keymap,
         message::{Cmd, Key, Moment, Msg},
@@ -23,7 +24,6 @@ use tui::{
         update::update,
         view,
     },
-    place::Place,
 };
 
 /// The moment of the snapshot, by the wall clock: 12:04:31 UTC.

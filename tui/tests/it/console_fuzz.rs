@@ -10,9 +10,9 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 use tui::console::{
-    link::{Lost, Reply},
     message::{Cmd, Key, Moment, Msg},
     model::RowId,
+    runtime::connection::{Lost, Reply},
     view,
 };
 

@@ -8,10 +8,9 @@ use reconciler_core::{
     time::Timestamp,
 };
 use tui::console::{
-    link::Lost,
-    link::{Ask, Reply},
     message::{Cmd, Key, Msg},
     options::Options,
+    runtime::connection::{Ask, Lost, Reply},
 };
 
 use crate::console_fixture::{Console, options, plan, run_view};

@@ -4,10 +4,12 @@ use driver::view::{ChangeKind, DemandView};
 use ratatui::{Terminal, backend::TestBackend};
 use tui::console::{
     keymap::{Keymap, Remap},
-    link::{Ask, Reply},
     message::{Cmd, Key, Msg, Perf},
     options::Options,
-    tape::{Player, Recorder},
+    runtime::{
+        connection::{Ask, Reply},
+        recording::{Player, Recorder},
+    },
     view,
 };
 

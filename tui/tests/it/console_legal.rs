@@ -3,8 +3,8 @@
 use driver::view::NodeView;
 use reconciler_core::{hold::HoldCode, observed::StageName};
 use tui::console::{
-    filter::{Filter, is_problem},
-    stage::{Place, legal, letter, ribbon, track, word},
+    model::filter::{Filter, is_problem},
+    style::stage::{Place, legal, letter, ribbon, track, word},
 };
 
 use crate::console_fixture::{ago, node, run_view};

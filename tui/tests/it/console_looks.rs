@@ -2,10 +2,10 @@
 
 use driver::view::{ChangeKind, Edit, FileView, NodeView, RunView};
 use tui::console::{
-    link::Reply,
     message::{Cmd, Key, Msg},
     model::RowId,
     options::Options,
+    runtime::connection::Reply,
 };
 
 use crate::console_fixture::{Console, group, node, options, plan, run_view};

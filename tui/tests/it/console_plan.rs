@@ -6,10 +6,9 @@ use driver::view::{ChangeKind, Edit, PlanView, Refusal, RefusalKind, RunView};
 use reconciler_core::{id::Generation, time::Timestamp};
 use tui::console::{
     Confirmed,
-    link::Lost,
-    link::{Ask, Reply},
     message::{Cmd, Key, Msg},
     options::Options,
+    runtime::connection::{Ask, Lost, Reply},
 };
 
 use crate::console_fixture::{Console, options, plan, run_view};

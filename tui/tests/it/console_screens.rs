@@ -7,9 +7,9 @@ use insta::assert_snapshot;
 use ratatui::style::Modifier;
 use reconciler_core::time::Timestamp;
 use tui::console::{
-    link::{Lost, Reply, Retry},
     message::{Cmd, Key, Msg},
     options::{Color, Options},
+    runtime::connection::{Lost, Reply, Retry},
 };
 
 use crate::{

@@ -11,10 +11,12 @@ use reconciler_core::{
     time::Timestamp,
 };
 use tui::console::{
-    link::Lost,
     message::{Key, Msg},
     model::Model,
-    tape::{Player, Recorder, TapeError},
+    runtime::{
+        connection::Lost,
+        recording::{Player, Recorder, TapeError},
+    },
     update::update,
     view,
 };

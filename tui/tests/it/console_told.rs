@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use driver::view::{BlockerView, ExplainView, FactValue, FactView, Refusal, RefusalKind};
 use tui::console::{
-    link::{Lost, Reply},
     message::{Cmd, Key, Msg},
+    runtime::connection::{Lost, Reply},
 };
 
 use crate::console_fixture::{Console, run_view};

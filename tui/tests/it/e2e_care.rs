@@ -54,7 +54,8 @@ fn a_verb_that_takes_the_run_brings_an_older_journal_up() {
     world.expect(0, &["down", "--yes"]);
     // The first schema never changes, whatever later ones do.
     let conn = rusqlite::Connection::open(&old).unwrap();
-    conn.execute_batch(include_str!("../../../checkpoint/src/schema/0001_journal.sql")).unwrap();
+    conn.execute_batch(include_str!("../../../checkpoint/src/sqlite/schema/0001_journal.sql"))
+        .unwrap();
     conn.execute("ATTACH ?1 AS present", [present.to_str().unwrap()]).unwrap();
     conn.execute_batch(
         "CREATE TABLE migration AS SELECT * FROM present.migration WHERE version = 1;

@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use checkpoint::reader::Reader;
+use checkpoint::sqlite::reader::Reader;
 use serde_json::Value;
 
 use crate::world::{World, group, node, servers, until, until_true};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use checkpoint::reader::Reader;
+use checkpoint::sqlite::reader::Reader;
 use rustix::process::Signal;
 
 use crate::world::{World, code, ended, send, servers, until, until_true};

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use checkpoint::reader::Reader;
+use checkpoint::sqlite::reader::Reader;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;

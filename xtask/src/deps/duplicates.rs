@@ -1,9 +1,12 @@
 //! Crates that are resolved at several versions: each costs build time, and needs a reason.
 
-use crate::finding::Finding;
-use crate::law::{DUPLICATES, Tolerated};
-use crate::metadata::Metadata;
 use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    finding::Finding,
+    law::{DUPLICATES, Tolerated},
+    metadata::Metadata,
+};
 
 const RULE: &str = "duplicates";
 
@@ -45,9 +48,10 @@ fn tolerated(name: &str) -> Option<&'static Tolerated> {
 #[cfg(test)]
 mod tests {
     use super::{check, repeated};
-    use crate::law::DUPLICATES;
-    use crate::metadata::Metadata;
-    use crate::metadata::tests::graph;
+    use crate::{
+        law::DUPLICATES,
+        metadata::{Metadata, tests::graph},
+    };
 
     fn twice(names: &[&str]) -> Metadata {
         let rows: Vec<(&str, &[&str])> = names.iter().map(|name| (*name, &[] as &[&str])).collect();

@@ -1,9 +1,12 @@
 //! Who names whom: every member's dependencies against its row of the law.
 
-use crate::finding::Finding;
-use crate::law::{self, CRATES, CrateLaw, Outside};
-use crate::metadata::{Dependency, Edge, Metadata, Package};
 use std::collections::BTreeSet;
+
+use crate::{
+    finding::Finding,
+    law::{self, CRATES, CrateLaw, Outside},
+    metadata::{Dependency, Edge, Metadata, Package},
+};
 
 const RULE: &str = "law";
 
@@ -92,9 +95,10 @@ fn ships(edge: &Edge) -> bool {
 #[cfg(test)]
 mod tests {
     use super::check;
-    use crate::metadata::tests::graph;
-    use crate::metadata::{self, Metadata};
-    use crate::shell::Shell;
+    use crate::{
+        metadata::{self, Metadata, tests::graph},
+        shell::Shell,
+    };
 
     /// A lawful workspace, to which each test does one wrong.
     const GOOD: [(&str, &[&str]); 10] = [

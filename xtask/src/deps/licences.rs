@@ -3,9 +3,11 @@
 //! Reads the SPDX subset that manifests use: names, `WITH`, `AND`, `OR`, parentheses, and the
 //! older `/` for `OR`. What cannot be read is a finding, never a pass.
 
-use crate::finding::Finding;
-use crate::law::LICENCES;
-use crate::metadata::{Metadata, Package};
+use crate::{
+    finding::Finding,
+    law::LICENCES,
+    metadata::{Metadata, Package},
+};
 
 const RULE: &str = "licences";
 

@@ -1,10 +1,11 @@
 //! Every member's manifest: what the workspace decides is inherited, not repeated.
 
-use crate::finding::Finding;
-use crate::law::CRATES;
-use anyhow::{Context, Result};
 use std::path::Path;
+
+use anyhow::{Context, Result};
 use toml::{Table, Value};
+
+use crate::{finding::Finding, law::CRATES};
 
 const RULE: &str = "manifests";
 

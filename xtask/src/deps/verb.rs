@@ -1,10 +1,9 @@
 //! Runs the dependency checks over the real workspace; each check is a file beside this one.
 
-use super::{duplicates, graph, licences, manifests};
-use crate::finding::settle;
-use crate::metadata;
-use crate::shell::Shell;
 use anyhow::Result;
+
+use super::{duplicates, graph, licences, manifests};
+use crate::{finding::settle, metadata, shell::Shell};
 
 /// Checks graph, licences, duplicates and manifests, and tells all findings at once.
 pub(crate) fn run(shell: &Shell) -> Result<()> {

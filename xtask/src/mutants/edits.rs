@@ -4,16 +4,18 @@
 //! and not with how deep they stand in each other. Places in macros are left as they are: what a macro makes of its
 //! words is its own. So are constants, which are worked out before anything can be chosen.
 
-use super::{
-    listed::{Genre, Mutant},
-    splice::{Edit, Id, Part},
-};
-use anyhow::{Context, Result};
 use std::{collections::BTreeMap, ops::Range};
+
+use anyhow::{Context, Result};
 use syn::{
     Arm, BinOp, Block, Expr, ExprBinary, ExprMatch, ExprStruct, ExprUnary, Member,
     spanned::Spanned,
     visit::{self, Visit},
+};
+
+use super::{
+    listed::{Genre, Mutant},
+    splice::{Edit, Id, Part},
 };
 
 /// The function that says whether the mutant of a number is chosen.

@@ -1,13 +1,15 @@
 //! What a run of all mutants amounts to: of everything that could be tried, nine in ten must be noticed, and each miss
 //! stands with its reason in `xtask/mutants.list`.
 
-use super::{listed::Mutant, trial::Outcome};
-use crate::shell::Shell;
-use anyhow::{Context, Result, bail};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
 };
+
+use anyhow::{Context, Result, bail};
+
+use super::{listed::Mutant, trial::Outcome};
+use crate::shell::Shell;
 
 /// How many of a hundred mutants a test must notice.
 const FLOOR_PERCENT: usize = 90;

@@ -2,9 +2,10 @@
 //!
 //! The tool alone says what a mutant is, so that the share of those that are noticed can be compared elsewhere.
 
-use crate::shell::{Plain, Shell};
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
+
+use crate::shell::{Plain, Shell};
 
 /// The kind of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

@@ -1,15 +1,17 @@
 //! Which tests come by the place of which mutant: no other test can notice it, so no other is run for it.
 
-use super::{
-    splice::Id,
-    tree::{Built, VARIABLE},
-};
-use anyhow::{Context, Result, bail};
 use std::{
     collections::BTreeSet,
     path::Path,
     process::{Command, Output, Stdio},
     time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, bail};
+
+use super::{
+    splice::Id,
+    tree::{Built, VARIABLE},
 };
 
 /// How many cases a property tries: a mutant is mostly noticed by the first few.

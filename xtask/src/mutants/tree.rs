@@ -4,19 +4,21 @@
 //! Functions that are also evaluated at build time ask the same question; there no mutant is chosen. Only that needs
 //! a feature of the compiler that is not stable, in the copy alone.
 
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context, Result, bail};
+use serde::Deserialize;
+
 use super::{
     edits,
     listed::Mutant,
     splice::{Id, Spliced},
 };
 use crate::shell::{Plain, Shell};
-use anyhow::{Context, Result, bail};
-use serde::Deserialize;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::{Path, PathBuf},
-};
 
 /// Where the copy stands, and what is built of it.
 const TREE: &str = "target/mutants/tree";

@@ -2,13 +2,6 @@
 //!
 //! Limits count what a test uses, not how long it takes: what else the machine does changes no answer.
 
-use super::{
-    reach::{self, Test},
-    splice::Id,
-    tree::Built,
-};
-use anyhow::{Context, Result, bail};
-use rustix::process::{Pid, Resource, Rlimit, Signal, prlimit};
 use std::{
     collections::BTreeMap,
     fmt,
@@ -18,6 +11,15 @@ use std::{
     sync::Mutex,
     thread,
     time::Duration,
+};
+
+use anyhow::{Context, Result, bail};
+use rustix::process::{Pid, Resource, Rlimit, Signal, prlimit};
+
+use super::{
+    reach::{self, Test},
+    splice::Id,
+    tree::Built,
 };
 
 /// The most memory of a test binary; a mutant may collect without end.

@@ -4,6 +4,10 @@
 //! and tried one after another, each by the tests that reach it (`reach.rs`) until one fails (`trial.rs`).
 //! Of all, nine in ten must be noticed, and each miss is mended by a test or stands with its reason in a list (`judge.rs`).
 
+use std::fs;
+
+use anyhow::{Context, Result};
+
 use super::{
     judge::{self, Judgement},
     listed::{self, Mutant},
@@ -12,8 +16,6 @@ use super::{
     trial::{self, Outcome},
 };
 use crate::shell::Shell;
-use anyhow::{Context, Result};
-use std::fs;
 
 /// Where the outcome of each mutant is left, with the test that noticed it.
 const OUTCOMES: &str = "target/mutants/outcomes.txt";

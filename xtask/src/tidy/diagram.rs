@@ -1,8 +1,10 @@
 //! The crate diagram in the documents is the one that the law table draws.
 
 use super::tree::Tree;
-use crate::diagram::{BEGIN, END, GUESTS, HOME, redrawn};
-use crate::finding::Finding;
+use crate::{
+    diagram::{BEGIN, END, GUESTS, HOME, redrawn},
+    finding::Finding,
+};
 
 const RULE: &str = "diagram";
 
@@ -20,8 +22,10 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::check;
+    use super::{
+        super::tree::tests::{places, tree},
+        check,
+    };
     use crate::diagram::{BEGIN, END, redrawn};
 
     #[test]

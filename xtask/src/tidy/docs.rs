@@ -34,8 +34,10 @@ fn is_crate_readme(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::check;
+    use super::{
+        super::tree::tests::{places, tree},
+        check,
+    };
 
     #[test]
     fn a_rust_file_opens_with_its_purpose() {

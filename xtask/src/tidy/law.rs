@@ -2,11 +2,14 @@
 //!
 //! One table of bans; the rules that need more than a table are `seal.rs` and `strict.rs`.
 
-use super::lex::{find, lex, without_tests};
-use super::tree::{File, Tree};
-use super::uses::flattened;
-use crate::finding::Finding;
 use std::collections::BTreeSet;
+
+use super::{
+    lex::{find, lex, without_tests},
+    tree::{File, Tree},
+    uses::flattened,
+};
+use crate::finding::Finding;
 
 const RULE: &str = "law";
 
@@ -72,7 +75,7 @@ const BANS: [Ban; 8] = [
     },
     Ban {
         within: &["driver/src/"],
-        except: &["driver/src/api/", "driver/src/run.rs", "driver/src/sim/"],
+        except: &["driver/src/api/", "driver/src/runtime/run.rs", "driver/src/sim/"],
         tests_too: false,
         patterns: &["tokio::spawn", "task::spawn", "select!", "tokio::select"],
         why: "the loop waits and spawns in run.rs only",
@@ -130,8 +133,10 @@ fn broken(file: &File, ban: &Ban) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::{UNSAFE_HOME, check};
+    use super::{
+        super::tree::tests::{places, tree},
+        UNSAFE_HOME, check,
+    };
 
     fn caught(path: &str, text: &str) -> bool {
         !check(&tree(&[(path, text)])).is_empty()

@@ -1,7 +1,9 @@
 //! A `mod.rs` holds declarations and re-exports only: what it decides has a file of its own.
 
-use super::lex::{Token, lex};
-use super::tree::{File, Tree};
+use super::{
+    lex::{Token, lex},
+    tree::{File, Tree},
+};
 use crate::finding::Finding;
 
 const RULE: &str = "rooms";
@@ -67,8 +69,10 @@ fn attribute<'a, 'b>(tokens: &'b [Token<'a>]) -> Option<&'b [Token<'a>]> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::check;
+    use super::{
+        super::tree::tests::{places, tree},
+        check,
+    };
 
     #[test]
     fn declarations_and_re_exports_pass() {

@@ -2,8 +2,10 @@
 //!
 //! What that token proves stands in core; here only the place of its constructor's calls.
 
-use super::lex::{find, lex, without_tests};
-use super::tree::{File, Tree};
+use super::{
+    lex::{find, lex, without_tests},
+    tree::{File, Tree},
+};
 use crate::finding::Finding;
 
 const RULE: &str = "seal";
@@ -35,8 +37,10 @@ fn at_each(file: &File, message: &str) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::check;
+    use super::{
+        super::tree::tests::{places, tree},
+        check,
+    };
 
     const SEALS: &str = "fn f() { Durable::seal(step) }";
 

@@ -36,8 +36,10 @@ fn percentile(sorted: &[usize], percent: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::{check, statistics};
+    use super::{
+        super::tree::tests::{places, tree},
+        check, statistics,
+    };
 
     #[test]
     fn a_file_may_have_the_bound_and_not_one_line_more() {

@@ -3,8 +3,7 @@
 //! A manifest cannot add a lint to those it inherits, so the attribute stands in the code, and
 //! this rule sees that it stays there. Tests may be left out by `cfg_attr`.
 
-use super::lex::lex;
-use super::tree::Tree;
+use super::{lex::lex, tree::Tree};
 use crate::finding::Finding;
 
 const RULE: &str = "strict";
@@ -50,8 +49,10 @@ fn denied(text: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::check;
+    use super::{
+        super::tree::tests::{places, tree},
+        check,
+    };
 
     fn n_found(text: &str) -> usize {
         let found = check(&tree(&[("checkpoint/src/lib.rs", text)]));

@@ -1,8 +1,9 @@
 //! A crate's `clippy.toml` replaces the root's, so it must repeat what the root decides.
 
+use toml::Table;
+
 use super::tree::{File, Tree};
 use crate::finding::Finding;
-use toml::Table;
 
 const RULE: &str = "thresholds";
 const ROOT: &str = "clippy.toml";
@@ -30,8 +31,7 @@ fn check_file(file: &File, decided: &Table) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::tree;
-    use super::check;
+    use super::{super::tree::tests::tree, check};
 
     const ROOT: (&str, &str) = ("clippy.toml", "too-many-lines-threshold = 60\n");
 

@@ -2,9 +2,11 @@
 //!
 //! What is not UTF-8 is not text and is left out.
 
-use crate::shell::{Plain, Shell};
-use anyhow::{Context, Result};
 use std::io::ErrorKind;
+
+use anyhow::{Context, Result};
+
+use crate::shell::{Plain, Shell};
 
 /// One text file.
 #[derive(Debug)]

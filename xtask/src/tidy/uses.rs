@@ -62,8 +62,10 @@ impl<'a> Reader<'a, '_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::lex::{find, lex};
-    use super::flattened;
+    use super::{
+        super::lex::{find, lex},
+        flattened,
+    };
 
     fn flat(source: &str) -> String {
         let paths: Vec<&str> = flattened(&lex(source)).iter().map(|token| token.text).collect();

@@ -1,10 +1,12 @@
 //! Runs every tidy rule over the files that git knows or would take.
 
-use super::tree::Tree;
-use super::{diagram, docs, law, rooms, seal, size, strict, thresholds, words};
-use crate::finding::{Finding, settle};
-use crate::shell::Shell;
 use anyhow::Result;
+
+use super::{diagram, docs, law, rooms, seal, size, strict, thresholds, tree::Tree, words};
+use crate::{
+    finding::{Finding, settle},
+    shell::Shell,
+};
 
 /// A rule: looks at the whole tree and tells what is wrong.
 type Rule = fn(&Tree) -> Vec<Finding>;

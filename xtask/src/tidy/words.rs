@@ -88,8 +88,10 @@ fn begins_a_path(line: &str, at: usize) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tree::tests::{places, tree};
-    use super::{BANNED, HOSTS, MACHINE_PATHS, MARKER, check};
+    use super::{
+        super::tree::tests::{places, tree},
+        BANNED, HOSTS, MACHINE_PATHS, MARKER, check,
+    };
 
     fn n_found(path: &str, text: &str) -> usize {
         check(&tree(&[(path, text)])).len()

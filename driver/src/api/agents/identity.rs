@@ -9,7 +9,7 @@ use rcgen::{CertificateParams, KeyPair};
 use serde::{Deserialize, Serialize};
 use tokio_rustls::rustls::crypto::SecureRandom;
 
-use super::super::{certificates::provider, private};
+use crate::api::security::{certificates::provider, private_file};
 
 /// The file's form; it rises when an older driver would misread it.
 const FORM: u32 = 1;
@@ -17,7 +17,7 @@ const FORM: u32 = 1;
 /// What is kept. It holds secrets, so it is never shown.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Identity {
+pub(crate) struct Identity {
     form: u32,
     /// What tokens are derived from.
     pub(super) secret: [u8; 32],
@@ -74,6 +74,6 @@ impl Identity {
     }
 
     fn keep(&self, path: &Path) -> io::Result<()> {
-        private::replace(path, &serde_json::to_vec(self)?)
+        private_file::replace(path, &serde_json::to_vec(self)?)
     }
 }

@@ -1,10 +1,10 @@
 //! The driver's door to agents: TLS with a certificate of its own that they pin, and a token for each attempt.
 
-mod door;
+mod connection;
 mod identity;
-mod opening;
-mod talk;
+mod listen_request;
+mod listener;
 
-pub(super) use door::serve;
-pub(crate) use opening::{DoorError, Opened, Opening};
-pub(crate) use talk::{Heard, Knock, Said, Turned};
+pub(crate) use connection::{Heard, Knock, Said, Turned};
+pub(crate) use listen_request::{DoorError, Opened, Opening};
+pub(super) use listener::serve;

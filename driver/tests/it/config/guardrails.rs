@@ -1,7 +1,7 @@
 //! The guardrails of the file: what they mean, and what is refused where.
 
 use reconciler_core::{
-    desired::{Deed, Demand, Guardrail},
+    desired::{Demand, GuardedAction, Guardrail},
     id::GroupId,
 };
 
@@ -26,7 +26,10 @@ fn every_key_of_a_guardrail_is_read() {
     );
     let [one, two] = read.as_slice() else { panic!("{read:?}") };
     assert_eq!(one.group.as_ref().map(GroupId::as_str), Some("web"));
-    assert_eq!(one.deny.iter().copied().collect::<Vec<_>>(), [Deed::Replace, Deed::Destroy]);
+    assert_eq!(
+        one.deny.iter().copied().collect::<Vec<_>>(),
+        [GuardedAction::Replace, GuardedAction::Destroy]
+    );
     assert_eq!((one.confirm, one.max_destroy), (Some(Demand::Name), Some(2)));
     assert_eq!(one.reason, "it holds the accounts");
     assert_eq!((two.group.as_ref(), two.confirm), (None, Some(Demand::Yes)));

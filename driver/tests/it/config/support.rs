@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver::config::{Catalogue, ConfigError, Loaded, ProblemView, Source, check};
-use executor::seam::{
-    BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderFactory, ProviderOptions,
-    ProviderPlace,
+use driver::config::{ConfigError, Loaded, ProblemView, ProviderRegistry, Source, check};
+use executor::plugin::{
+    BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderEnv, ProviderFactory,
+    ProviderOptions,
 };
 
 /// A kind of provider that only validates.
@@ -60,7 +60,7 @@ impl ProviderFactory for Factory {
     fn build(
         &self,
         _options: &ProviderOptions,
-        _place: &ProviderPlace,
+        _place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         Err(BuildError::Options("made for validation only".to_owned()))
     }
@@ -68,12 +68,12 @@ impl ProviderFactory for Factory {
 
 /// `process`, which can neither run images nor promise resources but runs hooks, and `exec`, which needs a program
 /// and is the other way round.
-pub(crate) fn catalogue() -> Catalogue {
+pub(crate) fn catalogue() -> ProviderRegistry {
     let process: Arc<dyn ProviderFactory> =
         Arc::new(Factory { kind: "process", required: None, able: false });
     let exec: Arc<dyn ProviderFactory> =
         Arc::new(Factory { kind: "exec", required: Some("program"), able: true });
-    Catalogue::new([process, exec])
+    ProviderRegistry::new([process, exec])
 }
 
 /// What every file needs; its lines are 1 to 3.

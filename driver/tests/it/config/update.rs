@@ -1,7 +1,9 @@
 //! The update policy of the file: what it means, and what is refused where (R170, C10).
 
-use reconciler_core::desired::{Amount, OnFailure, UpdateMode, UpdatePolicy};
-use reconciler_core::time::Millis;
+use reconciler_core::{
+    desired::{Amount, OnFailure, UpdateMode, UpdatePolicy},
+    time::Millis,
+};
 
 use super::support::{HEAD, WEB, checked, problems};
 

@@ -1,6 +1,6 @@
 //! Effect permits: slow providers and scale-ups do not delay a repair.
 
-use driver::Begin;
+use driver::StartMode;
 use reconciler_core::effect::CommandKind::{CreateLease, StartBootstrap};
 
 use crate::{stand::Stand, world::Act};
@@ -46,7 +46,7 @@ fn more_slow_providers_than_permits_do_not_block_a_repair() {
 fn a_repair_goes_before_a_waiting_scale_up() {
     let mut stand = Stand::new(30);
     stand.parallelism = 1;
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("aa", 0), ("zz", 1)]));
     run.until("it is stable", |view| {
         view.nodes.iter().any(|node| node.stage.as_str() == "dormant")

@@ -1,6 +1,6 @@
 //! A running driver journals each checkpoint of a forward operation. `rollback_checkpoints` has the others.
 
-use driver::{Begin, StopReason, view::Edit};
+use driver::{StartMode, StopReason, view::Edit};
 use reconciler_core::{
     desired::ProbeKind,
     effect::{CommandKind, FailureClass},
@@ -18,7 +18,7 @@ use crate::{
 fn starting(act: Act) -> (Stand, Run) {
     let stand = Stand::new(1);
     stand.world.script(CommandKind::StartBootstrap, None, 1, act);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     (stand, run)
 }
@@ -28,7 +28,7 @@ fn intent_persisted_then_effect_pending_then_verified() {
     let mut stand = Stand::new(2);
     stand.parallelism = 1;
     stand.world.block(CommandKind::CreateLease);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("db", 1), ("web", 1)]));
     step_reaches(&stand, "db-0:effect-pending");
     operation_reaches(&stand, "intent-persisted");
@@ -43,13 +43,13 @@ fn ambiguous_after_resume_then_verified_after_resume() {
     let stand = Stand::new(1);
     // The third effect is the start, after the lease and its endpoint.
     stand.world.kill_at(3, true);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     stand.world.until("the driver dies", |land| land.dead);
     run.kill();
     stand.world.revive();
     stand.world.with(|land| land.blind = true);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     operation_reaches(&stand, "web-0:ambiguous-after-resume");
     stand.world.with(|land| land.blind = false);
     step_reaches(&stand, "web-0:verified-after-resume");

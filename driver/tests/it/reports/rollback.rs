@@ -1,6 +1,6 @@
 //! A rollback checks the restored nodes, and its run stays held until the user settles it.
 
-use driver::Begin;
+use driver::StartMode;
 use reconciler_core::{desired::ProbeKind, hold::HoldCode};
 
 use super::support::{fail_update, held, operation_reaches, probe};
@@ -74,14 +74,14 @@ fn only_the_file_or_an_edit_of_the_group_settles_a_rollback() {
         fail_update(&stand, &run);
         run.rolled_back();
         run.stop();
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         // Neither a new driver nor an edit that leaves the group alone settles it.
         run.edit(&counts(&[("web", 2)]));
         run.rolled_back();
         run.edit(&if by_file { stand.declare(&[("web", 2)]) } else { counts(&[("web", 1)]) });
         run.converged();
         run.stop();
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         run.converged();
         run.stop();
     }
@@ -96,7 +96,7 @@ fn each_convergence_is_one_event() {
     run.converged();
     run.stop();
     // A driver that finds the run converged has nothing to report.
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.converged();
     run.stop();
     let mut events = stand.journal().events(None, 1_000).unwrap();

@@ -1,6 +1,6 @@
 //! A running driver journals each checkpoint of a rollback, and of a rollback that cannot begin.
 
-use driver::{Begin, view::Edit};
+use driver::{StartMode, view::Edit};
 use reconciler_core::{
     desired::{Hook, ProbeKind},
     effect::{CommandKind, FailureClass},
@@ -47,7 +47,7 @@ fn compensation_ambiguous_after_resume() {
     operation_reaches(&stand, "web-0:compensation-pending");
     run.kill();
     stand.world.with(|land| (land.blind, land.sight) = (true, Sight::Blind));
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     step_reaches(&stand, "web-0:compensation-ambiguous-after-resume");
     run.stop();
 }
@@ -81,7 +81,7 @@ fn compensation_record_mismatch() {
     operation_reaches(&stand, "web-0:compensation-pending");
     run.kill();
     sql(&stand, "UPDATE step SET inverse = 'CancelBootstrap' WHERE kind = 'CreateLease'");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     held(&run, "web", HoldCode::PlanningIncomplete);
     operation_reaches(&stand, "web-0:compensation-record-mismatch");
     run.stop();
@@ -91,7 +91,7 @@ fn compensation_record_mismatch() {
 fn compensation_unavailable() {
     let stand = Stand::new(2);
     stand.world.script(CommandKind::StartBootstrap, None, 100, Act::Fail(FailureClass::Invalid));
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 2)]));
     held(&run, "web-0", HoldCode::Refused);
     // No revision has ever served, so this update has nothing to roll back to.
@@ -112,7 +112,7 @@ fn irreversible_effect_safe_hold_lasts_as_long_as_the_hold() {
     operation_reaches(&stand, "web-0:irreversible-effect-safe-hold");
     run.stop();
 
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&Edit::Rollback { groups: vec!["web".parse().unwrap()] });
     operation_reaches(&stand, "compensated");
     assert!(!steps(&stand).iter().any(|step| step.contains("irreversible")));
@@ -146,7 +146,7 @@ fn rollback_restored_health_verified_is_durable_before_the_operation_closes() {
     operation_reaches(&stand, "rollback-restored-health-verified");
     run.kill();
     sql(&stand, "DROP TRIGGER broken");
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     operation_reaches(&stand, "compensated");
     run.stop();
 }

@@ -1,6 +1,6 @@
 //! An effect that three tries do not resolve holds its slot, and cleanup continues under that hold.
 
-use driver::{Begin, view::Edit};
+use driver::{StartMode, view::Edit};
 use reconciler_core::{
     effect::{CommandKind, FailureClass},
     hold::HoldCode,
@@ -25,7 +25,7 @@ fn ambiguous_start(hide: fn(&mut Land, bool)) -> (Stand, Run) {
     let stand = stand();
     stand.world.block(CommandKind::LookupEndpoint);
     stand.world.script(CommandKind::StartBootstrap, None, 1, Act::Doubt { done: true });
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     stand.world.until("the lease exists", |land| land.count(CommandKind::LookupEndpoint) == 1);
     stand.world.with(|land| hide(land, true));
@@ -80,7 +80,7 @@ fn a_destroy_that_keeps_failing_is_held_and_still_retried() {
         held(&run, "web-0", HoldCode::CleanupRefused);
         run.stop();
 
-        let run = stand.drive(Begin::Driving);
+        let run = stand.drive(StartMode::Driving);
         let sent = stand.world.with(|land| land.count(CommandKind::DestroyLease));
         stand.world.until("it is retried", |land| land.count(CommandKind::DestroyLease) > sent + 1);
         stand.world.with(|land| land.blind = false);

@@ -1,6 +1,6 @@
 //! A provider's report of success counts only once an inspection agrees.
 
-use driver::{Begin, view::Edit};
+use driver::{StartMode, view::Edit};
 use reconciler_core::{
     checkpoint::StepMark, effect::CommandKind, observed::StageName, time::Millis,
 };
@@ -37,7 +37,7 @@ fn a_success_without_effect_is_not_verified() {
 fn an_unconfirmed_lease_is_kept_and_verified_later() {
     let stand = Stand::new(1);
     stand.world.with(|land| land.blind = true);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     run.until("the lease is known", |view| view.nodes.iter().any(|node| node.lease.is_some()));
     assert!(!marks(&stand, CommandKind::CreateLease).contains(&StepMark::Verified));
@@ -54,7 +54,7 @@ fn a_workload_that_ends_unnoticed_while_it_settles_is_never_ready() {
     stand.listing_period = std::time::Duration::from_hours(1);
     stand.world.with(|land| land.watched = false);
     stand.world.block(CommandKind::BootstrapConvergenceObserved);
-    let run = stand.drive(Begin::Driving);
+    let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 1)]));
     let ends = |land: &Land| land.count(CommandKind::BootstrapConvergenceObserved) == 1;
     stand.world.until("the settle time ends", ends);

@@ -3,15 +3,15 @@
 use reconciler_core::{effect::EffectFailure, id::Uuid};
 
 use super::{
-    ground::Ground,
-    problem::{EngineError, Problem},
+    context::DockerContext,
+    error::{EngineError, Problem},
 };
 use crate::{
-    provider::lock::locked,
-    seam::{Backend, Work},
+    plugin::{Backend, BoxFuture},
+    provider::common::mutex::locked,
 };
 
-impl Backend for Ground {
+impl Backend for DockerContext {
     fn address(&self) -> String {
         self.options.host.clone().unwrap_or_default()
     }
@@ -24,7 +24,7 @@ impl Backend for Ground {
         true
     }
 
-    fn id(&self, _run: Uuid) -> Work<'_, Result<Option<String>, EffectFailure>> {
+    fn id(&self, _run: Uuid) -> BoxFuture<'_, Result<Option<String>, EffectFailure>> {
         Box::pin(async move {
             match self.engine_id().await {
                 Ok(id) => Ok(Some(id)),
@@ -38,7 +38,7 @@ impl Backend for Ground {
     }
 }
 
-impl Ground {
+impl DockerContext {
     /// The engine's id with its data directory: before Docker 23, all daemons of one machine share an id.
     async fn engine_id(&self) -> Result<String, EngineError> {
         let info = self.engine.get("/info".to_owned(), Self::soon()).await?;

@@ -5,16 +5,18 @@ use std::{ffi::OsStr, sync::Arc};
 use reconciler_core::{desired::RunNodeGroupSpec, id::Uuid, redact::Redacted};
 
 use super::{
+    config::{options, validate},
+    context::DockerContext,
     data::Store,
     engine::Engine,
-    ground::Ground,
-    host::{self, CliEnv},
-    logs, misfit, options,
+    host,
+    host::CliEnv,
+    logs,
     provider::{DockerProvider, capabilities},
 };
-use crate::seam::{
-    BuildError, Capabilities, DataStore, OptionProblem, OutputAsk, OutputSink, Provider,
-    ProviderFactory, ProviderOptions, ProviderPlace, Work,
+use crate::plugin::{
+    BoxFuture, BuildError, Capabilities, DataStore, OptionProblem, OutputRequest, OutputSink,
+    Provider, ProviderEnv, ProviderFactory, ProviderOptions,
 };
 
 /// Makes providers of kind `docker`.
@@ -46,22 +48,22 @@ impl ProviderFactory for DockerFactory {
     ) -> Vec<OptionProblem> {
         let (options, _told_before) = options::read(options);
         let problems = [
-            misfit::agent(&options, group, loopback),
-            misfit::fixed_port(&options, group),
-            misfit::unreachable_probe(&options, group),
-            misfit::stop_target(&options, group),
-            misfit::program(&options, group),
+            validate::agent(&options, group, loopback),
+            validate::fixed_port(&options, group),
+            validate::unreachable_probe(&options, group),
+            validate::stop_target(&options, group),
+            validate::program(&options, group),
         ];
         problems.into_iter().flatten().collect()
     }
 
-    fn address(&self, options: &ProviderOptions, place: &ProviderPlace) -> Option<String> {
+    fn address(&self, options: &ProviderOptions, place: &ProviderEnv) -> Option<String> {
         let resolved = host::resolve(&options::read(options).0, place, &CliEnv::read());
         Some(resolved.map_or_else(|why| why, |(host, source)| format!("{host} ({source})")))
     }
 
     fn claims(&self, options: &ProviderOptions, group: &RunNodeGroupSpec) -> Vec<String> {
-        misfit::claims(&options::read(options).0, group)
+        validate::claims(&options::read(options).0, group)
     }
 
     fn fit_to_battery(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {
@@ -72,9 +74,9 @@ impl ProviderFactory for DockerFactory {
 
     fn output<'a>(
         &'a self,
-        ask: OutputAsk<'a>,
+        ask: OutputRequest<'a>,
         sink: OutputSink<'a>,
-    ) -> Work<'a, Result<(), Redacted>> {
+    ) -> BoxFuture<'a, Result<(), Redacted>> {
         Box::pin(async move {
             let ground = ground(ask.options, ask.place);
             let ground = ground.map_err(|error| Redacted::new(&error.to_string()))?;
@@ -90,7 +92,7 @@ impl ProviderFactory for DockerFactory {
     fn data_store(
         &self,
         options: &ProviderOptions,
-        place: &ProviderPlace,
+        place: &ProviderEnv,
         run: Uuid,
     ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
         Ok(Some(Box::new(Store { ground: ground(options, place)?, run })))
@@ -99,14 +101,14 @@ impl ProviderFactory for DockerFactory {
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderPlace,
+        place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         Ok(Arc::new(DockerProvider::new(ground(options, place)?)))
     }
 }
 
 /// What a provider with these options stands on; the engine is not asked for it.
-fn ground(options: &ProviderOptions, place: &ProviderPlace) -> Result<Ground, BuildError> {
+fn ground(options: &ProviderOptions, place: &ProviderEnv) -> Result<DockerContext, BuildError> {
     let (options, problems) = options::read(options);
     if !problems.is_empty() {
         let told = problems.iter().map(|problem| format!("{}: {}", problem.key, problem.message));
@@ -116,5 +118,5 @@ fn ground(options: &ProviderOptions, place: &ProviderPlace) -> Result<Ground, Bu
     let engine = Engine::new(host);
     // The place of a provider is called like it; two of one run on one engine are told apart by that.
     let name = place.state_dir.file_name().and_then(OsStr::to_str).unwrap_or_default();
-    Ok(Ground::new(engine, options, name.to_owned(), place.clone()))
+    Ok(DockerContext::new(engine, options, name.to_owned(), place.clone()))
 }

@@ -7,43 +7,18 @@
 //! finds conditions that the user should see.
 
 mod backend;
-mod batch;
-mod blueprint;
-mod body;
+pub(crate) mod bootstrap;
+pub(crate) mod config;
+mod context;
 mod data;
 mod engine;
-mod errand;
+mod error;
 mod factory;
-mod gather;
-mod ground;
-mod hook;
 mod host;
 mod images;
-mod kept;
-mod labels;
 mod lease;
 mod logs;
-mod lone;
-mod look;
-mod misfit;
-mod mounts;
-mod options;
-mod ours;
-mod port_address;
-mod port_rule;
-mod ports;
-mod probe;
-mod problem;
 mod provider;
-mod reader;
-mod session;
-mod state;
-mod sweep;
-mod tail;
-mod volumes;
-mod wake;
-mod wakes;
 mod warnings;
-mod wrap;
 
 pub use factory::DockerFactory;

@@ -3,20 +3,26 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use reconciler_core::{
-    effect::{EffectFailure, HookRun, Listing, Look, NodeRequest},
+    effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
-    observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
 use tokio::sync::Notify;
 
 use super::{
-    ground::Ground, hook, lease, logs, look, mounts, probe, problem::Problem, session,
-    state::started_of, tail::tail, wake, warnings,
+    bootstrap::{hook, probe, session},
+    context::DockerContext,
+    engine::events,
+    error::Problem,
+    lease::{container_state::started_of, inspect, lifecycle, mounts},
+    logs,
+    logs::tail::tail,
+    warnings,
 };
-use crate::seam::{
-    Capabilities, EffectContext, Exit, Fencing, ImageAnswer, ImageAsk, Leased, ProbeAsk, Provider,
-    SessionSink, StartRequest, Stopped, Warning, Work,
+use crate::plugin::{
+    BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest, ImageResponse, Leased,
+    ProbeCall, Provider, SessionSink, StartRequest, Stopped, Warning,
 };
 
 /// How often an engine is listed without any other reason; its events tell the rest.
@@ -48,13 +54,13 @@ pub(super) const fn capabilities() -> Capabilities {
 
 /// Nodes as containers of one Docker Engine.
 #[derive(Debug)]
-pub(super) struct DockerProvider {
-    ground: Arc<Ground>,
+pub(crate) struct DockerProvider {
+    ground: Arc<DockerContext>,
     capabilities: Capabilities,
 }
 
 impl DockerProvider {
-    pub(super) fn new(ground: Ground) -> Self {
+    pub(super) fn new(ground: DockerContext) -> Self {
         let capabilities = Capabilities { mounts: mounts::told(&ground.options), ..capabilities() };
         Self { ground: Arc::new(ground), capabilities }
     }
@@ -75,11 +81,11 @@ impl Provider for DockerProvider {
         &self.capabilities
     }
 
-    fn backend(&self) -> Option<&dyn crate::seam::Backend> {
+    fn backend(&self) -> Option<&dyn crate::plugin::Backend> {
         Some(self.ground.as_ref())
     }
 
-    fn image<'a>(&'a self, ask: &'a ImageAsk) -> Work<'a, ImageAnswer> {
+    fn image<'a>(&'a self, ask: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         let answer = self.ground.images.answer(&self.ground.engine, ask);
         Box::pin(async move { answer.await.map_err(|problem| problem.failure()) })
     }
@@ -89,7 +95,7 @@ impl Provider for DockerProvider {
         self.update_pins();
     }
 
-    fn warnings(&self, run: Uuid) -> Work<'_, Option<Vec<Warning>>> {
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         Box::pin(async move { warnings::collect(&self.ground, run).await.ok() })
     }
 
@@ -101,15 +107,15 @@ impl Provider for DockerProvider {
         &'a self,
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
-    ) -> Work<'a, Result<Leased, EffectFailure>> {
-        Box::pin(lease::create(&self.ground, ctx, request))
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
+        Box::pin(lifecycle::create(&self.ground, ctx, request))
     }
 
     fn lookup_endpoint<'a>(
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<Option<Endpoint>, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         Box::pin(async move {
             let look = async {
                 let id = lease.id.as_str();
@@ -123,10 +129,10 @@ impl Provider for DockerProvider {
         })
     }
 
-    fn list_owned(&self, run: Uuid) -> Work<'_, Listing> {
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
         // This retries a failed update, and covers an image that the first node of its revision locked.
         self.update_pins();
-        Box::pin(look::list(&self.ground, run))
+        Box::pin(inspect::list(&self.ground, run))
     }
 
     fn inspect<'a>(
@@ -135,16 +141,16 @@ impl Provider for DockerProvider {
         slot: &'a LogicalNodeId,
         attempt: AttemptId,
         lease: Option<&'a LeaseFacts>,
-    ) -> Work<'a, Look> {
-        Box::pin(look::inspect(&self.ground, run, slot, attempt, lease))
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(inspect::inspect(&self.ground, run, slot, attempt, lease))
     }
 
     fn destroy_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<(), EffectFailure>> {
-        Box::pin(lease::destroy(&self.ground, ctx, lease))
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(lifecycle::destroy(&self.ground, ctx, lease))
     }
 
     fn start_bootstrap<'a>(
@@ -152,7 +158,7 @@ impl Provider for DockerProvider {
         ctx: &'a EffectContext,
         start: &'a StartRequest,
         sink: SessionSink,
-    ) -> Work<'a, Result<Handle, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         Box::pin(session::start(&self.ground, ctx, start, sink))
     }
 
@@ -160,9 +166,9 @@ impl Provider for DockerProvider {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        workload: &'a Handle,
+        workload: &'a ProviderMetadata,
         grace: Duration,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move { self.stop_workload(ctx, lease, workload, grace).await.map(drop) })
     }
 
@@ -170,9 +176,9 @@ impl Provider for DockerProvider {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        _workload: &'a Handle,
+        _workload: &'a ProviderMetadata,
         grace: Duration,
-    ) -> Work<'a, Result<Stopped, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
         Box::pin(session::cancel(&self.ground, ctx, lease, grace))
     }
 
@@ -181,8 +187,8 @@ impl Provider for DockerProvider {
         &'a self,
         _ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+        _workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
@@ -190,11 +196,11 @@ impl Provider for DockerProvider {
         &'a self,
         ctx: &'a EffectContext,
         run: &'a HookRun,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(hook::run(&self.ground, ctx, run))
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
+    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         Box::pin(probe::ask(&self.ground, ask))
     }
 
@@ -203,8 +209,8 @@ impl Provider for DockerProvider {
         lease: &'a LeaseFacts,
         endpoint: &'a Endpoint,
         port: u16,
-    ) -> Work<'a, Result<(String, u16), Redacted>> {
-        Box::pin(super::port_address::find(&self.ground, lease, endpoint, port))
+    ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
+        Box::pin(super::config::port_address::find(&self.ground, lease, endpoint, port))
     }
 
     fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {
@@ -215,21 +221,25 @@ impl Provider for DockerProvider {
         (!self.ground.options.is_on_host()).then_some(RELAY)
     }
 
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> Work<'a, Redacted> {
+    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(tail(&self.ground, lease.id.as_str()))
     }
 
-    fn watch(&self, lease: &LeaseFacts, workload: &Handle) -> Option<Work<'static, Exit>> {
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
         let started = started_of(workload).map(str::to_owned);
         let id = lease.id.as_str().to_owned();
-        Some(Box::pin(wake::watch(&self.ground, id, started)))
+        Some(Box::pin(events::watch(&self.ground, id, started)))
     }
 
     fn forget(&self, slot: &LogicalNodeId, _fence: Fence) {
         logs::forget(&self.ground, slot);
     }
 
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> BoxFuture<'_, ()> {
         self.ground.wakes.close();
         Box::pin(self.ground.pins.update(&self.ground))
     }

@@ -10,12 +10,15 @@ use bollard::models::{ContainerSummary, HealthStatusEnum};
 use reconciler_core::{drift::DriftKind, id::Uuid, observed::LeaseId};
 
 use super::{
-    ground::{Ground, Listed},
+    context::{DockerContext, Listed},
+    error::EngineError,
     images,
-    labels::{self, Mark, Role},
-    problem::EngineError,
+    lease::{
+        labels,
+        labels::{Mark, Role},
+    },
 };
-use crate::seam::Warning;
+use crate::plugin::Warning;
 
 /// A plan waits for the warnings, so they get less time than a listing.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,7 +28,10 @@ const OUTPUTS_MAX: usize = 16;
 const SHORT_ID: usize = 12;
 
 /// The warnings about the nodes of `run`.
-pub(super) async fn collect(ground: &Ground, run: Uuid) -> Result<Vec<Warning>, EngineError> {
+pub(super) async fn collect(
+    ground: &DockerContext,
+    run: Uuid,
+) -> Result<Vec<Warning>, EngineError> {
     let limit = Instant::now() + TIMEOUT;
     let ours = [(labels::RUN, run.to_string()), (labels::PROVIDER, ground.name.clone())];
     let mut collector = Collector { ground, limit, ids: BTreeMap::new(), outputs: 0 };
@@ -48,7 +54,7 @@ pub(super) async fn collect(ground: &Ground, run: Uuid) -> Result<Vec<Warning>, 
 }
 
 struct Collector<'a> {
-    ground: &'a Ground,
+    ground: &'a DockerContext,
     limit: Instant,
     /// The current id of each image name that was looked up; `None` if the name is gone.
     ids: BTreeMap<String, Option<String>>,
@@ -113,7 +119,7 @@ impl Collector<'_> {
     }
 }
 
-fn unreachable_ports(ground: &Ground, warning: Warning) -> Warning {
+fn unreachable_ports(ground: &DockerContext, warning: Warning) -> Warning {
     let reason = format!(
         "the endpoints cannot be reached from this machine, because {} publishes them on its own loopback \
          address. Set `publish` in [provider.{}]",

@@ -8,15 +8,15 @@ use reconciler_core::{
     redact::arguments,
 };
 
-use super::plugin::ExecProvider;
+use super::provider::ExecProvider;
 use crate::{
-    provider::lock::locked,
-    seam::{Backend, Provider as _, Work},
+    plugin::{Backend, BoxFuture, Provider as _},
+    provider::common::mutex::locked,
 };
 
 /// What is known about the backend behind a program.
 #[derive(Debug, Default)]
-pub(super) struct Identity {
+pub(crate) struct Identity {
     /// The program and its arguments as the file has them, so that moving the file changes nothing.
     command: Vec<String>,
     reports: Mutex<Reports>,
@@ -66,7 +66,7 @@ impl Backend for ExecProvider {
         false
     }
 
-    fn id(&self, run: Uuid) -> Work<'_, Result<Option<String>, EffectFailure>> {
+    fn id(&self, run: Uuid) -> BoxFuture<'_, Result<Option<String>, EffectFailure>> {
         Box::pin(async move {
             if locked(&self.identity.reports).listing_has_none {
                 return Ok(None);

@@ -15,13 +15,14 @@ use reconciler_core::{
 use serde_json::Value;
 
 use super::{
-    answer::{self, Answer},
     fields::FieldError,
-    plugin::{ANSWER_MAX, ExecProvider},
     program::CallError,
+    provider::{ANSWER_MAX, ExecProvider},
     request::{Call, Handed, Request},
+    response,
+    response::Answer,
 };
-use crate::{seam::EffectContext, secret::Missing};
+use crate::{plugin::EffectContext, secret::Missing};
 
 impl ExecProvider {
     /// Performs an effect; `extra` is the time that the call itself is told to take.
@@ -45,7 +46,7 @@ impl ExecProvider {
         let limit = self.timeout.saturating_add(extra).min(left);
         match self.ask(&request, limit, ANSWER_MAX).await {
             Ok(Answer::Ok(ok)) => read(&ok).map_err(|error| {
-                let why = answer::not_understood(&error, &self.program);
+                let why = response::not_understood(&error, &self.program);
                 failed(Certainty::Ambiguous, FailureClass::Unavailable, &why)
             }),
             Ok(Answer::Error(failure)) => Err(failure),
@@ -62,7 +63,7 @@ impl ExecProvider {
     ) -> Result<T, Redacted> {
         match self.ask(&request, self.timeout, most).await {
             Ok(Answer::Ok(ok)) => read(&ok)
-                .map_err(|error| Redacted::new(&answer::not_understood(&error, &self.program))),
+                .map_err(|error| Redacted::new(&response::not_understood(&error, &self.program))),
             Ok(Answer::Error(failure)) => Err(failure.message),
             Err(error) => Err(Redacted::new(&error.to_string())),
         }

@@ -3,15 +3,12 @@
 use std::sync::Arc;
 
 use super::{
-    backend::Identity,
-    fence::FenceFile,
-    options::{self, Options},
-    plugin::ExecProvider,
-    program::Program,
+    backend::Identity, fence::FenceFile, options, options::Options, program::Program,
+    provider::ExecProvider,
 };
-use crate::seam::{
-    BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderFactory, ProviderOptions,
-    ProviderPlace,
+use crate::plugin::{
+    BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderEnv, ProviderFactory,
+    ProviderOptions,
 };
 
 /// Makes providers of kind `exec`.
@@ -38,7 +35,7 @@ impl ProviderFactory for ExecFactory {
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderPlace,
+        place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         let (options, problems) = options::read(options);
         if !problems.is_empty() {

@@ -14,26 +14,26 @@ use std::{
 use reconciler_core::{effect::FailureClass, id::Fence};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::seam::FENCE_FILE;
+use crate::plugin::FENCE_FILE;
 
 /// Time between two tries for the lock; another controller's call holds it for longer only at a handover.
 const RETRY: Duration = Duration::from_millis(10);
 
 /// Where the highest fence is kept.
 #[derive(Debug)]
-pub(super) struct FenceFile {
+pub(crate) struct FenceFile {
     directory: PathBuf,
 }
 
 /// Permission for one effect; ends when dropped.
 #[derive(Debug)]
-pub(super) struct Entered {
+pub(crate) struct Entered {
     _lock: File,
 }
 
 /// Why an effect may not begin.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum FenceError {
+pub(crate) enum FenceError {
     /// A newer controller was here.
     #[error("fence {mine} is older than {seen}, which was seen here")]
     Stale {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 /// What is wrong with an answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum FieldError {
+pub(crate) enum FieldError {
     /// A field must be there.
     #[error("`{0}` is missing")]
     Missing(String),
@@ -22,7 +22,7 @@ pub(super) enum FieldError {
 
 /// An object and where it stands in the answer.
 #[derive(Clone, Debug)]
-pub(super) struct Fields<'a> {
+pub(crate) struct Fields<'a> {
     map: &'a Map<String, Value>,
     path: String,
 }

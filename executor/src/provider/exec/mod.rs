@@ -1,6 +1,6 @@
 //! The `exec` provider: a program of the user's own, called once per request with JSON on stdin and stdout.
 
-mod answer;
+mod agent;
 mod backend;
 mod call;
 mod factory;
@@ -8,10 +8,10 @@ mod fence;
 mod fields;
 mod options;
 mod pipe;
-mod plugin;
 mod program;
+mod provider;
 mod request;
-mod wrap;
-mod young;
+mod response;
+mod visibility_window;
 
 pub use factory::ExecFactory;

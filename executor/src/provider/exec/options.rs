@@ -10,7 +10,7 @@ use std::{
 use reconciler_core::redact::is_secret_key;
 use serde_json::Value;
 
-use crate::seam::{OptionProblem, ProviderOptions, Rate};
+use crate::plugin::{OptionProblem, ProviderOptions, Rate};
 
 const KEYS: [&str; 11] = [
     "program",
@@ -31,7 +31,7 @@ const TIME_MS_MAX: u64 = 3_600_000;
 
 /// What the operator wrote, with defaults.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Options {
+pub(crate) struct Options {
     /// The program and its first arguments.
     pub(super) program: Argv,
     /// How long one call may take.
@@ -55,7 +55,7 @@ pub(super) struct Options {
 
 /// A program as it is named in the options.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Argv {
+pub(crate) enum Argv {
     /// One path.
     Path(String),
     /// Program and arguments; a program without a slash is searched in `PATH`.

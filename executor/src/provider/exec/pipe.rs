@@ -21,7 +21,7 @@ const LINGER: Duration = Duration::from_millis(200);
 
 /// Why reading stopped early.
 #[derive(Debug)]
-pub(super) enum PipeError {
+pub(crate) enum PipeError {
     /// There is more than an answer may have.
     Oversized,
     /// The pipe broke.

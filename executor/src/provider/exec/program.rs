@@ -30,7 +30,7 @@ const ERRORS_SHOWN_MAX: usize = 400;
 
 /// A program and how it is called.
 #[derive(Debug)]
-pub(super) struct Program {
+pub(crate) struct Program {
     argv: Vec<OsString>,
     directory: PathBuf,
     env: BTreeMap<String, OsString>,
@@ -42,7 +42,7 @@ pub(super) struct Program {
 
 /// Why a call gave no answer to read.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum CallError {
+pub(crate) enum CallError {
     /// It was never started, so nothing happened.
     #[error("cannot run {program}: {why}")]
     NotRun {

@@ -2,14 +2,14 @@
 
 use reconciler_core::{
     desired::NodeSpec,
-    effect::MadeOf,
+    effect::LeaseRevision,
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId, SessionId, Uuid},
-    observed::{Endpoint, Handle, LeaseFacts},
+    observed::{Endpoint, LeaseFacts, ProviderMetadata},
 };
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use crate::{seam::EffectContext, secret::SecretEnv};
+use crate::{plugin::EffectContext, secret::SecretEnv};
 
 /// The version of the protocol; it rises when an old program would misread a request.
 pub(super) const VERSION: u32 = 1;
@@ -17,7 +17,7 @@ pub(super) const VERSION: u32 = 1;
 /// The calls, as the program reads them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Call {
+pub(crate) enum Call {
     /// Allocate without running.
     CreateLease,
     /// Where is it reached?
@@ -40,7 +40,7 @@ pub(super) enum Call {
 
 /// One request; what a call does not need is left out. It may hold secrets, so it is never shown.
 #[derive(Serialize)]
-pub(super) struct Request<'a> {
+pub(crate) struct Request<'a> {
     pub(super) version: u32,
     pub(super) call: Call,
     pub(super) run: Uuid,
@@ -53,7 +53,7 @@ pub(super) struct Request<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) spec: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) revision: Option<MadeOf>,
+    pub(super) revision: Option<LeaseRevision>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) lease: Option<&'a LeaseFacts>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -61,7 +61,7 @@ pub(super) struct Request<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) session: Option<SessionId>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) workload: Option<&'a Handle>,
+    pub(super) workload: Option<&'a ProviderMetadata>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) grace_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -74,7 +74,7 @@ pub(super) struct Request<'a> {
 
 /// The secret variables of what a call starts: written to the program's standard input, and to nothing else.
 #[derive(Default)]
-pub(super) struct Handed(pub(super) SecretEnv);
+pub(crate) struct Handed(pub(super) SecretEnv);
 
 impl Handed {
     fn is_empty(&self) -> bool {
@@ -90,14 +90,14 @@ impl Serialize for Handed {
 
 /// The hook that a call is about.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct HookCall<'a> {
+pub(crate) struct HookCall<'a> {
     pub(super) hook: &'a str,
     pub(super) argv: Vec<String>,
 }
 
 /// The attempt that a call is about.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Node<'a> {
+pub(crate) struct Node<'a> {
     slot: &'a LogicalNodeId,
     group: &'a str,
     index: u32,

@@ -16,11 +16,13 @@ use super::{
     data::Store,
     provider::{ProcessProvider, capabilities},
 };
-use crate::output::LOG_BYTES_DEFAULT;
-use crate::provider::template::uses_data;
-use crate::seam::{
-    BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderFactory, ProviderOptions,
-    ProviderPlace,
+use crate::{
+    output::LOG_BYTES_DEFAULT,
+    plugin::{
+        BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
+        ProviderOptions,
+    },
+    provider::common::template::uses_data,
 };
 
 const LOG_MAX_BYTES: &str = "log_max_bytes";
@@ -47,7 +49,7 @@ impl ProviderFactory for ProcessFactory {
         options.iter().filter_map(|(key, value)| problem_of(key, value)).collect()
     }
 
-    fn log_paths(&self, place: &ProviderPlace, slot: &LogicalNodeId) -> Vec<PathBuf> {
+    fn log_paths(&self, place: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
         ProcessProvider::log_paths(&place.state_dir, slot)
     }
 
@@ -58,7 +60,7 @@ impl ProviderFactory for ProcessFactory {
     fn data_store(
         &self,
         _options: &ProviderOptions,
-        place: &ProviderPlace,
+        place: &ProviderEnv,
         _run: Uuid,
     ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
         Ok(Some(Box::new(Store(place.state_dir.clone()))))
@@ -67,7 +69,7 @@ impl ProviderFactory for ProcessFactory {
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderPlace,
+        place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         if let Some(problem) = self.validate(options).first() {
             return Err(BuildError::Options(format!("{}: {}", problem.key, problem.message)));

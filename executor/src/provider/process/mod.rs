@@ -6,44 +6,21 @@
 //! polling (`watch`), and stopped with all its descendants (`stop`, `tree`). Verify commands, hooks and probes run to
 //! their end (`command`). `look` inspects leases, and `fence` refuses a stale driver.
 
-mod command;
+pub(crate) mod bootstrap;
+mod context;
 mod data;
-mod descriptors;
-mod ending;
-mod errands;
+mod error;
 mod factory;
-mod fence;
-mod files;
-mod ground;
-mod hook;
-mod identity;
-mod kept;
-mod launch;
 mod lease;
 mod logs;
-mod look;
-mod owners;
-mod ports;
-mod prepare;
-mod probe;
-mod problem;
+pub(crate) mod os;
 mod provider;
-mod records;
-mod rests;
-mod rotation;
-mod session;
 mod shim;
-mod stop;
-mod sweep;
 mod sys;
 mod tree;
-mod user;
-mod watch;
 
 pub use factory::ProcessFactory;
+pub(crate) use os::exit_status::DAEMONIZED;
 pub use provider::ProcessProvider;
-pub(crate) use {
-    ending::DAEMONIZED,
-    sys::signal_from,
-    tree::{Role, Tag},
-};
+pub(crate) use sys::signal_from;
+pub(crate) use tree::{Role, Tag};

@@ -11,21 +11,23 @@ use std::{
 };
 
 use reconciler_core::{
-    effect::{EffectFailure, HookRun, Listing, Look, NodeRequest},
+    effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
-    observed::{Endpoint, Handle, LeaseFacts, ProbeAnswer},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
-
 use tokio::sync::oneshot;
 
 use super::{
-    files::Process, ground::Ground, hook, kept, lease, logs, look, probe, problem::Problem,
-    session, stop, watch::watch,
+    bootstrap::{hook, probe, session, stop, watch::watch},
+    context::ProcessContext,
+    error::Problem,
+    lease::{files::Process, inspect, lifecycle},
+    logs::{files, last_failure},
 };
-use crate::seam::{
-    Capabilities, EffectContext, Exit, Fencing, Leased, ProbeAsk, Provider, ProviderPlace,
-    SessionSink, StartRequest, Stopped, Work,
+use crate::plugin::{
+    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider,
+    ProviderEnv, SessionSink, StartRequest, Stopped,
 };
 
 /// Exits come by themselves; a listing only finds what nobody told.
@@ -35,7 +37,7 @@ const LISTING_PERIOD: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub struct ProcessProvider {
     capabilities: Capabilities,
-    ground: Arc<Ground>,
+    ground: Arc<ProcessContext>,
 }
 
 /// What every process provider can do.
@@ -59,29 +61,29 @@ pub(super) const fn capabilities() -> Capabilities {
 
 impl ProcessProvider {
     /// Makes a provider; nothing is written before the first lease.
-    pub fn new(place: ProviderPlace, log_max_bytes: u64) -> Self {
-        let ground = Arc::new(Ground::new(place, log_max_bytes));
+    pub fn new(place: ProviderEnv, log_max_bytes: u64) -> Self {
+        let ground = Arc::new(ProcessContext::new(place, log_max_bytes));
         Self { capabilities: capabilities(), ground }
     }
 
     /// Every output file of a slot, the oldest attempt first; needs no running provider.
     pub fn log_paths(state_dir: &Path, slot: &LogicalNodeId) -> Vec<PathBuf> {
-        logs::log_paths(state_dir, slot)
+        files::log_paths(state_dir, slot)
     }
 
     /// An effect that may wait for something: for a workload to end, or for a command.
     fn effect<'a, T: Send + 'static>(
         &self,
-        job: impl FnOnce(&Ground) -> Result<T, EffectFailure> + Send + 'static,
-    ) -> Work<'a, Result<T, EffectFailure>> {
+        job: impl FnOnce(&ProcessContext) -> Result<T, EffectFailure> + Send + 'static,
+    ) -> BoxFuture<'a, Result<T, EffectFailure>> {
         Box::pin(answered(beside(&self.ground, job)))
     }
 
     /// An effect that only works: more of them at once than the machine can do would get in each other's way.
     fn brief<'a, T: Send + 'static>(
         &self,
-        job: impl FnOnce(&Ground) -> Result<T, EffectFailure> + Send + 'static,
-    ) -> Work<'a, Result<T, EffectFailure>> {
+        job: impl FnOnce(&ProcessContext) -> Result<T, EffectFailure> + Send + 'static,
+    ) -> BoxFuture<'a, Result<T, EffectFailure>> {
         let (ground, (sender, answer)) = (Arc::clone(&self.ground), oneshot::channel());
         self.ground.briefs.run(move || drop(sender.send(job(&ground))));
         Box::pin(answered(answer))
@@ -97,8 +99,8 @@ async fn answered<T>(
 
 /// Does `job` on a thread that may block.
 fn beside<T: Send + 'static>(
-    ground: &Arc<Ground>,
-    job: impl FnOnce(&Ground) -> T + Send + 'static,
+    ground: &Arc<ProcessContext>,
+    job: impl FnOnce(&ProcessContext) -> T + Send + 'static,
 ) -> oneshot::Receiver<T> {
     let ground = Arc::clone(ground);
     let (sender, answer) = oneshot::channel();
@@ -119,23 +121,23 @@ impl Provider for ProcessProvider {
     }
 
     fn recognizes(&self, lease: &LeaseFacts) -> bool {
-        super::files::parse_lease_name(lease.id.as_str()).is_some()
+        super::lease::files::parse_lease_name(lease.id.as_str()).is_some()
     }
 
     fn create_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
-    ) -> Work<'a, Result<Leased, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         let (ctx, request) = (ctx.clone(), request.clone());
-        self.brief(move |ground| lease::create(ground, &ctx, &request))
+        self.brief(move |ground| lifecycle::create(ground, &ctx, &request))
     }
 
     fn lookup_endpoint<'a>(
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<Option<Endpoint>, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         let ctx = ctx.clone();
         self.brief(move |ground| {
             let (dir, owner) = ground.owned(&ctx).map_err(|problem| problem.definite())?;
@@ -146,8 +148,8 @@ impl Provider for ProcessProvider {
         })
     }
 
-    fn list_owned(&self, run: Uuid) -> Work<'_, Listing> {
-        let answer = beside(&self.ground, move |ground| look::list(ground, run));
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
+        let answer = beside(&self.ground, move |ground| inspect::list(ground, run));
         Box::pin(async move { answer.await.unwrap_or_else(|_| Listing::Unknown(crashed())) })
     }
 
@@ -157,24 +159,27 @@ impl Provider for ProcessProvider {
         slot: &'a LogicalNodeId,
         attempt: AttemptId,
         lease: Option<&'a LeaseFacts>,
-    ) -> Work<'a, Look> {
+    ) -> BoxFuture<'a, Inspection> {
         // What this process itself saw go needs no look at the disk.
         if self.ground.has_released(attempt.uuid) {
-            return Box::pin(std::future::ready(Look::Absent));
+            return Box::pin(std::future::ready(Inspection::Absent));
         }
         let (slot, leased) = (slot.clone(), lease.is_some());
-        let job = move |ground: &Ground| look::inspect(ground, run, &slot, attempt, leased);
+        let job =
+            move |ground: &ProcessContext| inspect::inspect(ground, run, &slot, attempt, leased);
         let answer = beside(&self.ground, job);
-        Box::pin(async move { answer.await.unwrap_or_else(|_| Look::Unknown { why: crashed() }) })
+        Box::pin(
+            async move { answer.await.unwrap_or_else(|_| Inspection::Unknown { why: crashed() }) },
+        )
     }
 
     fn destroy_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let (is_over, ctx) = (self.ground.lane(ctx.attempt.uuid).is_over(), ctx.clone());
-        let job = move |ground: &Ground| lease::destroy(ground, &ctx);
+        let job = move |ground: &ProcessContext| lifecycle::destroy(ground, &ctx);
         if is_over { self.brief(job) } else { self.effect(job) }
     }
 
@@ -183,10 +188,10 @@ impl Provider for ProcessProvider {
         ctx: &'a EffectContext,
         start: &'a StartRequest,
         sink: SessionSink,
-    ) -> Work<'a, Result<Handle, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         let (ctx, start) = (ctx.clone(), start.clone());
         let verifies = !start.request.spec.boot.verify.is_empty();
-        let job = move |ground: &Ground| session::start(ground, &ctx, &start, &sink);
+        let job = move |ground: &ProcessContext| session::start(ground, &ctx, &start, &sink);
         if verifies { self.effect(job) } else { self.brief(job) }
     }
 
@@ -194,9 +199,9 @@ impl Provider for ProcessProvider {
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
-        workload: &'a Handle,
+        workload: &'a ProviderMetadata,
         grace: Duration,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let stopped = self.stop_workload(ctx, lease, workload, grace);
         Box::pin(async move { stopped.await.map(drop) })
     }
@@ -205,9 +210,9 @@ impl Provider for ProcessProvider {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        workload: &'a Handle,
+        workload: &'a ProviderMetadata,
         grace: Duration,
-    ) -> Work<'a, Result<Stopped, EffectFailure>> {
+    ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
         let (ctx, known) = (ctx.clone(), Process::from_handle(workload));
         self.effect(move |ground| stop::cancel(ground, &ctx, known.as_ref(), grace))
     }
@@ -216,8 +221,8 @@ impl Provider for ProcessProvider {
         &'a self,
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
-        _workload: &'a Handle,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+        _workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let ctx = ctx.clone();
         self.brief(move |ground| session::complete(ground, &ctx))
     }
@@ -226,12 +231,12 @@ impl Provider for ProcessProvider {
         &'a self,
         ctx: &'a EffectContext,
         run: &'a HookRun,
-    ) -> Work<'a, Result<(), EffectFailure>> {
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let (ctx, run) = (ctx.clone(), run.clone());
         self.effect(move |ground| hook::run(ground, &ctx, &run))
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeAsk) -> Work<'a, ProbeAnswer> {
+    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         let ask = ask.clone();
         let answer = beside(&self.ground, move |ground| probe::ask(ground, &ask));
         Box::pin(async move { answer.await.unwrap_or_else(|_| ProbeAnswer::Unknown(crashed())) })
@@ -239,7 +244,7 @@ impl Provider for ProcessProvider {
 
     fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
         let admitted = self.ground.fence.admit(fence, false);
-        if let Err(problem) = admitted.and_then(|()| kept::forget(&self.ground, slot)) {
+        if let Err(problem) = admitted.and_then(|()| last_failure::forget(&self.ground, slot)) {
             tracing::warn!(problem = %problem.told(), "cannot remove the output of previous attempts");
         }
     }
@@ -248,22 +253,26 @@ impl Provider for ProcessProvider {
         self.ground.data.promote(slot, attempt.uuid);
     }
 
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> Work<'a, Redacted> {
+    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         let lease = lease.id.clone();
         let answer = beside(&self.ground, move |ground| {
             let dir = ground.leased(lease.as_str());
-            dir.map(|dir| logs::tail(&dir, &ground.place.secrets)).unwrap_or_default()
+            dir.map(|dir| files::tail(&dir, &ground.place.secrets)).unwrap_or_default()
         });
         Box::pin(async move { answer.await.unwrap_or_default() })
     }
 
-    fn close(&self) -> Work<'_, ()> {
+    fn close(&self) -> BoxFuture<'_, ()> {
         let swept = beside(&self.ground, |ground| ground.sweeper.sweep());
         // What a panic left is cleared by the next listing.
         Box::pin(async move { swept.await.unwrap_or_default() })
     }
 
-    fn watch(&self, lease: &LeaseFacts, workload: &Handle) -> Option<Work<'static, Exit>> {
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
         let watched = watch(&self.ground, lease, workload)?;
         Some(Box::pin(watched))
     }

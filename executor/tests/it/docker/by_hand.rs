@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bollard::query_parameters::{KillContainerOptions, RenameContainerOptions};
-use executor::seam::{Exit, Leased};
+use executor::plugin::{Exit, Leased};
 use reconciler_core::{
-    effect::{ExitStatus, Listing, Look, WorkloadState},
-    observed::Handle,
+    effect::{ExitStatus, Inspection, Listing, WorkloadState},
+    observed::ProviderMetadata,
 };
 use serde_json::json;
 
@@ -15,14 +15,14 @@ use super::{
     rig::{PATIENCE, Rig},
 };
 
-async fn up(rig: &Rig) -> (Leased, Handle) {
+async fn up(rig: &Rig) -> (Leased, ProviderMetadata) {
     let leased = rig.create().await.unwrap();
     let workload = rig.start(&leased, 1).await.unwrap();
     (leased, workload)
 }
 
 /// The end of the workload, which the provider must notice by itself.
-async fn end(rig: &Rig, leased: &Leased, workload: &Handle) -> Exit {
+async fn end(rig: &Rig, leased: &Leased, workload: &ProviderMetadata) -> Exit {
     let watch = rig.provider.watch(&leased.lease, workload).expect("it can be watched");
     tokio::time::timeout(PATIENCE, watch).await.expect("the end is noticed")
 }
@@ -58,8 +58,8 @@ async fn a_removed_container_is_proven_absent() {
     assert_eq!(volumes(&rig.docker, &run).await.len(), 1);
     remove(&rig.docker, leased.lease.id.as_str()).await;
     end(&rig, &leased, &workload).await;
-    assert_eq!(rig.look(Some(&leased.lease)).await, Look::Absent);
-    assert_eq!(rig.look(None).await, Look::Absent);
+    assert_eq!(rig.look(Some(&leased.lease)).await, Inspection::Absent);
+    assert_eq!(rig.look(None).await, Inspection::Absent);
     // Its volume belongs to no node any more, and goes with the next listing.
     let listing = rig.provider.list_owned(rig.run).await;
     assert_eq!(listing, Listing::Complete(Vec::new()));
@@ -83,7 +83,11 @@ async fn a_renamed_container_is_still_the_node() {
         .unwrap();
     rig.provider = rig.another(&[]);
     assert_eq!(rig.workload(&leased.lease).await, WorkloadState::Running { workload });
-    assert_eq!(rig.look(None).await, Look::Absent, "without its id nothing tells it from a copy");
+    assert_eq!(
+        rig.look(None).await,
+        Inspection::Absent,
+        "without its id nothing tells it from a copy"
+    );
     rig.destroy(&leased.lease).await.unwrap();
     assert!(containers(&rig.docker, &rig.run.to_string()).await.is_empty());
     rig.clean().await;
@@ -151,7 +155,7 @@ async fn another_driver_adopts_what_its_predecessor_made() {
 #[tokio::test]
 async fn a_listed_workload_can_be_watched() {
     let Some(rig) = Rig::new("a_listed_workload_can_be_watched", &[]).await else { return };
-    let ((leased, _), listed) = (up(&rig).await, Handle::default());
+    let ((leased, _), listed) = (up(&rig).await, ProviderMetadata::default());
     let options = KillContainerOptions { signal: "KILL".to_owned() };
     let killing = rig.docker.kill_container(leased.lease.id.as_str(), Some(options));
     let (exit, killed) = tokio::join!(end(&rig, &leased, &listed), killing);

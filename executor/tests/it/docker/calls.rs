@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reconciler_core::effect::{ExitStatus, Look};
+use reconciler_core::effect::{ExitStatus, Inspection};
 use serde_json::json;
 
 use super::{
@@ -60,7 +60,7 @@ async fn an_end_takes_no_more_calls_than_prove_it() {
     door.forget();
     rig.cancel(&leased.lease).await.unwrap();
     rig.destroy(&leased.lease).await.unwrap();
-    assert_eq!(rig.look(Some(&leased.lease)).await, Look::Absent);
+    assert_eq!(rig.look(Some(&leased.lease)).await, Inspection::Absent);
     let exit = tokio::time::timeout(PATIENCE, end).await.unwrap().unwrap();
     assert_eq!(exit.status, ExitStatus::Unknown, "nobody looked");
     let wanted = [

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use executor::conformance::{BatteryOptions, run};
+use executor::conformance::{SuiteOptions, run};
 use serde_json::json;
 
 use super::{
@@ -17,7 +17,7 @@ async fn an_engine_passes_the_battery() {
     let more = [("volumes", data)];
     let Some(rig) = Rig::new("an_engine_passes_the_battery", &more).await else { return };
     let run_id = fresh_run();
-    let mut battery = BatteryOptions::new("box".parse().unwrap(), "trial".parse().unwrap(), run_id);
+    let mut battery = SuiteOptions::new("box".parse().unwrap(), "trial".parse().unwrap(), run_id);
     battery.shape.image = Some(IMAGE.to_owned());
     // Hooks run beside the node: what they share with it are its volumes.
     battery.once = ["mkdir", "/data/once"].map(String::from).to_vec();

@@ -4,7 +4,7 @@ use bollard::{
     models::ContainerCreateBody,
     query_parameters::{CreateContainerOptions, RemoveImageOptions},
 };
-use executor::{provider::docker::DockerFactory, seam::ProviderFactory as _};
+use executor::{plugin::ProviderFactory as _, provider::docker::DockerFactory};
 use reconciler_core::observed::{LeaseFacts, LeaseId};
 
 use super::{

@@ -7,17 +7,17 @@ use std::{
 };
 
 use executor::{
+    plugin::{EffectContext, Provider, ProviderEnv, ProviderFactory as _, ProviderOptions},
     provider::docker::DockerFactory,
-    seam::{EffectContext, Provider, ProviderFactory as _, ProviderOptions, ProviderPlace},
     secret::Secrets,
 };
 use reconciler_core::{
     effect::{
-        Certainty, CommandKind, EffectFailure, FailureClass, Listing, Look, NodeRequest,
+        Certainty, CommandKind, EffectFailure, FailureClass, Inspection, Listing, NodeRequest,
         idempotency_key,
     },
     id::{AttemptId, AttemptOrdinal, Generation, LogicalNodeId, OperationId, StepId},
-    observed::{Handle, LeaseFacts, LeaseId},
+    observed::{LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
 };
 use serde_json::json;
@@ -48,7 +48,7 @@ struct Stand {
 fn provider_at(socket: &Path, home: &TempDir) -> Arc<dyn Provider> {
     let host = format!("unix://{}", socket.display());
     let options = ProviderOptions::from([("host".to_owned(), json!(host))]);
-    let place = ProviderPlace {
+    let place = ProviderEnv {
         state_dir: home.path().join("box"),
         base_dir: home.path().to_owned(),
         secrets: Secrets::new(home.path().to_owned()),
@@ -74,7 +74,7 @@ impl Stand {
         self.provider.create_lease(&context(Duration::from_secs(2)), &node()).await.unwrap_err()
     }
 
-    async fn look(&self, lease: Option<&LeaseFacts>) -> Look {
+    async fn look(&self, lease: Option<&LeaseFacts>) -> Inspection {
         self.provider.inspect(RUN, &slot(0), attempt(), lease).await
     }
 }
@@ -131,7 +131,7 @@ fn context(time: Duration) -> EffectContext {
 }
 
 fn lease() -> LeaseFacts {
-    LeaseFacts { id: LeaseId::new("abc"), fence: FENCE, handle: Handle::default() }
+    LeaseFacts { id: LeaseId::new("abc"), fence: FENCE, handle: ProviderMetadata::default() }
 }
 
 /// C1: only a whole list of containers is a listing; whatever else comes shows nothing.
@@ -157,7 +157,7 @@ async fn an_answer_that_makes_no_sense_shows_nothing() {
         assert!(matches!(listing, Listing::Unknown(_)), "{nth}: {listing:?}");
         for lease in [Some(&lease()), None] {
             let look = stand.look(lease).await;
-            assert!(matches!(look, Look::Unknown { .. }), "{nth}: {look:?}");
+            assert!(matches!(look, Inspection::Unknown { .. }), "{nth}: {look:?}");
         }
     }
 }
@@ -191,7 +191,7 @@ async fn an_end_that_broke_off_is_doubt() {
         let destroyed = stand.provider.destroy_lease(&ctx, &lease()).await.unwrap_err();
         assert_eq!(destroyed.certainty, Certainty::Ambiguous, "{destroyed:?}");
         let grace = Duration::from_secs(1);
-        let handle = Handle::default();
+        let handle = ProviderMetadata::default();
         let cancelled = stand.provider.cancel_bootstrap(&ctx, &lease(), &handle, grace).await;
         assert_eq!(cancelled.unwrap_err().certainty, Certainty::Ambiguous);
     }
@@ -209,7 +209,7 @@ async fn an_engine_that_is_away_charges_nobody() {
     assert!(failure.message.as_str().contains("cannot be reached"), "{failure:?}");
     assert!(matches!(provider.list_owned(RUN).await, Listing::Unknown(_)));
     let look = provider.inspect(RUN, &slot(0), attempt(), Some(&lease())).await;
-    let Look::Unknown { why } = look else { panic!("{look:?}") };
+    let Inspection::Unknown { why } = look else { panic!("{look:?}") };
     assert_ne!(why, Redacted::default());
 }
 
@@ -221,5 +221,5 @@ async fn only_the_engine_s_own_words_prove_absence() {
     let failure = stand.provider.destroy_lease(&ctx, &lease()).await.unwrap_err();
     assert_eq!(failure.class, FailureClass::Unavailable);
     let stand = Stand::new(Lie::Says(404, r#"{"message":"No such container: abc"}"#));
-    assert_eq!(stand.look(Some(&lease())).await, Look::Absent);
+    assert_eq!(stand.look(Some(&lease())).await, Inspection::Absent);
 }

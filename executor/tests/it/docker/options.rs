@@ -1,8 +1,8 @@
 //! Options of a docker provider: every mistake is told at its key.
 
 use executor::{
+    plugin::{ProviderFactory as _, ProviderOptions},
     provider::docker::DockerFactory,
-    seam::{ProviderFactory as _, ProviderOptions},
 };
 use serde_json::{Value, json};
 

@@ -2,20 +2,20 @@
 
 use std::time::{Duration, Instant};
 
-use executor::seam::ProbeAsk;
+use executor::plugin::ProbeCall;
 use reconciler_core::{
     desired::ProbeKind,
-    observed::{Handle, LeaseFacts, ProbeAnswer},
+    observed::{LeaseFacts, ProbeAnswer, ProviderMetadata},
 };
 use serde_json::json;
 
 use super::rig::{PATIENCE, Rig};
 
 async fn ask(rig: &Rig, lease: &LeaseFacts, words: &[&str], ms: u64) -> ProbeAnswer {
-    let ask = ProbeAsk {
+    let ask = ProbeCall {
         request: rig.request(),
         lease: lease.clone(),
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
         kind: ProbeKind::Readiness,
         argv: words.iter().map(|&word| word.to_owned()).collect(),
         timeout: Duration::from_millis(ms),
@@ -60,10 +60,10 @@ async fn a_command_over_its_time_is_not_begun_a_second_time() {
         says(&ask(&rig, &leased.lease, &["sh", "-c", counts], 2_000).await, "took longer");
     }
     // Another kind has a command of its own.
-    let one = ProbeAsk {
+    let one = ProbeCall {
         request: rig.request(),
         lease: leased.lease.clone(),
-        workload: Handle::default(),
+        workload: ProviderMetadata::default(),
         kind: ProbeKind::Liveness,
         argv: ["sh", "-c", "test $(wc -l < /begun) = 1 && touch /enough"]
             .map(String::from)

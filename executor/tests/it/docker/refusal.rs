@@ -8,7 +8,8 @@ use bollard::{
 };
 use reconciler_core::{
     effect::{
-        Certainty, CommandKind, EffectFailure, FailureClass, Listing, Look, MadeOf, WorkloadState,
+        Certainty, CommandKind, EffectFailure, FailureClass, Inspection, LeaseRevision, Listing,
+        WorkloadState,
     },
     id::{AttemptId, AttemptOrdinal, Fence, Generation, RevisionDigest},
 };
@@ -72,7 +73,7 @@ async fn another_revision_does_not_adopt() {
     let failure = rig.provider.create_lease(&ctx, &other).await.unwrap_err();
     refused(&failure, FailureClass::Invalid, "made of another revision");
     let Listing::Complete(owned) = rig.provider.list_owned(rig.run).await else { panic!() };
-    assert_eq!(owned[0].revision, Some(MadeOf::new(rig.request().revision)));
+    assert_eq!(owned[0].revision, Some(LeaseRevision::new(rig.request().revision)));
     rig.clean().await;
 }
 
@@ -144,7 +145,7 @@ async fn an_engine_that_failed_and_made_nothing_is_quoted() {
         }
         Err(failure) => {
             refused(&failure, FailureClass::Unavailable, "storage-opt");
-            assert_eq!(rig.look(None).await, Look::Absent);
+            assert_eq!(rig.look(None).await, Inspection::Absent);
         }
     }
     rig.clean().await;
@@ -293,7 +294,7 @@ async fn labels_alone_end_no_container() {
             panic!("{role}")
         };
         assert!(all.iter().all(|one| one.site.unproven), "{all:?}");
-        assert_eq!(rig.look(None).await, reconciler_core::effect::Look::Absent);
+        assert_eq!(rig.look(None).await, reconciler_core::effect::Inspection::Absent);
         let state = rig.docker.inspect_container(&id, None).await.unwrap().state.unwrap();
         assert_eq!(state.running, Some(true), "{role}");
         remove(&rig.docker, &id).await;
@@ -308,6 +309,6 @@ async fn the_fence_of_a_container_outlives_the_journal() {
     let Some(rig) = Rig::new(test, &[]).await else { return };
     let lease = rig.create().await.unwrap().lease;
     let providers = rig.place.state_dir.parent().unwrap();
-    assert_eq!(executor::seam::highest_fence(providers).unwrap(), lease.fence);
+    assert_eq!(executor::plugin::highest_fence(providers).unwrap(), lease.fence);
     rig.clean().await;
 }

@@ -8,21 +8,21 @@ use std::{
 
 use bollard::Docker;
 use executor::{
-    provider::docker::DockerFactory,
-    seam::{
-        EffectContext, Leased, Provider, ProviderFactory, ProviderOptions, ProviderPlace,
+    plugin::{
+        EffectContext, Leased, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
         StartRequest,
     },
+    provider::docker::DockerFactory,
     secret::Secrets,
 };
 use reconciler_core::{
     desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec, VerifyCommand},
-    effect::{CommandKind, EffectFailure, Look, NodeRequest, WorkloadState, idempotency_key},
+    effect::{CommandKind, EffectFailure, Inspection, NodeRequest, WorkloadState, idempotency_key},
     id::{
         AttemptId, AttemptOrdinal, Fence, Generation, LogicalNodeId, OperationId, SessionId,
         StepId, Uuid,
     },
-    observed::{Endpoint, Handle, LeaseFacts},
+    observed::{Endpoint, LeaseFacts, ProviderMetadata},
     time::Millis,
 };
 use serde_json::{Value, json};
@@ -44,7 +44,7 @@ pub(crate) struct Rig {
     pub(crate) run: Uuid,
     pub(crate) slot: LogicalNodeId,
     pub(crate) spec: NodeSpec,
-    pub(crate) place: ProviderPlace,
+    pub(crate) place: ProviderEnv,
     _home: TempDir,
 }
 
@@ -82,7 +82,7 @@ impl Rig {
 
     fn on(docker: Docker, more: &[(&str, Value)]) -> Self {
         let home = TempDir::new().unwrap();
-        let place = ProviderPlace {
+        let place = ProviderEnv {
             state_dir: home.path().join("box"),
             base_dir: home.path().to_owned(),
             secrets: Secrets::new(home.path().to_owned()),
@@ -151,7 +151,7 @@ impl Rig {
         &self,
         leased: &Leased,
         session: u64,
-    ) -> Result<Handle, EffectFailure> {
+    ) -> Result<ProviderMetadata, EffectFailure> {
         let ctx = self.context(CommandKind::StartBootstrap, &session.to_string());
         let start = StartRequest {
             request: self.request(),
@@ -169,7 +169,7 @@ impl Rig {
     pub(crate) async fn cancel(&self, lease: &LeaseFacts) -> Result<(), EffectFailure> {
         let ctx = self.context(CommandKind::CancelBootstrap, "");
         let grace = Duration::from_secs(1);
-        self.provider.cancel_bootstrap(&ctx, lease, &Handle::default(), grace).await
+        self.provider.cancel_bootstrap(&ctx, lease, &ProviderMetadata::default(), grace).await
     }
 
     pub(crate) async fn destroy(&self, lease: &LeaseFacts) -> Result<(), EffectFailure> {
@@ -177,14 +177,14 @@ impl Rig {
         self.provider.destroy_lease(&ctx, lease).await
     }
 
-    pub(crate) async fn look(&self, lease: Option<&LeaseFacts>) -> Look {
+    pub(crate) async fn look(&self, lease: Option<&LeaseFacts>) -> Inspection {
         self.provider.inspect(self.run, &self.slot, self.attempt(), lease).await
     }
 
     /// What a look says of the workload.
     pub(crate) async fn workload(&self, lease: &LeaseFacts) -> WorkloadState {
         let look = self.look(Some(lease)).await;
-        let Look::Present { workload, .. } = look else { panic!("{look:?}") };
+        let Inspection::Present { workload, .. } = look else { panic!("{look:?}") };
         workload
     }
 

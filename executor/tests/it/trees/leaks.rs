@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use executor::seam::{Provider as _, Stopped};
+use executor::plugin::{Provider as _, Stopped};
 use reconciler_core::effect::{ExitStatus, WorkloadState};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! `stop_signal`, `stop_target`, `stdin` and `user`.
 
-use executor::seam::Stopped;
+use executor::plugin::Stopped;
 use reconciler_core::{
     desired::{StopSignal, StopTarget},
     effect::{ExitStatus, FailureClass},

@@ -2,8 +2,8 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use executor::seam::{Leased, Provider as _, Stopped};
-use reconciler_core::{desired::NodeSettings, effect::CommandKind, observed::Handle};
+use executor::plugin::{Leased, Provider as _, Stopped};
+use reconciler_core::{desired::NodeSettings, effect::CommandKind, observed::ProviderMetadata};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::ward::{Node, Ward, is_alive, until};
@@ -38,7 +38,7 @@ pub(super) fn configured(mut node: Node, change: impl FnOnce(&mut NodeSettings))
 pub(super) async fn stop(
     ward: &Ward,
     node: &Node,
-    up: &(Leased, Handle),
+    up: &(Leased, ProviderMetadata),
     grace: Duration,
 ) -> Stopped {
     let ctx = ward.context(node, CommandKind::CancelBootstrap, "");

@@ -7,7 +7,7 @@ use reconciler_core::{
     fold::Transition,
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, DeleteReason, NodeRecord},
-    reconcile::{Lack, Parking, Reason, ReconcilePlan, Rung},
+    reconcile::{Lack, Parking, Reason, ReconcilePlan, Rule},
     time::Timestamp,
 };
 
@@ -31,7 +31,7 @@ fn says(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> (Said, Sa
         for index in indices {
             let slot = LogicalNodeId::new(name.clone(), index);
             let Some(record) = known.iter().find(|record| record.slot.index == index) else {
-                present.push((slot, act(Rung::Insert)));
+                present.push((slot, act(Rule::Insert)));
                 continue;
             };
             if let Some(back) = sight.came_back(record) {
@@ -39,7 +39,7 @@ fn says(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> (Said, Sa
                 continue;
             }
             let other = record.second.as_deref().map(|other| sight.beside_it(record, other));
-            if let Some(takes_over) = other.clone().filter(|a| a.why.rung == Rung::Promote) {
+            if let Some(takes_over) = other.clone().filter(|a| a.why.rung == Rule::Promote) {
                 present.push((slot, takes_over));
                 continue;
             }
@@ -47,7 +47,7 @@ fn says(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> (Said, Sa
             beside.extend(other.map(|answer| (slot, answer)));
         }
     }
-    let steady = |(_, answer): &(LogicalNodeId, Answer)| answer.why.rung != Rung::Steady;
+    let steady = |(_, answer): &(LogicalNodeId, Answer)| answer.why.rung != Rule::Steady;
     (present.into_iter().filter(steady).collect(), beside.into_iter().filter(steady).collect())
 }
 
@@ -67,15 +67,15 @@ pub(crate) fn agrees(
     let slots = |said: &Said, holds: &dyn Fn(&Answer) -> bool| -> Vec<LogicalNodeId> {
         said.iter().filter(|(_, a)| holds(a)).map(|(slot, _)| slot.clone()).collect()
     };
-    let is = |rung: Rung| move |answer: &Answer| answer.acts && answer.why.rung == rung;
+    let is = |rung: Rule| move |answer: &Answer| answer.acts && answer.why.rung == rung;
     let starts: Vec<_> = plan.to_start.iter().map(|start| start.slot.clone()).collect();
-    assert_eq!(starts, slots(&present, &is(Rung::Insert)));
-    let undesired = Rung::BeginDelete(DeleteReason::Undesired);
+    assert_eq!(starts, slots(&present, &is(Rule::Insert)));
+    let undesired = Rule::BeginDelete(DeleteReason::Undesired);
     assert_eq!(plan.to_destroy, slots(&present, &is(undesired)));
     for (steps, said) in [(&plan.per_node, &present), (&plan.per_second, &beside)] {
-        let is_step = |answer: &Answer| matches!(answer.why.rung, Rung::Step(_));
+        let is_step = |answer: &Answer| matches!(answer.why.rung, Rule::Step(_));
         let found: Vec<_> =
-            steps.iter().map(|(slot, step)| (slot.clone(), Rung::Step(step.kind()))).collect();
+            steps.iter().map(|(slot, step)| (slot.clone(), Rule::Step(step.kind()))).collect();
         let steps = said.iter().filter(|(_, answer)| is_step(answer));
         let steps: Vec<_> = steps.map(|(slot, a)| (slot.clone(), a.why.rung.clone())).collect();
         assert_eq!(found, steps, "a step for each that is said to take one (R17, R46)");
@@ -99,14 +99,14 @@ fn same(decided: &Reasons, said: &Reasons, state: &ClusterState) {
 
 /// The changes of records, each with the rung that it stands on.
 fn moves(plan: &ReconcilePlan, present: &Said, beside: &Said) {
-    let undesired = Rung::BeginDelete(DeleteReason::Undesired);
+    let undesired = Rule::BeginDelete(DeleteReason::Undesired);
     let elsewhere =
-        |rung: &Rung| matches!(rung, Rung::Step(_) | Rung::Insert) || *rung == undesired;
+        |rung: &Rule| matches!(rung, Rule::Step(_) | Rule::Insert) || *rung == undesired;
     let of = |said: &Said, second: bool| -> Vec<(LogicalNodeId, bool, &'static str)> {
         let moves = said.iter().filter(|(_, answer)| answer.acts);
         let moves = moves.filter(|(_, answer)| {
             let rung = &answer.why.rung;
-            !matches!(rung, Rung::Step(_)) && (second || !elsewhere(rung))
+            !matches!(rung, Rule::Step(_)) && (second || !elsewhere(rung))
         });
         moves.map(|(slot, answer)| (slot.clone(), second, answer.why.rung.name())).collect()
     };
@@ -155,8 +155,8 @@ fn waits(plan: &ReconcilePlan, present: &Said, beside: &Said, now: Timestamp) {
     let looks = |said: &Said| -> Vec<LogicalNodeId> {
         let due = |answer: &Answer| {
             let Reason { rung, until } = &answer.why;
-            let unknown = matches!(rung, Rung::Ambiguous(_)) && until.is_some_and(|at| at <= now);
-            unknown || (*rung == Rung::Verifying && until.is_none())
+            let unknown = matches!(rung, Rule::Ambiguous(_)) && until.is_some_and(|at| at <= now);
+            unknown || (*rung == Rule::Verifying && until.is_none())
         };
         said.iter().filter(|(_, answer)| due(answer)).map(|(slot, _)| slot.clone()).collect()
     };
@@ -164,7 +164,7 @@ fn waits(plan: &ReconcilePlan, present: &Said, beside: &Said, now: Timestamp) {
     assert_eq!(plan.second_looks, looks(beside));
     let all = || present.iter().chain(beside);
     let outside =
-        |answer: &Answer| matches!(answer.why.rung, Rung::Overshoot { .. } | Rung::ProviderPaused);
+        |answer: &Answer| matches!(answer.why.rung, Rule::Overshoot { .. } | Rule::ProviderPaused);
     let mut waiting: Vec<_> =
         all().filter(|(_, a)| outside(a)).map(|(slot, _)| slot.clone()).collect();
     waiting.sort();
@@ -174,11 +174,11 @@ fn waits(plan: &ReconcilePlan, present: &Said, beside: &Said, now: Timestamp) {
     let parkings =
         [("gate", Parking::Gate), ("dependents", Parking::Dependents), ("turn", Parking::Turn)];
     let parking = |answer: &Answer| {
-        if matches!(&answer.why.rung, Rung::Gate(lacks) if lacks.iter().any(|l| l.outdated > 0)) {
+        if matches!(&answer.why.rung, Rule::Gate(lacks) if lacks.iter().any(|l| l.outdated > 0)) {
             return Some(Parking::Update);
         }
         let job = |lack: &Lack| lack.condition == GateCondition::Completed;
-        if matches!(&answer.why.rung, Rung::Gate(lacks) if lacks.iter().any(job)) {
+        if matches!(&answer.why.rung, Rule::Gate(lacks) if lacks.iter().any(job)) {
             return Some(Parking::Job);
         }
         let name = answer.why.rung.name();

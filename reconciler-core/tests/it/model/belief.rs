@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use reconciler_core::{
-    effect::{Listing, Look, WorkloadState},
+    effect::{Inspection, Listing, WorkloadState},
     fold::Fact,
     hold::HoldCode,
     observed::{ClusterState, StageName},
@@ -151,7 +151,8 @@ fn tell(state: &mut ClusterState, book: &Book, input: Input, now: u64) {
             if book.nodes.get(index).is_some_and(|node| !node.lost) {
                 let running = WorkloadState::Running { workload: lease("l").handle };
                 let there = there.then(|| present(&format!("l-{index}"), running));
-                let _verdict = looked(state, &name(index), there.unwrap_or(Look::Absent), at(now));
+                let _verdict =
+                    looked(state, &name(index), there.unwrap_or(Inspection::Absent), at(now));
             }
             return;
         }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use reconciler_core::{
     desired::{
-        ClusterShape, GateCondition, GroupKind, HookPoint, Hooks, JoinMode, NodeSpec, Policy,
-        Power, ProbeKind, Probes, RunNodeGroupSpec,
+        ClusterShape, DesiredRunState, GateCondition, GroupKind, HookPoint, Hooks, JoinMode,
+        NodeSpec, Policy, ProbeKind, Probes, RunNodeGroupSpec,
     },
     effect::{ActionKind, CommandKind, FailureClass, Listing, OwnedLease, Site, WorkloadState},
     fold::{Fact, Verdict},
@@ -15,9 +15,9 @@ use reconciler_core::{
         SessionId, Uuid,
     },
     observed::{
-        AgentFacts, Backoff, ClusterState, DeleteReason, Deletion, Endpoint, Failing, Handle,
-        Health, HookMark, Hooked, NodeRecord, NodeStage, Prior, ProbeVerdict, Remains, Respite,
-        Retry, Rollout, Second, SessionStage, StageName, Trial,
+        AgentFacts, Backoff, ClusterState, DeadlinePause, DeleteReason, Deletion, Endpoint,
+        Failing, Health, HookMark, Hooked, NodeRecord, NodeStage, Prior, ProbeStatus, ProbeVerdict,
+        ProviderMetadata, Remains, Retry, Rollout, SessionStage, StageName, SurgeAttempt,
     },
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -101,8 +101,8 @@ impl Dice {
         }
     }
 
-    fn power(&mut self, count: u32) -> Power {
-        let plain = Power::default();
+    fn power(&mut self, count: u32) -> DesiredRunState {
+        let plain = DesiredRunState::default();
         let index = self.small(4);
         match self.below(8) {
             0 => plain.switched(true),
@@ -198,11 +198,11 @@ impl Dice {
         if self.one_in(4) { hook } else { command.into() }
     }
 
-    fn trial(&mut self) -> Trial {
+    fn trial(&mut self) -> ProbeStatus {
         let (verdict, since) = (self.of(&ProbeVerdict::ALL), self.time());
         let trouble = self.one_in(4).then(|| self.said());
         let (passes, failures) = (self.small(3), self.small(3));
-        Trial { verdict, since, passes, failures, said: self.said(), trouble }
+        ProbeStatus { verdict, since, passes, failures, said: self.said(), trouble }
     }
 
     /// What somebody said: quotes, blanks and signs in it are no end of it.
@@ -211,9 +211,13 @@ impl Dice {
         Redacted::new(self.of(&all))
     }
 
-    fn handle(&mut self) -> Handle {
+    fn handle(&mut self) -> ProviderMetadata {
         let facts = [("pid".to_owned(), "17".to_owned()), ("name".to_owned(), "a b".to_owned())];
-        if self.one_in(2) { Handle::new(facts.into()) } else { Handle::default() }
+        if self.one_in(2) {
+            ProviderMetadata::new(facts.into())
+        } else {
+            ProviderMetadata::default()
+        }
     }
 
     fn endpoint(&mut self) -> Endpoint {
@@ -320,7 +324,7 @@ impl Dice {
                 }
                 let mut record = self.attempt(&spec, shape, index, 3);
                 if self.one_in(5) {
-                    let mut second = Second::new(self.attempt(&spec, shape, index, 4));
+                    let mut second = SurgeAttempt::new(self.attempt(&spec, shape, index, 4));
                     second.seen = self.one_in(2).then(|| self.time());
                     second.look_at = self.one_in(2).then(|| self.time());
                     record.second = Some(Box::new(second));
@@ -388,7 +392,7 @@ impl Dice {
             deadline: self.one_in(2).then(|| self.time()),
             paused: self.one_in(2),
             hooked: self.one_in(2).then_some(hooked),
-            respite: Respite::default(),
+            respite: DeadlinePause::default(),
             failing: self.one_in(2).then(|| Failing { slot, why: self.said() }),
         }
     }

@@ -1,13 +1,14 @@
 //! The model and the decider on thrown fleets, and in every combination of what one record may be.
 
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
 use reconciler_core::{
-    desired::{ClusterShape, Power},
+    desired::{ClusterShape, DesiredRunState},
     observed::ClusterState,
     reconcile::{Reason, reconcile},
     time::Timestamp,
 };
-use std::collections::BTreeSet;
 
 use super::{
     agrees,
@@ -114,8 +115,9 @@ fn every_combination_is_decided_as_the_model_says() {
     let mut n_rows = 0;
     for row in rows() {
         let (record, shape, now) = (row.record(), row.shape(), row.now());
-        let plain = |power: &Power| power.clone();
-        let asked: [&dyn Fn(&Power) -> Power; 3] = [&plain, &|p| p.switched(true), &|p| p.anew()];
+        let plain = |power: &DesiredRunState| power.clone();
+        let asked: [&dyn Fn(&DesiredRunState) -> DesiredRunState; 3] =
+            [&plain, &|p| p.switched(true), &|p| p.anew()];
         for asked in asked {
             let shape = powered(&shape, "web", asked);
             reasons(&state([record.clone()]), &shape, now);

@@ -6,7 +6,7 @@ use reconciler_core::{
     hold::{Hold, HoldCode},
     id::{GroupId, ProviderName},
     observed::{ClusterState, GroupState, NodeRecord, Shared, StageName},
-    reconcile::{Lack, Rung},
+    reconcile::{Lack, Rule},
     time::Timestamp,
 };
 
@@ -115,13 +115,13 @@ impl<'a> Sight<'a> {
     }
 
     /// Why nothing may be made under the name of a record.
-    pub(super) fn occupied(&self, record: &NodeRecord) -> Option<Rung> {
+    pub(super) fn occupied(&self, record: &NodeRecord) -> Option<Rule> {
         let here = |(name, owned): &(&ProviderName, &OwnedLease)| {
             let own = owned.attempt == record.attempt.uuid && !owned.is_other_than(record.revision);
             **name == record.spec.provider && owned.slot == record.slot && !own
         };
         let (name, owned) = self.squatters().find(here)?;
-        Some(Rung::Occupied(name.clone(), owned.told()))
+        Some(Rule::Occupied(name.clone(), owned.told()))
     }
 
     fn orphans(&self) -> u32 {
@@ -134,7 +134,7 @@ impl<'a> Sight<'a> {
     }
 
     /// Why who goes now would not be followed: a gate, or something without a record that has the place.
-    pub(super) fn unfollowed(&self) -> Option<Rung> {
+    pub(super) fn unfollowed(&self) -> Option<Rule> {
         if let Some(lacks) = self.lacks(true) {
             return Some(lacks.why.rung);
         }
@@ -142,7 +142,7 @@ impl<'a> Sight<'a> {
         let present = self.records().filter(|record| record.slot.index < count);
         let taken = self::count(present, may_own) + orphans;
         let owning = self.owning();
-        (orphans > 0 && taken > count).then_some(Rung::Overshoot { owning, orphans, count })
+        (orphans > 0 && taken > count).then_some(Rule::Overshoot { owning, orphans, count })
     }
 
     pub(super) fn hold(&self) -> Option<&'a Hold> {
@@ -166,19 +166,19 @@ impl<'a> Sight<'a> {
     }
 
     /// Why its update moves nothing.
-    pub(super) fn frozen(&self) -> Option<Rung> {
+    pub(super) fn frozen(&self) -> Option<Rule> {
         if let Some(code) = self.stalled() {
-            return Some(Rung::GroupHeld(code));
+            return Some(Rule::GroupHeld(code));
         }
         let paused = self.state.rollout(self.name).is_some_and(|rollout| rollout.paused);
-        (self.is_updating() && paused).then_some(Rung::UpdatePaused)
+        (self.is_updating() && paused).then_some(Rule::UpdatePaused)
     }
 
     /// The hold under which it takes no step; that of an update only freezes it.
     pub(super) fn holds(&self) -> Option<Answer> {
         let hold = self.hold().filter(|hold| hold.code != HoldCode::RestoredHealthFailed);
         let hold = hold.filter(|_| self.stalled().is_none())?;
-        Some(wait(Rung::GroupHeld(hold.code), None))
+        Some(wait(Rule::GroupHeld(hold.code), None))
     }
 
     /// One of those that serve may begin anew while nothing is open and all serve that are to.
@@ -207,7 +207,7 @@ impl<'a> Sight<'a> {
     /// What the groups that this one waits for lack, at their wanted revisions or at any (R167).
     fn lacks(&self, as_wanted: bool) -> Option<Answer> {
         let lacks = self.lacking(as_wanted);
-        (!lacks.is_empty()).then(|| wait(Rung::Gate(lacks.into()), None))
+        (!lacks.is_empty()).then(|| wait(Rule::Gate(lacks.into()), None))
     }
 
     fn lacking(&self, as_wanted: bool) -> Vec<Lack> {
@@ -224,7 +224,7 @@ impl<'a> Sight<'a> {
         let repair = record.policy.kind == GroupKind::Service && record.backoff.failures > 0;
         let mut lacks = self.lacking(false);
         lacks.retain(|lack| !repair || lack.condition != GateCondition::Completed);
-        (!lacks.is_empty()).then(|| wait(Rung::Gate(lacks.into()), None))
+        (!lacks.is_empty()).then(|| wait(Rule::Gate(lacks.into()), None))
     }
 
     pub(super) fn awaits_update(&self) -> bool {
@@ -301,7 +301,7 @@ impl<'a> Sight<'a> {
         };
         let names = self.state.groups().map(|(name, _)| name).filter(|name| first(name));
         let names: Vec<_> = names.cloned().collect();
-        (!names.is_empty()).then(|| wait(Rung::Dependents(names.into()), None))
+        (!names.is_empty()).then(|| wait(Rule::Dependents(names.into()), None))
     }
 
     /// True if the first of `way` waits for `on`, itself or through known groups that are `passed`.
@@ -320,7 +320,7 @@ impl<'a> Sight<'a> {
 
     /// What goes out must pass an update that stalled, the gates, and the room that is left in `room`.
     pub(super) fn admits(&mut self, step: Answer, record: &NodeRecord, beside: bool) -> Answer {
-        let is = |kind: CommandKind| step.why.rung == Rung::Step(kind.into());
+        let is = |kind: CommandKind| step.why.rung == Rule::Step(kind.into());
         let creates = is(CommandKind::CreateLease);
         if creates
             && self.stalled().is_some()
@@ -328,7 +328,7 @@ impl<'a> Sight<'a> {
         {
             return self.frozen().map_or(step, |rung| wait(rung, None));
         }
-        let pre_start = step.why.rung == Rung::Step(ActionKind::Hook(HookPoint::PreStart));
+        let pre_start = step.why.rung == Rule::Step(ActionKind::Hook(HookPoint::PreStart));
         if (creates || is(CommandKind::StartBootstrap) || pre_start)
             && let Some(lacks) = self.closed_to(record)
         {
@@ -345,7 +345,7 @@ impl<'a> Sight<'a> {
         let room = if beside { &mut self.spare } else { &mut self.room };
         if *room == 0 {
             let count = self.wanted() + surge;
-            return wait(Rung::Overshoot { owning, orphans, count }, None);
+            return wait(Rule::Overshoot { owning, orphans, count }, None);
         }
         *room -= 1;
         step

@@ -8,10 +8,10 @@ use reconciler_core::{
     hold::HoldCode,
     id::SessionId,
     observed::{
-        DeleteReason, HookMark, NodeRecord, NodeStage, ProbeVerdict, Remains, SessionStage,
-        StageName, Trial,
+        DeleteReason, HookMark, NodeRecord, NodeStage, ProbeStatus, ProbeVerdict, Remains,
+        SessionStage, StageName,
     },
-    reconcile::{Reason, Rung},
+    reconcile::{Reason, Rule},
     redact::Redacted,
     time::Timestamp,
 };
@@ -24,15 +24,15 @@ pub(super) struct Answer {
     pub(super) acts: bool,
 }
 
-pub(super) fn act(rung: Rung) -> Answer {
+pub(super) fn act(rung: Rule) -> Answer {
     Answer { why: Reason { rung, until: None }, acts: true }
 }
 
 pub(super) fn step(kind: impl Into<ActionKind>) -> Answer {
-    act(Rung::Step(kind.into()))
+    act(Rule::Step(kind.into()))
 }
 
-pub(super) fn wait(rung: Rung, until: Option<Timestamp>) -> Answer {
+pub(super) fn wait(rung: Rule, until: Option<Timestamp>) -> Answer {
     Answer { why: Reason { rung, until }, acts: false }
 }
 
@@ -105,9 +105,9 @@ pub(super) fn is_live(record: &NodeRecord) -> bool {
     !is_deleting(record) && !is_in(record, &[StageName::Failed, StageName::Destroyed])
 }
 
-fn trial(record: &NodeRecord, kind: ProbeKind) -> Trial {
+fn trial(record: &NodeRecord, kind: ProbeKind) -> ProbeStatus {
     let health = record.health.as_deref().filter(|h| session(record) == Some(h.session));
-    health.map_or_else(Trial::default, |health| match kind {
+    health.map_or_else(ProbeStatus::default, |health| match kind {
         ProbeKind::Startup => health.startup.clone(),
         ProbeKind::Liveness => health.liveness.clone(),
         ProbeKind::Readiness => health.readiness.clone(),
@@ -164,9 +164,9 @@ pub(super) fn unproven(record: &NodeRecord) -> Option<Answer> {
     has_joined(record).then(|| wait(probe_rung(record, kind), None))
 }
 
-fn probe_rung(record: &NodeRecord, kind: ProbeKind) -> Rung {
+fn probe_rung(record: &NodeRecord, kind: ProbeKind) -> Rule {
     let trial = trial(record, kind);
-    Rung::AwaitProbe(kind, trial.verdict, trial.trouble.unwrap_or(trial.said))
+    Rule::AwaitProbe(kind, trial.verdict, trial.trouble.unwrap_or(trial.said))
 }
 
 /// The codes under which a record is not touched at all.
@@ -177,7 +177,7 @@ pub(super) fn is_untouchable(record: &NodeRecord) -> bool {
 
 pub(super) fn is_held(record: &NodeRecord) -> Option<Answer> {
     let hold = record.hold.as_ref()?;
-    Some(wait(Rung::Held(hold.code, hold.text.clone()), None))
+    Some(wait(Rule::Held(hold.code, hold.text.clone()), None))
 }
 
 /// What is not to be trusted, and what contradicts itself.
@@ -191,7 +191,7 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Answer> {
     (lost || dead || (sent && unknown)).then(|| {
         let name = record.stage.name().as_str();
         let text = Redacted::new(&format!("the record in stage {name} contradicts itself"));
-        act(Rung::Held(HoldCode::Unrecognised, text))
+        act(Rule::Held(HoldCode::Unrecognised, text))
     })
 }
 
@@ -199,17 +199,17 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Answer> {
 pub(super) fn open(record: &NodeRecord, now: Timestamp) -> Option<Answer> {
     if let Some(sent) = &record.pending {
         let over = now >= sent.deadline;
-        let waits = wait(Rung::EffectPending(sent.command), Some(sent.deadline));
-        return Some(if over { act(Rung::Expire) } else { waits });
+        let waits = wait(Rule::EffectPending(sent.command), Some(sent.deadline));
+        return Some(if over { act(Rule::Expire) } else { waits });
     }
     let open = record.ambiguity.as_ref()?;
-    Some(wait(Rung::Ambiguous(open.command), Some(open.look_at)))
+    Some(wait(Rule::Ambiguous(open.command), Some(open.look_at)))
 }
 
 pub(super) fn backs_off(record: &NodeRecord, now: Timestamp) -> Option<Answer> {
     let until = record.backoff.not_before.filter(|until| now < *until)?;
     let (failures, attempts) = (record.backoff.failures, record.policy.restart.attempts);
-    Some(wait(Rung::Backoff { failures, attempts }, Some(until)))
+    Some(wait(Rule::Backoff { failures, attempts }, Some(until)))
 }
 
 /// A hook that goes for good is not waited for, and a start hook is none of what is cleaned up.
@@ -247,7 +247,7 @@ pub(super) fn stop(record: &NodeRecord) -> Option<Answer> {
 fn cleanup(record: &NodeRecord) -> Answer {
     let lease = || has_lease(record).then(|| step(CommandKind::DestroyLease));
     let stops = stop(record).or_else(|| hook(record, HookPoint::PostStop));
-    stops.or_else(lease).unwrap_or_else(|| act(Rung::MarkDestroyed))
+    stops.or_else(lease).unwrap_or_else(|| act(Rule::MarkDestroyed))
 }
 
 pub(super) fn post_stop(record: &NodeRecord) -> Option<Answer> {
@@ -274,15 +274,15 @@ pub(super) fn by_stage(record: &NodeRecord, now: Timestamp) -> Answer {
         NodeStage::HandedOff { .. } | NodeStage::Dormant { .. } if is_unready(record) => {
             wait(probe_rung(record, ProbeKind::Readiness), None)
         }
-        NodeStage::HandedOff { stable_at, .. } if *stable_at <= now => act(Rung::Rest),
+        NodeStage::HandedOff { stable_at, .. } if *stable_at <= now => act(Rule::Rest),
         NodeStage::HandedOff { stable_at, .. } => {
-            let rung = if is_working(record) { Rung::Working } else { Rung::Stabilising };
+            let rung = if is_working(record) { Rule::Working } else { Rule::Stabilising };
             wait(rung, Some(*stable_at))
         }
         NodeStage::LeaseRequested
         | NodeStage::Dormant { .. }
         | NodeStage::Failed { .. }
-        | NodeStage::Destroyed { .. } => wait(Rung::Steady, None),
+        | NodeStage::Destroyed { .. } => wait(Rule::Steady, None),
     }
 }
 
@@ -290,8 +290,8 @@ fn endpoint(record: &NodeRecord, probe_at: Option<Timestamp>, now: Timestamp) ->
     let over = record.since.after(record.policy.timeouts.endpoint);
     let looked = record.retry.is_some() || probe_at.is_some_and(|at| at >= over);
     match probe_at {
-        _ if looked && now >= over => act(Rung::TimeOut),
-        Some(at) if at > now => wait(Rung::AwaitEndpoint, Some(at.min(over))),
+        _ if looked && now >= over => act(Rule::TimeOut),
+        Some(at) if at > now => wait(Rule::AwaitEndpoint, Some(at.min(over))),
         _ => step(CommandKind::LookupEndpoint),
     }
 }
@@ -307,20 +307,20 @@ fn joins(record: &NodeRecord, settle_at: Timestamp, now: Timestamp) -> Answer {
     let agent = record.agent.as_ref().is_some_and(|agent| agent.session == session.id);
     let silent = !(agent && session.stage == SessionStage::Converged);
     let waits = if record.spec.join == JoinMode::Agent && silent {
-        wait(Rung::AwaitAgent, Some(until))
+        wait(Rule::AwaitAgent, Some(until))
     } else if lacks(record, ProbeKind::Startup) {
         wait(probe_rung(record, ProbeKind::Startup), Some(until))
     } else if record.spec.join != JoinMode::Probe && now < settle_at {
-        wait(Rung::Settling, Some(settle_at))
+        wait(Rule::Settling, Some(settle_at))
     } else {
-        return act(Rung::Settle);
+        return act(Rule::Settle);
     };
-    if now >= until { act(Rung::TimeOut) } else { waits }
+    if now >= until { act(Rule::TimeOut) } else { waits }
 }
 
 /// A failing startup or liveness probe ends the attempt.
 pub(super) fn gives_up(record: &NodeRecord) -> Option<Answer> {
-    failing(record).filter(|_| !is_deleting(record)).map(|kind| act(Rung::GiveUp(kind)))
+    failing(record).filter(|_| !is_deleting(record)).map(|kind| act(Rule::GiveUp(kind)))
 }
 
 pub(super) fn failing(record: &NodeRecord) -> Option<ProbeKind> {

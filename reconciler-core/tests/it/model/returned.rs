@@ -3,7 +3,7 @@
 use reconciler_core::{
     id::{AttemptId, AttemptOrdinal},
     observed::NodeRecord,
-    reconcile::Rung,
+    reconcile::Rule,
 };
 
 use super::{
@@ -35,6 +35,6 @@ impl Sight<'_> {
         let mut known = owned
             .filter(|owned| fences.contains(&owned.fence) && !owned.site.unproven)
             .filter_map(|owned| earlier.iter().find(|attempt| attempt.uuid == owned.attempt));
-        known.next().map(|attempt| act(Rung::CameBack(attempt.ordinal)))
+        known.next().map(|attempt| act(Rule::CameBack(attempt.ordinal)))
     }
 }

@@ -5,7 +5,7 @@ use reconciler_core::{
     hold::HoldCode,
     limits,
     observed::{DeleteReason, NodeRecord, StageName},
-    reconcile::Rung,
+    reconcile::Rule,
 };
 
 use super::{
@@ -30,7 +30,7 @@ impl Sight<'_> {
         let index = record.slot.index;
         let wanted = self.spec.filter(|spec| index < spec.count);
         if wanted.is_some_and(|spec| is_as_wanted(record, spec)) && !is_told(record) {
-            return wait(Rung::Steady, None);
+            return wait(Rule::Steady, None);
         }
         let answer = forbidden(record)
             .or_else(|| self.gone(record, wanted))
@@ -53,7 +53,7 @@ impl Sight<'_> {
         let believed = revived(record) || record.health.as_ref().is_some_and(|it| it.believed);
         let sign = failing(record) == Some(ProbeKind::Liveness) && !believed;
         let held = self.stalled().filter(|_| sign && count(self.records(), revived) >= most);
-        gives_up(record).map(|ends| held.map_or(ends, |code| wait(Rung::GroupHeld(code), None)))
+        gives_up(record).map(|ends| held.map_or(ends, |code| wait(Rule::GroupHeld(code), None)))
     }
 
     /// Nothing is left of the attempt (R33, R43).
@@ -63,8 +63,8 @@ impl Sight<'_> {
         }
         let Some(wanted) = wanted else {
             let beside = second(record).map(|other| other.attempt.ordinal);
-            let waits = |ordinal| wait(Rung::AwaitSecondGone(ordinal), None);
-            return Some(beside.map_or_else(|| act(Rung::Reap), waits));
+            let waits = |ordinal| wait(Rule::AwaitSecondGone(ordinal), None);
+            return Some(beside.map_or_else(|| act(Rule::Reap), waits));
         };
         let same = record.revision == wanted.revision;
         let anew = record.round < round(wanted, record.slot.index);
@@ -76,13 +76,13 @@ impl Sight<'_> {
             .or_else(|| stalls().map(|rung| wait(rung, None)))
             .or_else(|| if stays { is_held(record) } else { None })
             .or_else(|| if stays { backs_off(record, self.now) } else { None });
-        Some(waits.unwrap_or_else(|| act(Rung::Restart)))
+        Some(waits.unwrap_or_else(|| act(Rule::Restart)))
     }
 
     fn awaits_others(&self, record: &NodeRecord) -> Option<Answer> {
         let candidate = second(record).filter(|other| is_live(other) && self.stalled().is_none());
         if let Some(candidate) = candidate {
-            return Some(wait(Rung::AwaitCandidate(candidate.attempt.ordinal), None));
+            return Some(wait(Rule::AwaitCandidate(candidate.attempt.ordinal), None));
         }
         self.update.as_ref().and_then(Update::awaits_others)
     }
@@ -91,11 +91,11 @@ impl Sight<'_> {
     pub(super) fn held_group(&self, record: &NodeRecord, wanted: bool) -> Option<Answer> {
         let hold = self.holds()?;
         let leaves = self.wanted() == 0 && !wanted;
-        let sign = hold.why.rung == Rung::GroupHeld(HoldCode::MassUnhealthy)
+        let sign = hold.why.rung == Rule::GroupHeld(HoldCode::MassUnhealthy)
             && failing(record) == Some(ProbeKind::Liveness);
         let own = &record.policy.probes.liveness;
         let withdrawn = self.spec.is_some_and(|spec| spec.policy.probes.liveness != *own);
-        let answer = if sign && withdrawn { act(Rung::Retune) } else { hold };
+        let answer = if sign && withdrawn { act(Rule::Retune) } else { hold };
         (!leaves).then(|| open(record, self.now).unwrap_or(answer))
     }
 
@@ -104,7 +104,7 @@ impl Sight<'_> {
         if is_deleting(record) {
             return None;
         }
-        let go = |reason| Some(act(Rung::BeginDelete(reason)));
+        let go = |reason| Some(act(Rule::BeginDelete(reason)));
         let unless_open = |waits| Some(open(record, self.now).unwrap_or(waits));
         let Some(wanted) = wanted else {
             return match self.dependents().filter(|_| may_run(record) || self.spec.is_none()) {
@@ -119,7 +119,7 @@ impl Sight<'_> {
             let off = is_off(wanted, record.slot.index);
             match self.update.as_ref().map_or(Turn::Goes, |update| update.turn(record, off)) {
                 Turn::Goes => return go(DeleteReason::Replaced),
-                Turn::Beside => return Some(act(Rung::Candidate)),
+                Turn::Beside => return Some(act(Rule::Candidate)),
                 Turn::Waits => {}
             }
         }
@@ -138,7 +138,7 @@ impl Sight<'_> {
                     policy.probes = record.policy.probes.clone();
                     policy.hooks = record.policy.hooks.clone();
                 }
-                (*record.policy != policy).then(|| act(Rung::Retune))
+                (*record.policy != policy).then(|| act(Rule::Retune))
             }
         }
     }
@@ -146,13 +146,13 @@ impl Sight<'_> {
     /// A retry, a pause, a hold and a backoff hold a step back; a deletion hardly anything (D8).
     pub(super) fn held_back(&self, record: &NodeRecord) -> Option<Answer> {
         if let Some(retry) = record.retry.as_ref().filter(|retry| self.now < retry.at) {
-            let rung = Rung::Retry { tries: retry.tries, message: retry.message.clone() };
+            let rung = Rule::Retry { tries: retry.tries, message: retry.message.clone() };
             return Some(wait(rung, Some(retry.at)));
         }
         let provider = self.state.providers().get(&record.spec.provider);
         let until = provider.and_then(|provider| provider.paused_until);
         if let Some(until) = until.filter(|until| self.now < *until) {
-            return Some(wait(Rung::ProviderPaused, Some(until)));
+            return Some(wait(Rule::ProviderPaused, Some(until)));
         }
         if is_deleting(record) {
             return is_held(record).filter(|_| holds_cleanup(record));
@@ -166,15 +166,15 @@ impl Sight<'_> {
         let spec = wanted.filter(|_| !is_deleting(record))?;
         let behind = record.round < round(spec, record.slot.index);
         if behind && !has_workload(record) {
-            return Some(act(Rung::Retune));
+            return Some(act(Rule::Retune));
         }
         if is_off(spec, record.slot.index) {
             if let Some(first) = self.dependents().filter(|_| may_run(record)) {
                 return Some(first);
             }
             let ends = stop(record).or_else(|| post_stop(record));
-            let rests = if has_ended_well(record) { Rung::Steady } else { Rung::Off };
-            return Some(ends.filter(|_| rests == Rung::Off).unwrap_or_else(|| wait(rests, None)));
+            let rests = if has_ended_well(record) { Rule::Steady } else { Rule::Off };
+            return Some(ends.filter(|_| rests == Rule::Off).unwrap_or_else(|| wait(rests, None)));
         }
         let kept = self.frozen().or_else(|| self.occupied(record)).or_else(|| self.unfollowed());
         if !behind || (record.revision != spec.revision && kept.is_none()) {
@@ -186,7 +186,7 @@ impl Sight<'_> {
         if serves(record) {
             if self.turns == 0 {
                 let (ready, want) = (count(self.records(), serves), self.to_serve(spec));
-                return Some(wait(Rung::Turn { ready, want }, None));
+                return Some(wait(Rule::Turn { ready, want }, None));
             }
             self.turns -= 1;
         }
@@ -200,13 +200,13 @@ impl Sight<'_> {
         record: &NodeRecord,
         wanted: Option<&RunNodeGroupSpec>,
     ) -> Answer {
-        let idle = matches!(answer.why.rung, Rung::Steady | Rung::Stabilising | Rung::Working);
+        let idle = matches!(answer.why.rung, Rule::Steady | Rule::Stabilising | Rule::Working);
         let other = wanted.is_some_and(|wanted| wanted.revision != record.revision);
         let Some(update) = self.update.as_ref().filter(|_| idle && other) else { return answer };
         let candidate = second(record).filter(|other| is_live(other));
         let rung = candidate.map_or_else(
             || update.waits(record.slot.index),
-            |other| Rung::AwaitCandidate(other.attempt.ordinal),
+            |other| Rule::AwaitCandidate(other.attempt.ordinal),
         );
         wait(rung, answer.why.until)
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use reconciler_core::{
     desired::{Amount, GroupKind, RunNodeGroupSpec, UpdateMode},
     limits,
-    observed::{DeleteReason, NodeRecord, Second, StageName},
-    reconcile::Rung,
+    observed::{DeleteReason, NodeRecord, StageName, SurgeAttempt},
+    reconcile::Rule,
 };
 
 use super::{
@@ -27,10 +27,10 @@ pub(super) enum Turn {
 
 /// What the update of a group lets happen now.
 pub(super) struct Update {
-    frozen: Option<Rung>,
-    unfollowed: Option<Rung>,
+    frozen: Option<Rule>,
+    unfollowed: Option<Rule>,
     /// Whose name is taken, by index.
-    occupied: BTreeMap<u32, Rung>,
+    occupied: BTreeMap<u32, Rule>,
     keeps: bool,
     recreates: bool,
     /// How many nodes of another revision are not gone.
@@ -39,7 +39,7 @@ pub(super) struct Update {
     replace: Vec<u32>,
     beside: Vec<u32>,
     /// Why those that are not among them wait.
-    budget: Rung,
+    budget: Rule,
 }
 
 fn of(amount: Amount, count: u32, up: u32) -> u32 {
@@ -108,7 +108,7 @@ impl Update {
             left: count(sight.records(), |r| other(r) && !is_destroyed(r)),
             replace: replace.into_iter().take(may_take).collect(),
             beside: next,
-            budget: Rung::AwaitTurn {
+            budget: Rule::AwaitTurn {
                 unavailable: missing,
                 unavailable_max,
                 surge: beside,
@@ -141,7 +141,7 @@ impl Update {
         }
     }
 
-    pub(super) fn waits(&self, index: u32) -> Rung {
+    pub(super) fn waits(&self, index: u32) -> Rule {
         let occupied = || self.occupied.get(&index).cloned();
         let known = self.frozen.clone().or_else(occupied).or_else(|| self.unfollowed.clone());
         known.unwrap_or_else(|| self.budget.clone())
@@ -149,13 +149,13 @@ impl Update {
 
     pub(super) fn awaits_others(&self) -> Option<Answer> {
         let waits = self.recreates && self.left > 0 && !self.keeps;
-        waits.then(|| wait(Rung::AwaitOthersGone { left: self.left }, None))
+        waits.then(|| wait(Rule::AwaitOthersGone { left: self.left }, None))
     }
 }
 
 impl Sight<'_> {
     /// What the attempt beside the present one does.
-    pub(super) fn beside_it(&mut self, present: &NodeRecord, beside: &Second) -> Answer {
+    pub(super) fn beside_it(&mut self, present: &NodeRecord, beside: &SurgeAttempt) -> Answer {
         let record = &beside.record;
         let index = present.slot.index;
         let wanted = self.spec.filter(|s| index < s.count && s.revision != present.revision);
@@ -182,16 +182,16 @@ impl Sight<'_> {
             return None;
         }
         let Some(wanted) = wanted.filter(|_| serves(present)) else {
-            return Some(act(Rung::Reap));
+            return Some(act(Rule::Reap));
         };
-        let other = (record.revision != wanted.revision).then(|| act(Rung::Reap));
+        let other = (record.revision != wanted.revision).then(|| act(Rule::Reap));
         let waits = self
             .holds()
             .or(other)
             .or_else(|| self.frozen().map(|rung| wait(rung, None)))
             .or_else(|| is_held(record))
             .or_else(|| backs_off(record, self.now));
-        Some(waits.unwrap_or_else(|| act(Rung::Restart)))
+        Some(waits.unwrap_or_else(|| act(Rule::Restart)))
     }
 
     /// Where nothing is left of the present attempt, its candidate need not prove anything.
@@ -203,11 +203,11 @@ impl Sight<'_> {
     ) -> Option<Answer> {
         let fits = wanted.is_some_and(|wanted| wanted.revision == record.revision);
         let free = self.stalled().is_none() && is_destroyed(present);
-        (fits && free && is_live(record)).then(|| act(Rung::Promote))
+        (fits && free && is_live(record)).then(|| act(Rule::Promote))
     }
 
     /// The gates of a promotion in their order (R172, R173).
-    fn promotes(&self, beside: &Second) -> Option<Answer> {
+    fn promotes(&self, beside: &SurgeAttempt) -> Option<Answer> {
         let record = &beside.record;
         if is_deleting(record) {
             return None;
@@ -217,7 +217,7 @@ impl Sight<'_> {
             return Some(wait(rung, None));
         }
         if record.policy.kind == GroupKind::Job && has_ended_well(record) {
-            return Some(act(Rung::Promote));
+            return Some(act(Rule::Promote));
         }
         if let Some(unproven) = unproven(record) {
             return Some(unproven);
@@ -227,13 +227,13 @@ impl Sight<'_> {
             return Some(closed);
         }
         if self.now < proven {
-            return Some(wait(Rung::Observing, Some(proven)));
+            return Some(wait(Rule::Observing, Some(proven)));
         }
         let fresh = beside.seen.filter(|at| proven <= *at);
         if fresh.is_some_and(|at| self.now.since(at) <= limits::FRESH_LOOK) {
-            return Some(act(Rung::Promote));
+            return Some(act(Rule::Promote));
         }
-        Some(wait(Rung::Verifying, beside.look_at.filter(|at| self.now < *at)))
+        Some(wait(Rule::Verifying, beside.look_at.filter(|at| self.now < *at)))
     }
 }
 
@@ -241,7 +241,7 @@ fn beside_to_go(record: &NodeRecord, wanted: Option<&RunNodeGroupSpec>) -> Optio
     if is_deleting(record) {
         return None;
     }
-    let go = |reason| Some(act(Rung::BeginDelete(reason)));
+    let go = |reason| Some(act(Rule::BeginDelete(reason)));
     let Some(wanted) = wanted else { return go(DeleteReason::Undesired) };
     if is_in(record, &[StageName::Failed]) {
         return go(DeleteReason::Failed);
@@ -249,5 +249,5 @@ fn beside_to_go(record: &NodeRecord, wanted: Option<&RunNodeGroupSpec>) -> Optio
     if record.revision != wanted.revision {
         return go(DeleteReason::Replaced);
     }
-    (record.policy != wanted.policy).then(|| act(Rung::Retune))
+    (record.policy != wanted.policy).then(|| act(Rule::Retune))
 }

@@ -2,7 +2,7 @@
 
 use reconciler_core::{
     desired::{ClusterShape, Policy, ProbeKind},
-    effect::{CommandKind, FailureClass, Look},
+    effect::{CommandKind, FailureClass, Inspection},
     fold::{Fact, Transition},
     hold::{Hold, HoldCode},
     observed::{ClusterState, NodeRecord, NodeStage, ProbeAnswer, StageName},
@@ -85,7 +85,7 @@ fn an_ambiguous_outage_is_retried_once_it_is_known_that_no_lease_was_made() {
         let _sent = dispatch(&mut state, "web-0", CommandKind::CreateLease, 1, T0);
         let _failed = reported(&mut state, "web-0", 1, Err(ambiguous(class)), T0);
         for nth in 1..=3 {
-            let _absent = looked(&mut state, "web-0", Look::Absent, at(nth * 100_000));
+            let _absent = looked(&mut state, "web-0", Inspection::Absent, at(nth * 100_000));
         }
         assert!(of(&state, "web-0").hold.is_some(), "{:?}", of(&state, "web-0"));
         let next = command(&reconcile(&state, &shape, at(400_000)));

@@ -5,7 +5,7 @@ use super::{
     Intent::{Edit, Look as See},
     Look, Verb,
 };
-use crate::console::layout::Pane;
+use crate::console::style::layout::Pane;
 
 /// One command.
 #[derive(Clone, Copy, Debug)]
@@ -123,8 +123,10 @@ pub(crate) fn named(word: &str) -> Option<&'static Command> {
 #[cfg(test)]
 mod tests {
     use super::{COMMANDS, named};
-    use crate::console::keymap::{Context, Intent, Keymap, Look};
-    use crate::console::layout::Pane;
+    use crate::console::{
+        keymap::{Context, Intent, Keymap, Look},
+        style::layout::Pane,
+    };
 
     /// Whatever a key does over the panes has a name, so that nothing must be known by heart.
     #[test]

@@ -1,10 +1,12 @@
 //! What keys can mean, and in which contexts.
 
 use crate::console::{
-    layout::Pane,
-    model::Model,
-    popup::{PlanStage, Popup},
-    release::ReleaseStage,
+    model::{
+        Model,
+        popup::{PlanStage, Popup},
+        release::ReleaseStage,
+    },
+    style::layout::Pane,
 };
 
 /// What a key means.

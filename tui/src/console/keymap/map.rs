@@ -311,7 +311,7 @@ fn check(remap: &Remap) -> Vec<RemapError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::console::{keymap::Look, layout::Pane};
+    use crate::console::{keymap::Look, style::layout::Pane};
 
     fn remap(scope: &str, action: &str, keys: &[Key]) -> Remap {
         Remap { scope: scope.to_owned(), action: action.to_owned(), keys: keys.to_vec() }

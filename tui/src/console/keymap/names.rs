@@ -2,7 +2,7 @@
 //! the same name there.
 
 use super::intent::{App, Intent, Look, Move, Say, Typing, Verb};
-use crate::console::layout::Pane;
+use crate::console::style::layout::Pane;
 
 /// The action's name within its scope.
 pub(crate) const fn of(intent: Intent) -> &'static str {

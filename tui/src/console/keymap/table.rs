@@ -1,7 +1,7 @@
 //! The table of keys.
 
 use super::intent::{App, Intent, Look, Move, Say, Scope, Typing, Verb};
-use crate::console::{layout::Pane, message::Key};
+use crate::console::{message::Key, style::layout::Pane};
 
 /// One line of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

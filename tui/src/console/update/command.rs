@@ -3,21 +3,16 @@
 use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
 
 use super::{
-    browse, copy,
-    count::bounded,
-    gate::may_edit,
-    plan, release,
-    sight::{detail, filter_by, focus, resort},
-    travel,
+    change::{count::bounded, guards::may_edit, plan, release},
+    focus::{detail, filter_by, focus, resort},
+    history,
+    input::{browse, copy},
 };
 use crate::console::{
-    filter::Filter,
     keymap::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named},
-    layout::Pane,
     message::Cmd,
-    model::{Model, RowId},
-    order::SortKey,
-    wish::{self, UPDATE_WAYS},
+    model::{Model, RowId, action, action::UPDATE_WAYS, filter::Filter, sort::SortKey},
+    style::layout::Pane,
 };
 
 /// Names that the footer has room for.
@@ -67,7 +62,7 @@ fn with(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
             None => model.flash("sort slot|stage|age|trouble"),
         },
         "pass" => match rest.parse() {
-            Ok(pass) => travel::enter(model, PassNumber::new(pass)),
+            Ok(pass) => history::enter(model, PassNumber::new(pass)),
             Err(_) => model.flash("pass N"),
         },
         "go" => go(model, rest),
@@ -80,7 +75,7 @@ fn with(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
 
 /// Asks for the plan of what a verb does to what is named.
 fn ask(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
-    let Some(edit) = wish::edit(verb, rest) else {
+    let Some(edit) = action::edit(verb, rest) else {
         let takes = named(verb).map_or("", |command| command.takes);
         model.flash(format!("{verb} {takes}"));
         return Vec::new();
@@ -148,7 +143,7 @@ pub(super) fn go(model: &mut Model, name: &str) {
         model.overview = false;
         model.folded.remove(row.group());
         if matches!(row, RowId::Group(_)) {
-            model.order = crate::console::order::Order::default();
+            model.order = crate::console::model::sort::Order::default();
         }
         model.relist();
     }

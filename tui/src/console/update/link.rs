@@ -2,13 +2,19 @@
 
 use std::sync::Arc;
 
-use super::{recover, release, told};
-use crate::console::{
-    link::Lost,
-    model::{Link, Model},
-    popup::{PlanStage, Popup},
-};
 use driver::view::{Refusal, RefusalKind, RunView};
+
+use super::{
+    change::{recover, release},
+    explain,
+};
+use crate::console::{
+    model::{
+        Link, Model,
+        popup::{PlanStage, Popup},
+    },
+    runtime::connection::Lost,
+};
 
 /// A newer snapshot; while paused it is kept but not shown.
 pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
@@ -25,7 +31,7 @@ pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
         interrupt(model, "another driver took over");
         release::interrupt(model, "another driver took over");
         recover::interrupt(model);
-        told::interrupt(model);
+        explain::interrupt(model);
     }
     let before = model.live.as_ref().filter(|old| !other_run && old.pass < view.pass);
     let apart = before.map_or(0, |old| view.pass.get().saturating_sub(old.pass.get()));
@@ -57,7 +63,7 @@ pub(super) fn lost(model: &mut Model, lost: Lost) {
         interrupt(model, &lost.why);
         release::interrupt(model, &lost.why);
         recover::interrupt(model);
-        told::interrupt(model);
+        explain::interrupt(model);
     }
     model.link = Link::Lost(lost);
 }

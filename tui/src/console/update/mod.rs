@@ -1,26 +1,15 @@
 //! The fold of the console: a message changes the model and yields commands. Pure, and total.
 
-mod browse;
-mod click;
+pub(crate) mod change;
 mod command;
-mod copy;
-mod count;
-mod entry;
-mod fold;
-mod gate;
-mod key;
+mod dispatch;
+mod explain;
+mod focus;
+mod history;
+pub(crate) mod input;
 mod link;
-mod plan;
 mod popup;
-mod recover;
-mod release;
-mod save;
-mod scroll;
-mod sight;
-mod told;
-mod travel;
-mod write_back;
 
+pub(crate) use change::count::bounded;
 pub(crate) use command::candidates;
-pub(crate) use count::bounded;
-pub use fold::update;
+pub use dispatch::update;

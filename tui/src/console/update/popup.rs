@@ -1,11 +1,13 @@
 //! Keys in views to read, and leaving.
 
-use super::{copy, scroll::scroll, travel};
+use super::{
+    history,
+    input::{copy, scroll::scroll},
+};
 use crate::console::{
     keymap::{Intent, Look, Say},
     message::{Cmd, Farewell},
-    model::Model,
-    popup::Popup,
+    model::{Model, popup::Popup},
 };
 
 /// Acts on what a key means.
@@ -15,10 +17,10 @@ pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         (_, Intent::Say(Say::Back)) => model.popup = None,
         (_, Intent::Look(Look::Copy)) => return copy::of_popup(model),
         (Some(Popup::Pass { .. }), Intent::Look(Look::Backward)) => {
-            travel::step(model, travel::Way::Backward);
+            history::step(model, history::Way::Backward);
         }
         (Some(Popup::Pass { .. }), Intent::Look(Look::Forward)) => {
-            travel::step(model, travel::Way::Forward);
+            history::step(model, history::Way::Forward);
         }
         (Some(Popup::Detail { .. }), Intent::Look(Look::Raw)) => turn(model),
         (_, _) => scroll(model, intent),

@@ -1,10 +1,10 @@
 //! What a box over the panes shows: a title, lines that scroll, and a foot that stays.
 
 use super::paint::Line;
-use crate::console::{keymap::Context, model::Model, palette::Role};
+use crate::console::{keymap::Context, model::Model, style::palette::Role};
 
 /// What a box shows.
-pub(super) struct Content {
+pub(crate) struct Content {
     /// Its title.
     pub(super) title: String,
     /// What scrolls.

@@ -7,8 +7,7 @@ use super::{
 use crate::console::{
     keymap::{Context, Scope},
     model::Model,
-    palette::Role,
-    text,
+    style::{palette::Role, text},
 };
 
 /// The box of the help.

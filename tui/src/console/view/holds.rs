@@ -5,12 +5,9 @@ use ratatui::{buffer::Buffer, layout::Rect};
 
 use super::paint::{Ink, Line, Pen, lines};
 use crate::console::{
-    clock,
     keymap::Context,
-    layout::{self, Pane},
     model::Model,
-    palette::Role,
-    text,
+    style::{clock, layout, layout::Pane, palette::Role, text},
 };
 
 /// Draws the pane.

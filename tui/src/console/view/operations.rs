@@ -7,7 +7,10 @@ use super::{
     outcome,
     paint::{Ink, Line},
 };
-use crate::console::{model::Model, palette::Role, popup::Operations, text};
+use crate::console::{
+    model::{Model, popup::Operations},
+    style::{palette::Role, text},
+};
 
 /// The box of open operations.
 pub(super) fn content(model: &Model, operations: &Operations, width: usize) -> Content {

@@ -6,7 +6,10 @@ use super::{
     content::{Content, keys},
     paint::{Ink, Line},
 };
-use crate::console::{clock, model::Model, moment::Moment, palette::Role, text};
+use crate::console::{
+    model::Model,
+    style::{clock, palette::Role, text, time::Moment},
+};
 
 /// Something is under way.
 pub(super) fn busy(model: &Model, what: &str, since: Moment) -> Content {

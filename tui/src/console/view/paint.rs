@@ -8,15 +8,17 @@ use ratatui::{
 };
 
 use crate::console::{
-    glyphs::Glyphs,
     model::Model,
-    palette::{Palette, Role},
-    text,
+    style::{
+        glyphs::Glyphs,
+        palette::{Palette, Role},
+        text,
+    },
 };
 
 /// Palette and glyphs of a console.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ink {
+pub(crate) struct Ink {
     /// The colours.
     pub(super) palette: Palette,
     /// The signs.
@@ -40,7 +42,7 @@ impl Ink {
 
 /// A line of text in pieces.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Line(pub(super) Vec<(Role, String)>);
+pub(crate) struct Line(pub(super) Vec<(Role, String)>);
 
 impl Line {
     /// A line of one piece.
@@ -56,7 +58,7 @@ impl Line {
 }
 
 /// Writes along one row, from left to right, and never beyond its end.
-pub(super) struct Pen<'a> {
+pub(crate) struct Pen<'a> {
     buf: &'a mut Buffer,
     ink: Ink,
     row: Rect,

@@ -8,10 +8,8 @@ use super::{
     paint::{Ink, Line},
 };
 use crate::console::{
-    model::Model,
-    palette::Role,
-    past::{self, Moved},
-    stage, text,
+    model::{Model, history, history::Moved},
+    style::{palette::Role, stage, text},
 };
 
 /// Moves that are listed; the counts above them tell of all.
@@ -22,13 +20,13 @@ pub(super) fn content(model: &Model, pass: PassNumber, width: usize) -> Content 
     let foot = keys(model, &[("[ ]", "pass before, after"), ("c", "copy"), ("Esc", "close")]);
     let title = format!("Pass {pass}");
     let live = model.live.as_deref();
-    let found = live.and_then(|live| Some((live, past::age_of(live, pass)?)));
+    let found = live.and_then(|live| Some((live, history::age_of(live, pass)?)));
     let Some((view, age)) = found else {
         let body = vec![Line::of(Role::Faint, "this pass is not kept any longer")];
         return Content { title, body, foot };
     };
     let mut body = head(model, view, age);
-    let moves = past::moves(view, age);
+    let moves = history::moves(view, age);
     body.push(Line::default());
     body.push(Line::of(Role::Strong, format!("{} nodes moved", moves.len())));
     body.extend(moves.iter().take(MOVES_MAX).map(moved));
@@ -46,7 +44,7 @@ pub(super) fn content(model: &Model, pass: PassNumber, width: usize) -> Content 
 }
 
 fn head(model: &Model, view: &RunView, age: usize) -> Vec<Line> {
-    let Some(pass) = past::pass_at(view, age) else { return Vec::new() };
+    let Some(pass) = history::pass_at(view, age) else { return Vec::new() };
     let zone = model.zone();
     let when = format!("{} {}, woken by {}", zone.of_day(pass.at), zone.name(), pass.trigger);
     let micros = pass.micros;

@@ -7,12 +7,12 @@ use super::{
     paint::{Ink, Line},
 };
 use crate::console::{
-    confirm::{Button, Ladder, Prompt},
     keymap::Context,
-    layout::Tier,
-    model::Model,
-    palette::Role,
-    text, wish,
+    model::{
+        Model, action,
+        confirm::{Button, Ladder, Prompt},
+    },
+    style::{layout::Tier, palette::Role, text},
 };
 
 /// More changes than these are counted but not listed: nobody reads them one by one.
@@ -45,7 +45,7 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
 }
 
 fn title(prompt: &Prompt) -> String {
-    if let Some(asked) = wish::told(prompt.edit()) {
+    if let Some(asked) = action::told(prompt.edit()) {
         return format!("Apply plan?  {asked}");
     }
     let plan = &prompt.plan;

@@ -4,16 +4,17 @@ use ratatui::{buffer::Buffer, layout::Rect};
 
 use super::{
     content::{Content, keys},
-    detail, help, operations, outcome,
+    help, operations, outcome,
     paint::{Ink, Line, Pen, blank, frame, lines},
+    panes::detail,
     pass, plan, release,
 };
 use crate::console::{
-    layout::{self, split},
-    model::Model,
-    palette::Role,
-    popup::{PlanStage, Popup},
-    text as words,
+    model::{
+        Model,
+        popup::{PlanStage, Popup},
+    },
+    style::{layout, layout::split, palette::Role, text as words},
 };
 
 const WIDTH_MAX: u16 = 98;

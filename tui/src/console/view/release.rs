@@ -7,11 +7,11 @@ use super::{
 };
 use crate::console::{
     keymap::Context,
-    layout::Tier,
-    model::Model,
-    palette::Role,
-    release::{ReleasePrompt, ReleaseStage},
-    text,
+    model::{
+        Model,
+        release::{ReleasePrompt, ReleaseStage},
+    },
+    style::{layout::Tier, palette::Role, text},
 };
 
 /// The box of a release.

@@ -3,7 +3,7 @@
 use ratatui::{Frame, layout::Rect};
 
 use super::paint::{Ink, Line, Pen, blank};
-use crate::console::{palette::Role, tape::Player};
+use crate::console::{runtime::recording::Player, style::palette::Role};
 
 /// Draws how far it is played, and how to go on.
 pub(crate) fn bar(player: &Player, plays: bool, frame: &mut Frame<'_>) {

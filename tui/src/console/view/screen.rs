@@ -3,14 +3,17 @@
 use ratatui::{Frame, buffer::Buffer, layout::Rect};
 
 use super::{
-    events, fleet, footer, groups, header, holds,
+    holds,
     paint::{Ink, Line, blank, frame, lines},
-    passes, popup,
+    panes::{events, fleet, footer, groups, header, passes},
+    popup,
 };
 use crate::console::{
-    layout::{Layout, MINIMAL, Pane, Tier},
     model::Model,
-    palette::Role,
+    style::{
+        layout::{Layout, MINIMAL, Pane, Tier},
+        palette::Role,
+    },
 };
 
 /// Paints the model; total at every size.

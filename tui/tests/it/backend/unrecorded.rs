@@ -3,18 +3,20 @@
 use std::{collections::BTreeMap, fs, sync::Arc, time::Duration};
 
 use checkpoint::{
-    owner::{OwnerClaim, this_machine},
-    paths::StatePaths,
+    local::{
+        paths::StatePaths,
+        run_lock::{OwnerClaim, this_machine},
+    },
     store::{Journal, OpenError},
 };
 use driver::{
-    Begin, Ground, Options, StopReason, StoreWake,
-    config::{self, Catalogue},
+    Backends, Options, StartMode, StopReason, StoreWake,
+    config::{self, ProviderRegistry},
     start_on, system_clock,
 };
 use executor::{
+    plugin::{ProviderEnv, ProviderFactory},
     provider::exec::ExecFactory,
-    seam::{ProviderFactory, ProviderPlace},
     secret::Secrets,
 };
 
@@ -22,7 +24,7 @@ use super::account::{Account, DOWN, UP, file};
 use crate::world::World;
 
 /// A journal and providers that record no backend, as in release 0.1.
-fn unguarded(options: &Options, wake: StoreWake) -> Result<Ground, OpenError> {
+fn unguarded(options: &Options, wake: StoreWake) -> Result<Backends, OpenError> {
     let claim = OwnerClaim {
         run: options.uuid,
         name: options.run.clone(),
@@ -35,17 +37,17 @@ fn unguarded(options: &Options, wake: StoreWake) -> Result<Ground, OpenError> {
     let mut providers = BTreeMap::new();
     for (name, decl) in &options.providers {
         let (state_dir, base_dir) = (options.paths.provider(name), options.base_dir.clone());
-        let place = ProviderPlace { state_dir, base_dir, secrets: Secrets::default() };
+        let place = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
         providers.insert(name.clone(), ExecFactory.build(&decl.options, &place).unwrap());
     }
-    Ok(Ground { fence: journal.fence_reader(), store: Box::new(journal), recovered, providers })
+    Ok(Backends { fence: journal.fence_reader(), store: Box::new(journal), recovered, providers })
 }
 
 /// Two nodes in the account `first`, whose leases record no backend.
 fn old_fleet() -> (World, Account) {
     let world = World::new(&file("first", "web"));
     let first = Account::new(&world, "first");
-    let catalogue = Catalogue::new([Arc::new(ExecFactory) as Arc<dyn ProviderFactory>]);
+    let catalogue = ProviderRegistry::new([Arc::new(ExecFactory) as Arc<dyn ProviderFactory>]);
     let loaded = config::load(&world.file(), &catalogue).unwrap();
     let options = Options {
         paths: StatePaths::new(world.state()),
@@ -59,7 +61,7 @@ fn old_fleet() -> (World, Account) {
         pace: Duration::ZERO,
         agents: None,
         follow: None,
-        begin: Begin::Driving,
+        begin: StartMode::Driving,
         clock: system_clock(),
     };
     let runtime = tokio::runtime::Runtime::new().unwrap();

@@ -29,7 +29,7 @@ fn until_waiting(world: &World) {
 fn until_read(world: &World) {
     let digest = driver::config::read(&world.file()).unwrap().digest;
     until_true("the driver has read the file", || {
-        let mut reader = checkpoint::reader::Reader::open(world.state()).unwrap();
+        let mut reader = checkpoint::sqlite::reader::Reader::open(world.state()).unwrap();
         reader.recovered().unwrap().file_digest.as_ref() == Some(&digest)
     });
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs, sync::Arc};
 
-use driver::config::{Catalogue, Source, check};
+use driver::config::{ProviderRegistry, Source, check};
 use executor::provider::{exec::ExecFactory, process::ProcessFactory};
 use serde_json::Value;
 
@@ -36,8 +36,8 @@ fn assert_adopted(mut world: World) {
 #[cfg(feature = "docker")]
 #[test]
 fn a_version_1_file_keeps_its_revisions() {
-    let catalogue = Catalogue::new([
-        Arc::new(ProcessFactory) as Arc<dyn executor::seam::ProviderFactory>,
+    let catalogue = ProviderRegistry::new([
+        Arc::new(ProcessFactory) as Arc<dyn executor::plugin::ProviderFactory>,
         Arc::new(ExecFactory),
         Arc::new(executor::provider::docker::DockerFactory),
     ]);

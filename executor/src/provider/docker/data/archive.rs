@@ -9,7 +9,7 @@ use bollard::{
 use futures_util::TryStreamExt as _;
 
 use super::node::DATA_MOUNT;
-use crate::provider::docker::{ground::Ground, problem::EngineError};
+use crate::provider::docker::{context::DockerContext, error::EngineError};
 
 /// The size of a tar header.
 const BLOCK: usize = 512;
@@ -21,7 +21,7 @@ const DIRECTORY: u8 = b'5';
 
 /// True if the volume at `path` holds nothing, or only the empty directory of `{data}`.
 pub(super) async fn is_empty(
-    ground: &Ground,
+    ground: &DockerContext,
     container: &str,
     path: &str,
     limit: Instant,
@@ -51,7 +51,7 @@ fn has_only_directories(archive: &[u8], most: usize) -> bool {
 
 /// Creates the directory of `{data}` so that `user`, as the engine spells it, can write to it.
 pub(super) async fn create_data_dir(
-    ground: &Ground,
+    ground: &DockerContext,
     container: &str,
     user: Option<&str>,
     limit: Instant,

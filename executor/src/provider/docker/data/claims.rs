@@ -18,18 +18,23 @@ use super::{
     node::{DATA_MOUNT, NodeData, normalized, volume_name},
 };
 use crate::{
+    plugin::EffectContext,
     provider::{
-        docker::{
-            ground::Ground,
-            images,
-            labels::{self, Mark, Role},
-            problem::{EngineError, Problem},
+        common::{
+            ledger::{DataSet, Holder, Ledger, Ledgers},
+            mutex::locked,
+            template::uses_data,
         },
-        ledger::{DataSet, Holder, Ledger, Ledgers},
-        lock::locked,
-        template::uses_data,
+        docker::{
+            context::DockerContext,
+            error::{EngineError, Problem},
+            images,
+            lease::{
+                labels,
+                labels::{Mark, Role},
+            },
+        },
     },
-    seam::EffectContext,
 };
 
 /// The provider's state for slot volumes.
@@ -81,7 +86,7 @@ impl Claim {
     /// Creates the directory `{data}` in the new container, unless its volume has content already.
     pub(in crate::provider::docker) async fn initialize(
         &self,
-        ground: &Ground,
+        ground: &DockerContext,
         ctx: &EffectContext,
         container: &str,
     ) -> Result<(), Problem> {
@@ -96,7 +101,7 @@ impl Claim {
 
 /// Chooses the volumes for the container of `request`, and creates those that do not exist.
 pub(in crate::provider::docker) async fn claim(
-    ground: &Ground,
+    ground: &DockerContext,
     ctx: &EffectContext,
     request: &NodeRequest,
     image: &str,
@@ -125,7 +130,7 @@ pub(in crate::provider::docker) async fn claim(
 }
 
 async fn image_config(
-    ground: &Ground,
+    ground: &DockerContext,
     ctx: &EffectContext,
     image: &str,
 ) -> Result<ImageConfig, EngineError> {
@@ -141,7 +146,11 @@ async fn image_config(
 }
 
 /// The paths that get a slot volume. A mount in the provider's options takes precedence over the image's `VOLUME`.
-fn mount_paths(ground: &Ground, request: &NodeRequest, image: &ImageConfig) -> BTreeSet<String> {
+fn mount_paths(
+    ground: &DockerContext,
+    request: &NodeRequest,
+    image: &ImageConfig,
+) -> BTreeSet<String> {
     let mut paths: BTreeSet<String> = image.volumes.iter().map(|path| normalized(path)).collect();
     let volumes = ground.options.volumes.iter().map(|volume| &volume.path);
     for mounted in volumes.chain(ground.options.binds.iter().map(|bind| &bind.path)) {
@@ -152,7 +161,10 @@ fn mount_paths(ground: &Ground, request: &NodeRequest, image: &ImageConfig) -> B
 }
 
 /// The other nodes of the slot that may write to their volumes.
-pub(super) async fn holders(ground: &Ground, ctx: &EffectContext) -> Result<Vec<Holder>, Problem> {
+pub(super) async fn holders(
+    ground: &DockerContext,
+    ctx: &EffectContext,
+) -> Result<Vec<Holder>, Problem> {
     let slot = [(labels::RUN, ctx.run.to_string()), (labels::SLOT, ctx.slot.to_string())];
     let listed = ground.list(slot, ctx.deadline).await?;
     let nodes = listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us());
@@ -173,7 +185,7 @@ pub(super) async fn holders(ground: &Ground, ctx: &EffectContext) -> Result<Vec<
 
 /// Creates a volume unless it exists. It has no attempt label, so no cleanup of an attempt finds it.
 async fn create_volume(
-    ground: &Ground,
+    ground: &DockerContext,
     ctx: &EffectContext,
     set: DataSet,
     name: &str,

@@ -6,7 +6,7 @@ use bollard::models::{Mount, MountType, MountVolumeOptions};
 use reconciler_core::id::{LogicalNodeId, PlanHash, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::provider::ledger::DataSet;
+use crate::provider::common::ledger::DataSet;
 
 /// Where the volume for `{data}` is mounted. The engine cannot set the owner of a volume's root, so `{data}` is a
 /// directory in it.
@@ -16,7 +16,7 @@ const DATA_DIR: &str = "/levelhead/data";
 
 /// The slot volumes that a container mounts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::provider::docker) struct NodeData {
+pub(crate) struct NodeData {
     pub(super) set: DataSet,
     /// Volume names by mount path.
     pub(super) volumes: BTreeMap<String, String>,

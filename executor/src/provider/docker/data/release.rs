@@ -6,23 +6,25 @@ use bollard::{Docker, query_parameters::RemoveVolumeOptions};
 
 use super::{archive, claims::holders, node::normalized};
 use crate::{
+    plugin::EffectContext,
     provider::{
+        common::ledger::DataSet,
         docker::{
-            ground::{Ground, Listed},
-            labels::{Mark, Role},
-            problem::{EngineError, Problem},
-            state::Run,
+            context::{DockerContext, Listed},
+            error::{EngineError, Problem},
+            lease::{
+                container_state::Run,
+                labels::{Mark, Role},
+            },
         },
-        ledger::DataSet,
     },
-    seam::EffectContext,
 };
 
 /// Prepares the removal of `container`. Returns its empty volumes, for [`remove_empty`] afterwards.
 ///
 /// The anonymous volumes of a container made by release 0.1 are recorded as the slot's own.
 pub(in crate::provider::docker) async fn release(
-    ground: &Ground,
+    ground: &DockerContext,
     ctx: &EffectContext,
     container: &Listed,
 ) -> Result<Vec<String>, Problem> {
@@ -53,7 +55,7 @@ pub(in crate::provider::docker) async fn release(
 
 /// The mount paths of the volumes that are empty and can no longer be written.
 async fn empty_paths(
-    ground: &Ground,
+    ground: &DockerContext,
     container: &str,
     volumes: &BTreeMap<String, String>,
     limit: Instant,
@@ -77,7 +79,7 @@ async fn empty_paths(
 
 /// Removes empty volumes. One that stays does no harm.
 pub(in crate::provider::docker) async fn remove_empty(
-    ground: &Ground,
+    ground: &DockerContext,
     names: Vec<String>,
     limit: Instant,
 ) {
@@ -90,7 +92,7 @@ pub(in crate::provider::docker) async fn remove_empty(
 
 /// Succeeds if there is no such volume. The engine refuses while a container mounts it.
 pub(super) async fn remove_volume(
-    ground: &Ground,
+    ground: &DockerContext,
     name: &str,
     limit: Instant,
 ) -> Result<(), EngineError> {
@@ -105,7 +107,7 @@ pub(super) async fn remove_volume(
 
 /// The volumes that the engine made for the `VOLUME`s of a container's image, by mount path.
 pub(super) async fn anonymous_volumes(
-    ground: &Ground,
+    ground: &DockerContext,
     container: &str,
     mark: &Mark,
     limit: Instant,

@@ -10,21 +10,24 @@ use reconciler_core::id::{LogicalNodeId, Uuid};
 
 use super::release::{anonymous_volumes, remove_volume};
 use crate::{
+    plugin::{BoxFuture, DataStore, SlotData},
     provider::{
+        common::ledger::{DataSet, names_in},
         docker::{
-            ground::Ground,
-            labels::{self, Mark, Role},
-            problem::EngineError,
+            context::DockerContext,
+            error::EngineError,
+            lease::{
+                labels,
+                labels::{Mark, Role},
+            },
         },
-        ledger::{DataSet, names_in},
     },
-    seam::{DataStore, SlotData, Work},
 };
 
 /// The slot volumes of `run` on one engine.
 #[derive(Debug)]
 pub(in crate::provider::docker) struct Store {
-    pub(in crate::provider::docker) ground: Ground,
+    pub(in crate::provider::docker) ground: DockerContext,
     pub(in crate::provider::docker) run: Uuid,
 }
 
@@ -32,7 +35,7 @@ pub(in crate::provider::docker) struct Store {
 type Found = BTreeMap<(LogicalNodeId, String), Option<DataSet>>;
 
 impl DataStore for Store {
-    fn list(&self) -> Work<'_, io::Result<Vec<SlotData>>> {
+    fn list(&self) -> BoxFuture<'_, io::Result<Vec<SlotData>>> {
         Box::pin(async {
             let mut found = self.adopted().await?;
             found.extend(self.labelled().await.map_err(io::Error::other)?);
@@ -47,10 +50,10 @@ impl DataStore for Store {
         })
     }
 
-    fn delete<'a>(&'a self, data: &'a [SlotData]) -> Work<'a, io::Result<()>> {
+    fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             for one in data {
-                let removed = remove_volume(&self.ground, &one.id, Ground::soon()).await;
+                let removed = remove_volume(&self.ground, &one.id, DockerContext::soon()).await;
                 removed.map_err(|error| io::Error::other(format!("{}: {error}", one.location)))?;
             }
             let staying: BTreeSet<_> = self.list().await?.into_iter().map(|one| one.slot).collect();
@@ -67,7 +70,7 @@ impl Store {
         let list = |client: Docker| async move {
             client.list_volumes(Some(ListVolumesOptions { filters })).await
         };
-        let volumes = self.ground.engine.ask(Ground::soon(), list).await?.volumes;
+        let volumes = self.ground.engine.ask(DockerContext::soon(), list).await?.volumes;
         let found = volumes.into_iter().flatten().filter_map(|volume| {
             let (slot, set) = DataSet::parse(volume.labels.get(labels::DATA)?)?;
             Some(((slot, volume.name), Some(set)))
@@ -95,7 +98,7 @@ impl Store {
 
     async fn exists(&self, name: &str) -> Result<bool, EngineError> {
         let inspect = |client: Docker| async move { client.inspect_volume(name).await };
-        match self.ground.engine.ask(Ground::soon(), inspect).await {
+        match self.ground.engine.ask(DockerContext::soon(), inspect).await {
             Err(error) if error.is_absence() => Ok(false),
             found => found.map(|_| true),
         }
@@ -104,13 +107,14 @@ impl Store {
     /// The volumes that the run's nodes mount.
     async fn in_use(&self) -> Result<Found, EngineError> {
         let ground = &self.ground;
-        let listed = ground.list([(labels::RUN, self.run.to_string())], Ground::soon()).await?;
+        let listed =
+            ground.list([(labels::RUN, self.run.to_string())], DockerContext::soon()).await?;
         let mut found = Found::new();
         for node in listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us()) {
             let Ok(mark) = Mark::read(&node.labels) else { continue };
             let volumes = match &mark.data {
                 Some(data) => data.volumes.clone(),
-                None => anonymous_volumes(ground, &node.id, &mark, Ground::soon()).await?,
+                None => anonymous_volumes(ground, &node.id, &mark, DockerContext::soon()).await?,
             };
             found.extend(volumes.into_values().map(|name| ((mark.slot.clone(), name), None)));
         }

@@ -14,7 +14,7 @@ use super::{
     transport::{ConnectError, Transport},
     version::{self, ApiVersion},
 };
-use crate::provider::docker::{host::Host, images::Platform, problem::EngineError};
+use crate::provider::docker::{error::EngineError, host::Host, images::Platform};
 
 /// A Docker Engine. The first request connects to it.
 #[derive(Debug)]

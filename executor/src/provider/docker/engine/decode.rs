@@ -6,7 +6,7 @@ use bollard::models::{ContainerInspectResponse, ContainerSummary};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::provider::docker::problem::EngineError;
+use crate::provider::docker::error::EngineError;
 
 /// Decodes each entry of a listing field by field. A field that cannot be read is `None`.
 pub(super) fn listing(response: &Value) -> Result<Vec<ContainerSummary>, EngineError> {

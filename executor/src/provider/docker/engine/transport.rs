@@ -36,7 +36,7 @@ const RESPONSE_SECS: u64 = 3_600;
 /// A failure before anything was sent.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(super) struct ConnectError(String);
+pub(crate) struct ConnectError(String);
 
 impl ConnectError {
     pub(super) fn is_cause_of(error: &Error) -> bool {
@@ -51,7 +51,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 /// Sends requests to one engine.
 #[derive(Clone, Debug)]
-pub(super) struct Transport {
+pub(crate) struct Transport {
     host: Host,
     version: Option<ApiVersion>,
 }

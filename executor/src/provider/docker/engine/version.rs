@@ -4,14 +4,14 @@ use std::fmt;
 
 use serde_json::Value;
 
-use crate::provider::docker::problem::EngineError;
+use crate::provider::docker::error::EngineError;
 
 /// The version of Docker Engine 20.10. Pinning it keeps newer engines from changing the format of their responses.
 const PREFERRED: ApiVersion = ApiVersion(1, 41);
 
 /// A major and a minor version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ApiVersion(u32, u32);
+pub(crate) struct ApiVersion(u32, u32);
 
 impl ApiVersion {
     /// The supported version that is nearest to the preferred one, given the response to `GET /version`.

@@ -7,19 +7,23 @@ use std::{
 };
 
 use super::cli::{CliEnv, Endpoint};
-use crate::provider::docker::{
-    kept,
-    options::Options,
-    reader::{Reader, is_plain},
+use crate::{
+    plugin::ProviderEnv,
+    provider::docker::{
+        config::{
+            options::Options,
+            reader::{Reader, is_plain},
+        },
+        lease::fence_file,
+    },
 };
-use crate::seam::ProviderPlace;
 
 /// The socket of the local engine.
 const SOCKET: &str = "unix:///var/run/docker.sock";
 
 /// The files that prove who both ends are.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::provider::docker) struct TlsFiles {
+pub(crate) struct TlsFiles {
     pub(in crate::provider::docker) ca: PathBuf,
     pub(in crate::provider::docker) cert: PathBuf,
     pub(in crate::provider::docker) key: PathBuf,
@@ -27,7 +31,7 @@ pub(in crate::provider::docker) struct TlsFiles {
 
 /// An engine as it is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::provider::docker) enum Host {
+pub(crate) enum Host {
     /// By a socket of this machine.
     Unix(String),
     /// By TCP without any protection, which is allowed within this machine alone.
@@ -93,7 +97,7 @@ fn address(text: &str) -> Result<Address<'_>, String> {
 /// The engine of a provider, and the setting that chose it.
 pub(in crate::provider::docker) fn resolve(
     options: &Options,
-    place: &ProviderPlace,
+    place: &ProviderEnv,
     env: &CliEnv,
 ) -> Result<(Host, String), String> {
     let local = |source| Endpoint { address: SOCKET.to_owned(), tls: None, source };
@@ -101,7 +105,7 @@ pub(in crate::provider::docker) fn resolve(
         (Some(endpoint), _) => endpoint,
         (None, None) => local("the default".to_owned()),
         // Following the context now would abandon the containers that were made on the local engine.
-        (None, Some(name)) if kept::predates_contexts(&place.state_dir) => local(format!(
+        (None, Some(name)) if fence_file::predates_contexts(&place.state_dir) => local(format!(
             "the default; this run was started by a version that ignored docker contexts, so `{}` is not used",
             name.escape_debug()
         )),
@@ -199,11 +203,10 @@ mod tests {
     fn chosen(host: Option<&str>, env: Option<&str>, tls: bool) -> Result<Host, String> {
         let files = TlsFiles { ca: "ca".into(), cert: "cert".into(), key: "/k/key".into() };
         let (mut options, _) =
-            crate::provider::docker::options::read(&crate::seam::ProviderOptions::new());
+            crate::provider::docker::config::options::read(&crate::plugin::ProviderOptions::new());
         (options.host, options.tls) = (host.map(String::from), tls.then_some(files));
         let (state_dir, base_dir) = ("/state".into(), "/base".into());
-        let place =
-            ProviderPlace { state_dir, base_dir, secrets: crate::secret::Secrets::default() };
+        let place = ProviderEnv { state_dir, base_dir, secrets: crate::secret::Secrets::default() };
         resolve(&options, &place, &CliEnv::with_host(env)).map(|(host, _)| host)
     }
 

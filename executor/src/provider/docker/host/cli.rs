@@ -28,7 +28,7 @@ pub(in crate::provider::docker) struct CliEnv {
 
 /// An engine address and the setting that it comes from.
 #[derive(Clone, Debug)]
-pub(super) struct Endpoint {
+pub(crate) struct Endpoint {
     pub(super) address: String,
     pub(super) tls: Option<TlsFiles>,
     pub(super) source: String,

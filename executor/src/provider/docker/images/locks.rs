@@ -17,15 +17,17 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
 use super::{platform::Platform, pull};
-use crate::provider::docker::{
-    engine::Engine,
-    kept::replace,
-    options::{Options, Pull},
-    problem::{EngineError, Problem},
-};
 use crate::{
-    provider::lock::locked,
-    seam::{ImageAsk, ImageWant},
+    plugin::{ImageRequest, ImageWant},
+    provider::{
+        common::mutex::locked,
+        docker::{
+            config::options::{Options, Pull},
+            engine::Engine,
+            error::{EngineError, Problem},
+            lease::fence_file::replace,
+        },
+    },
 };
 
 /// How long a plan waits for an engine to say what an image is.
@@ -79,7 +81,7 @@ impl Images {
     pub(in crate::provider::docker) async fn answer(
         &self,
         engine: &Engine,
-        ask: &ImageAsk,
+        ask: &ImageRequest,
     ) -> Result<Option<String>, Problem> {
         let (revision, image) = (ask.revision.to_string(), ask.image.as_str());
         match &ask.want {

@@ -16,8 +16,8 @@ use bollard::{
 use reconciler_core::id::{RevisionDigest, Uuid};
 
 use crate::provider::{
-    docker::{engine::Engine, ground::Ground, problem::Problem},
-    lock::locked,
+    common::mutex::locked,
+    docker::{context::DockerContext, engine::Engine, error::Problem},
 };
 
 /// A shorter name, such as `db`, may begin an id by chance.
@@ -41,13 +41,13 @@ impl Pins {
     }
 
     /// Adds and removes tags until they match the revisions in use. The next call retries what failed.
-    pub(in crate::provider::docker) async fn update(&self, ground: &Ground) {
+    pub(in crate::provider::docker) async fn update(&self, ground: &DockerContext) {
         if let Err(problem) = self.try_update(ground).await {
             tracing::debug!(%problem, "cannot update the tags of locked images");
         }
     }
 
-    async fn try_update(&self, ground: &Ground) -> Result<(), Problem> {
+    async fn try_update(&self, ground: &DockerContext) -> Result<(), Problem> {
         let mut applied = self.applied.lock().await;
         let Some((run, in_use)) = locked(&self.in_use).clone() else { return Ok(()) };
         let Some(wanted) = tags(ground, &in_use)? else { return Ok(()) };
@@ -56,7 +56,7 @@ impl Pins {
         }
         *applied = None;
         let repo = format!("levelhead-locked/{run}/{}", ground.name);
-        let (engine, limit) = (&ground.engine, Ground::soon());
+        let (engine, limit) = (&ground.engine, DockerContext::soon());
         for (tag, id) in &wanted {
             let options = TagImageOptions { repo: Some(repo.clone()), tag: Some(tag.clone()) };
             let add = |client: Docker| async move { client.tag_image(id, Some(options)).await };
@@ -72,7 +72,10 @@ impl Pins {
 }
 
 /// The wanted tags; `None` if the provider has never locked an image, and so has no tags either.
-fn tags(ground: &Ground, in_use: &BTreeSet<RevisionDigest>) -> Result<Option<Tags>, Problem> {
+fn tags(
+    ground: &DockerContext,
+    in_use: &BTreeSet<RevisionDigest>,
+) -> Result<Option<Tags>, Problem> {
     let locks = ground.images.snapshot()?;
     let pin = |revision: &RevisionDigest| {
         let (name, id) = locks.get(&revision.to_string())?;

@@ -8,7 +8,7 @@ use reconciler_core::redact::is_secret_key;
 
 use crate::provider::docker::{
     engine::Engine,
-    problem::{EngineError, Problem},
+    error::{EngineError, Problem},
 };
 
 // Engines report most registry errors as status 500 or inside the progress stream, so only the text identifies them.

@@ -15,11 +15,11 @@ use reconciler_core::{desired::HookPoint, id::LogicalNodeId};
 
 use crate::{
     output::Archive,
+    plugin::EffectContext,
     provider::docker::{
-        ground::{Ground, Listed},
-        labels::{self, Role},
+        context::{DockerContext, Listed},
+        lease::{labels, labels::Role},
     },
-    seam::EffectContext,
     secret::Secrets,
 };
 
@@ -37,7 +37,7 @@ struct Tail {
 
 /// Archives the output of the node and the hooks among `containers`. A failure is logged and does not stop the removal.
 pub(in crate::provider::docker) async fn archive(
-    ground: &Ground,
+    ground: &DockerContext,
     ctx: &EffectContext,
     containers: &[Listed],
 ) {
@@ -69,7 +69,7 @@ pub(in crate::provider::docker) async fn archive(
 }
 
 /// Deletes the archived output of a slot that no longer exists.
-pub(in crate::provider::docker) fn forget(ground: &Ground, slot: &LogicalNodeId) {
+pub(in crate::provider::docker) fn forget(ground: &DockerContext, slot: &LogicalNodeId) {
     if let Err(error) = Archive::new(&ground.place.state_dir, slot).remove() {
         tracing::warn!(%error, %slot, "cannot remove the output of previous attempts");
     }
@@ -85,7 +85,7 @@ fn file_name(container: &Listed) -> Option<String> {
 }
 
 /// Reads the last `log_max_bytes` of both streams, in the order in which they were written.
-async fn read(ground: &Ground, container: &Listed, limit: Instant) -> Tail {
+async fn read(ground: &DockerContext, container: &Listed, limit: Instant) -> Tail {
     let max = ground.log_limit.bytes();
     let tail = (max / BYTES_PER_LINE).min(i32::MAX.unsigned_abs().into()).to_string();
     let options = LogsOptions { stdout: true, stderr: true, tail, ..LogsOptions::default() };

@@ -3,6 +3,7 @@
 mod archive;
 mod limit;
 mod output;
+pub(crate) mod tail;
 
 pub(super) use self::{
     archive::{archive, forget},

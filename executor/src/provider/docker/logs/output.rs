@@ -6,27 +6,29 @@ use bollard::query_parameters::LogsOptions;
 use futures_util::StreamExt as _;
 use reconciler_core::redact::Redacted;
 
-use crate::provider::docker::{
-    ground::{Ground, Listed},
-    labels,
-    problem::EngineError,
+use crate::{
+    plugin::{OutputRequest, OutputSink},
+    provider::docker::{
+        context::{DockerContext, Listed},
+        error::EngineError,
+        lease::labels,
+    },
 };
-use crate::seam::{OutputAsk, OutputSink};
 
 /// Time between two looks for containers that were not there before.
 const PERIOD: Duration = Duration::from_millis(500);
 
 /// Hands on what the containers of a slot wrote, the oldest container first.
 pub(in crate::provider::docker) async fn output(
-    ground: &Ground,
-    ask: OutputAsk<'_>,
+    ground: &DockerContext,
+    ask: OutputRequest<'_>,
     sink: OutputSink<'_>,
 ) -> Result<(), Redacted> {
     let told = |error: EngineError| Redacted::new(&error.to_string());
     let mut read = BTreeSet::new();
     loop {
         let slot = [(labels::RUN, ask.run.to_string()), (labels::SLOT, ask.slot.to_string())];
-        let mut all = ground.list(slot, Ground::soon()).await.map_err(told)?;
+        let mut all = ground.list(slot, DockerContext::soon()).await.map_err(told)?;
         all.sort_by_key(|one| one.created);
         for one in all.iter().filter(|one| !read.contains(&one.id)) {
             pour(ground, one, ask, sink).await.map_err(told)?;
@@ -41,9 +43,9 @@ pub(in crate::provider::docker) async fn output(
 
 /// Hands on the output of one container; of one that runs and is followed, until it ends.
 async fn pour(
-    ground: &Ground,
+    ground: &DockerContext,
     one: &Listed,
-    ask: OutputAsk<'_>,
+    ask: OutputRequest<'_>,
     sink: &mut (dyn FnMut(&str, &[u8]) + Send),
 ) -> Result<(), EngineError> {
     let options = LogsOptions {

@@ -7,23 +7,27 @@ use std::{
 };
 
 use reconciler_core::{
-    effect::{Look, WorkloadState},
+    effect::{Inspection, WorkloadState},
     id::{AttemptId, AttemptOrdinal, LogicalNodeId, RevisionDigest, Uuid},
 };
 
 use super::{directory, legacy};
 use crate::{
+    plugin::EffectContext,
     provider::{
-        ledger::{DataSet, Holder, Ledgers, names_in},
-        lock::locked,
+        common::{
+            ledger::{DataSet, Holder, Ledgers, names_in},
+            mutex::locked,
+        },
         process::{
-            files::{LeaseDir, Owner, lease_name, parse_lease_name},
-            ground::Ground,
-            look,
-            problem::Problem,
+            context::ProcessContext,
+            error::Problem,
+            lease::{
+                files::{LeaseDir, Owner, lease_name, parse_lease_name},
+                inspect,
+            },
         },
     },
-    seam::EffectContext,
 };
 
 /// The ordinals of one slot's leases. Locked while a lease of the slot is made.
@@ -61,7 +65,7 @@ impl Claims {
 
 /// Chooses the data set of a new lease, and has `create` make the lease with it.
 pub(in crate::provider::process) fn claim<T>(
-    ground: &Ground,
+    ground: &ProcessContext,
     ctx: &EffectContext,
     revision: RevisionDigest,
     create: impl FnOnce(DataSet) -> Result<T, Problem>,
@@ -80,7 +84,7 @@ pub(in crate::provider::process) fn claim<T>(
 ///
 /// Returns true if the lease directory itself became the slot's data directory, and so is gone.
 pub(in crate::provider::process) fn release(
-    ground: &Ground,
+    ground: &ProcessContext,
     dir: &LeaseDir,
     owner: &Owner,
 ) -> Result<bool, Problem> {
@@ -110,7 +114,7 @@ pub(in crate::provider::process) fn release(
 
 /// The other leases of a slot that may write to their data. Drops those that are gone from `ordinals`.
 fn holders(
-    ground: &Ground,
+    ground: &ProcessContext,
     slot: &LogicalNodeId,
     own: AttemptOrdinal,
     ordinals: &mut BTreeSet<AttemptOrdinal>,
@@ -130,8 +134,8 @@ fn holders(
     Ok(holders)
 }
 
-fn has_exited(ground: &Ground, owner: &Owner) -> bool {
+fn has_exited(ground: &ProcessContext, owner: &Owner) -> bool {
     let attempt = AttemptId { ordinal: owner.ordinal, uuid: owner.attempt };
-    let look = look::inspect(ground, owner.run, &owner.slot, attempt, true);
-    matches!(look, Look::Present { workload: WorkloadState::Exited { .. }, .. })
+    let look = inspect::inspect(ground, owner.run, &owner.slot, attempt, true);
+    matches!(look, Inspection::Present { workload: WorkloadState::Exited { .. }, .. })
 }

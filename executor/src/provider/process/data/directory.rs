@@ -16,8 +16,8 @@ use std::{
 use reconciler_core::{desired::NodeSpec, id::PlanHash};
 
 use crate::provider::process::{
-    files::{LeaseDir, Owner},
-    problem::Problem,
+    error::Problem,
+    lease::files::{LeaseDir, Owner},
 };
 
 /// The data of nodes that run as another user than the driver.

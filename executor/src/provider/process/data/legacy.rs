@@ -12,7 +12,7 @@ use std::{
 
 use reconciler_core::desired::{HookPoint, ProbeKind};
 
-use crate::provider::ledger::names_in;
+use crate::provider::common::ledger::names_in;
 
 /// The files that the provider writes in a lease directory, apart from logs.
 const LEASE_FILES: [&str; 8] = [

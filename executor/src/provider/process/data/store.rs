@@ -10,11 +10,11 @@ use reconciler_core::id::LogicalNodeId;
 
 use super::directory;
 use crate::{
+    plugin::{BoxFuture, DataStore, SlotData},
     provider::{
-        ledger::{DataSet, Ledgers, at, names_in},
-        process::{files::lease_name, owners::owners},
+        common::ledger::{DataSet, Ledgers, at, names_in},
+        process::lease::{files::lease_name, owners::owners},
     },
-    seam::{DataStore, SlotData, Work},
 };
 
 /// The data directories under a provider's state directory.
@@ -22,12 +22,12 @@ use crate::{
 pub(in crate::provider::process) struct Store(pub(in crate::provider::process) PathBuf);
 
 impl DataStore for Store {
-    fn list(&self) -> Work<'_, io::Result<Vec<SlotData>>> {
+    fn list(&self) -> BoxFuture<'_, io::Result<Vec<SlotData>>> {
         let state_dir = self.0.clone();
         Box::pin(async { tokio::task::spawn_blocking(move || list(&state_dir)).await? })
     }
 
-    fn delete<'a>(&'a self, data: &'a [SlotData]) -> Work<'a, io::Result<()>> {
+    fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>> {
         let state_dir = self.0.clone();
         let ids = data.iter().map(|data| data.id.clone()).collect();
         Box::pin(async { tokio::task::spawn_blocking(move || delete(&state_dir, &ids)).await? })

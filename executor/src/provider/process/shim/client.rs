@@ -29,12 +29,12 @@ use serde_json::{Map, Value};
 
 use super::protocol::{NAME, Record, Reply, Request, SOCKET, Start, Step, send};
 use crate::provider::{
-    lock::locked,
+    common::mutex::locked,
     process::{
-        descriptors,
-        files::{Ended, LeaseDir, Owner, Process},
-        launch::{Launch, Limits},
-        problem::Problem,
+        bootstrap::launch::{Launch, Limits},
+        error::Problem,
+        lease::files::{Ended, LeaseDir, Owner, Process},
+        os::fd_limit,
         sys,
         tree::{Role, Tag},
     },
@@ -75,7 +75,7 @@ enum Need {
 
 impl Shim {
     pub(crate) fn new(dir: PathBuf, log_max_bytes: u64) -> Arc<Self> {
-        let limits = Limits::read(descriptors::raise_limit());
+        let limits = Limits::read(fd_limit::raise_limit());
         Arc::new(Self { dir, limits, log_max_bytes, monitor: Mutex::new(None) })
     }
 

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::provider::process::{
-    files::{Ended, Process},
-    launch::{Launch, Limits},
+    bootstrap::launch::{Launch, Limits},
+    lease::files::{Ended, Process},
     tree::Tag,
 };
 
@@ -24,7 +24,7 @@ pub(super) const NAME: &str = "levelhead-shim";
 pub(super) const VERSION: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
-pub(super) enum Request {
+pub(crate) enum Request {
     /// Answered with `Started` or `Failed`. For anything but a workload, `Ended` follows.
     Start(Box<Start>),
     /// Answered with `Synced` once every earlier start and exit on this lease is on disk.
@@ -34,7 +34,7 @@ pub(super) enum Request {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Start {
+pub(crate) struct Start {
     /// The name of the lease's directory.
     pub(super) lease: String,
     pub(super) tag: Tag,
@@ -46,7 +46,7 @@ pub(super) struct Start {
 
 /// What the shim writes into the lease about a process.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Record {
+pub(crate) enum Record {
     Nothing,
     /// The exit status, in `hook.exit`.
     Hook,
@@ -58,7 +58,7 @@ pub(super) enum Record {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Reply {
+pub(crate) enum Reply {
     /// Sent on every connection before its request is read. Without it, the request had no effect.
     Hello {
         version: u32,
@@ -75,7 +75,7 @@ pub(super) enum Reply {
 
 /// The part of a start that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Step {
+pub(crate) enum Step {
     Setup,
     Workdir,
     User,

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     descendants::children,
     provider::process::{
-        files::Ended,
+        lease::files::Ended,
         tree::{Cgroup, Role, Tag},
     },
 };

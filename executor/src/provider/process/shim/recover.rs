@@ -13,10 +13,12 @@ use super::{server::Server, stream::Stream};
 use crate::{
     descendants::descendants,
     provider::process::{
-        files::{LeaseDir, Owner, STREAMS, lease_name},
-        identity::{Standing, standing, stat},
-        owners::owners,
-        ports,
+        lease::{
+            files::{LeaseDir, Owner, STREAMS, lease_name},
+            owners::owners,
+            ports,
+        },
+        os::identity::{Standing, standing, stat},
     },
 };
 

@@ -29,13 +29,14 @@ use super::{
     stream::Stream,
 };
 use crate::provider::process::{
-    descriptors,
-    sys::{self, SingleThread},
+    os::fd_limit,
+    sys,
+    sys::SingleThread,
     tree::{Cgroup, Role},
 };
 
 /// Identifies a descriptor in the event loop. Ids are never reused.
-pub(super) type Id = u64;
+pub(crate) type Id = u64;
 
 const LISTENER: Id = 0;
 const SIGCHLD: Id = 1;
@@ -54,7 +55,7 @@ struct Client {
 }
 
 /// The state of the shim.
-pub(super) struct Server {
+pub(crate) struct Server {
     pub(super) thread: SingleThread,
     /// The directory in which cgroups are created; `None` once that has proved impossible.
     pub(super) cgroups_in: Option<PathBuf>,
@@ -83,7 +84,7 @@ pub(crate) fn serve(thread: SingleThread, recover: bool) -> io::Result<()> {
     process::setsid()?;
     process::set_child_subreaper(Some(process::getpid()))?;
     drop(fs::write("/proc/self/comm", NAME));
-    descriptors::raise_own_limit();
+    fd_limit::raise_own_limit();
     let listener = UnixListener::from(rustix::stdio::stdin().try_clone_to_owned()?);
     listener.set_nonblocking(true)?;
     let socket_inode = || fs::symlink_metadata(SOCKET).map(|facts| facts.ino()).ok();

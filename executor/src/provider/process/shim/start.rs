@@ -25,16 +25,19 @@ use super::{
 use crate::{
     output::open_log,
     provider::process::{
-        files::{LeaseDir, Process, ShimFacts},
-        identity::identify,
-        ports, sys,
+        lease::{
+            files::{LeaseDir, Process, ShimFacts},
+            ports,
+        },
+        os::identity::identify,
+        sys,
         tree::{Cgroup, Tag},
     },
 };
 
 /// Where the exit status of a child goes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// Into `process.json`.
     Workload,
     /// Into `hook.exit`, and to the client.
@@ -46,7 +49,7 @@ pub(super) enum Kind {
 }
 
 /// A process that the shim started and has not reaped.
-pub(super) struct Child {
+pub(crate) struct Child {
     pub(super) pid: Pid,
     pub(super) process: Process,
     pub(super) lease: String,

@@ -15,7 +15,7 @@ use rustix::pipe::{PipeFlags, pipe_with};
 use crate::output::append;
 
 /// The read end of an output pipe.
-pub(super) struct Stream {
+pub(crate) struct Stream {
     pipe: File,
     log: PathBuf,
     max_bytes: u64,

@@ -14,10 +14,10 @@ use rustix::process::{Pid, getpid};
 
 use super::tag::Tag;
 use crate::provider::{
-    lock::locked,
+    common::mutex::locked,
     process::{
-        identity::{Marks, Stat, formed_environment, processes, stat},
-        problem::Problem,
+        error::Problem,
+        os::identity::{Marks, Stat, formed_environment, processes, stat},
     },
 };
 
@@ -26,7 +26,7 @@ const FORMING_MAX: Duration = Duration::from_secs(1);
 
 /// One live process.
 #[derive(Debug)]
-pub(super) struct Entry {
+pub(crate) struct Entry {
     pub(super) pid: Pid,
     pub(super) stat: Stat,
     pub(super) tag: Option<Tag>,
@@ -37,7 +37,7 @@ pub(super) struct Entry {
 
 /// The live processes at one moment, without this one.
 #[derive(Debug)]
-pub(super) struct Snapshot {
+pub(crate) struct Snapshot {
     begun: Instant,
     pub(super) entries: Vec<Entry>,
 }

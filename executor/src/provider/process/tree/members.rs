@@ -18,13 +18,15 @@ use super::{
 };
 use crate::{
     descendants::descendants,
+    plugin::Stopped,
     provider::process::{
-        ending::{KILL_TIMEOUT, deadline_in, send, wait},
-        files::LeaseDir,
-        identity::{Stat, hold, stat},
-        problem::Problem,
+        error::Problem,
+        lease::files::LeaseDir,
+        os::{
+            exit_status::{KILL_TIMEOUT, deadline_in, send, wait},
+            identity::{Stat, hold, stat},
+        },
     },
-    seam::Stopped,
 };
 
 /// A killed process may have forked just before. A tree that is not empty after this many rounds is a fork bomb.

@@ -1,0 +1,11 @@
+//! The types that a journal stores.
+
+pub mod event;
+pub mod operation;
+pub mod operation_lease;
+pub mod ownership;
+pub mod record;
+pub mod recovered;
+pub mod retention;
+pub mod step;
+pub mod unreadable;

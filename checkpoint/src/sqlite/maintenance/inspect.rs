@@ -1,0 +1,212 @@
+//! Rows as JSON, for people and for programs that want everything. What looks like a secret is not shown.
+
+use std::{
+    io::{BufWriter, Write as _},
+    path::Path,
+};
+
+use reconciler_core::{
+    id::Uuid,
+    redact::{MARK, Redacted, arguments, is_secret_key},
+};
+use rusqlite::{Connection, Row, types::ValueRef};
+use serde_json::{Map, Value};
+
+use super::{
+    backup::BackupError,
+    digest::TABLES,
+    temp_file::{Part, PartError},
+};
+use crate::{
+    local::paths::StatePaths,
+    sqlite::{codec::hex, schema},
+    store::{OpenError, open_reading},
+};
+
+/// A kind of row that can be looked at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// Operations.
+    Operations,
+    /// Steps.
+    Steps,
+    /// Events.
+    Events,
+    /// Passes.
+    Passes,
+    /// Records.
+    Records,
+}
+
+impl Kind {
+    const fn table(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Operations => ("operation", "id DESC"),
+            Self::Steps => ("step", "id DESC"),
+            Self::Events => ("event", "seq DESC"),
+            Self::Passes => ("pass", "number DESC"),
+            Self::Records => ("record", "slot"),
+        }
+    }
+}
+
+/// Which rows to look at.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Which {
+    /// The newest of one kind, the newest first; records in the order of slots.
+    Newest(Kind, u32),
+    /// All that is about one slot: its record, its newest steps and its newest events.
+    Slot(String, u32),
+}
+
+/// The rows of the journal in `dir` that `which` names, as objects whose `table` says what they are.
+///
+/// # Errors
+/// Fails if there is no journal or it cannot be read.
+pub fn rows(dir: &Path, which: &Which) -> Result<Vec<Value>, OpenError> {
+    let mut all = Vec::new();
+    let mut keep = |value| {
+        all.push(value);
+        true
+    };
+    look(dir, |conn| match which {
+        Which::Newest(kind, limit) => {
+            let (table, order) = kind.table();
+            each(conn, table, &format!("ORDER BY {order} LIMIT {limit}"), &[], &mut keep).map(drop)
+        }
+        Which::Slot(slot, limit) => {
+            let of_slot = format!("WHERE slot = ?1 ORDER BY rowid DESC LIMIT {limit}");
+            let about = format!("WHERE subject = ?1 ORDER BY seq DESC LIMIT {limit}");
+            each(conn, "record", &of_slot, &[slot], &mut keep)?;
+            each(conn, "step", &of_slot, &[slot], &mut keep)?;
+            each(conn, "event", &about, &[slot], &mut keep).map(drop)
+        }
+    })?;
+    Ok(all)
+}
+
+/// Gives every row of the journal in `dir` to `take`, all of one moment, until it says no.
+///
+/// # Errors
+/// Fails if there is no journal or it cannot be read.
+pub fn export(dir: &Path, mut take: impl FnMut(Value) -> bool) -> Result<(), OpenError> {
+    look(dir, |conn| {
+        for (table, order) in TABLES {
+            if !each(conn, table, &format!("ORDER BY {order}"), &[], &mut take)? {
+                break;
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Writes every row of the journal in `dir` to the new file `target`, one object a line; says how many.
+///
+/// # Errors
+/// Fails if there is no journal or it cannot be read, and if the file exists or cannot be written.
+pub fn export_to(dir: &Path, target: &Path) -> Result<u64, BackupError> {
+    let mut part = Part::begin(target)?;
+    let (mut count, mut failed) = (0_u64, None);
+    let mut out = BufWriter::new(part.file());
+    export(dir, |row| {
+        count = count.saturating_add(1);
+        failed = writeln!(out, "{row}").err();
+        failed.is_none()
+    })?;
+    let written = failed.map_or_else(|| out.flush(), Err);
+    drop(out);
+    written.map_err(PartError::io(target))?;
+    part.place(target)?;
+    Ok(count)
+}
+
+fn look(
+    dir: &Path,
+    read: impl FnOnce(&Connection) -> rusqlite::Result<()>,
+) -> Result<(), OpenError> {
+    let paths = StatePaths::new(dir);
+    let mut conn = open_reading(&paths)?;
+    let path = paths.journal();
+    let sql = |error| OpenError::sql(&path, error);
+    let tx = conn.transaction().map_err(sql)?;
+    schema::check(&tx).map_err(|error| OpenError::schema(&path, error))?;
+    read(&tx).map_err(sql)
+}
+
+fn each(
+    conn: &Connection,
+    table: &str,
+    rest: &str,
+    values: &[&String],
+    take: &mut impl FnMut(Value) -> bool,
+) -> rusqlite::Result<bool> {
+    let mut statement = conn.prepare(&format!("SELECT * FROM {table} {rest}"))?;
+    let names: Vec<String> = statement.column_names().map(str::to_owned).collect();
+    let mut rows = statement.query(rusqlite::params_from_iter(values))?;
+    while let Some(row) = rows.next()? {
+        if !take(object(table, &names, row)?) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+fn object(table: &str, names: &[String], row: &Row<'_>) -> rusqlite::Result<Value> {
+    let mut object = Map::new();
+    object.insert("table".to_owned(), table.into());
+    // The sums are the journal's own.
+    for (column, name) in names.iter().enumerate().filter(|(_, name)| *name != "sum") {
+        object.insert(name.clone(), value(row.get_ref(column)?));
+    }
+    Ok(Value::Object(object))
+}
+
+fn value(raw: ValueRef<'_>) -> Value {
+    match raw {
+        ValueRef::Null => Value::Null,
+        ValueRef::Integer(number) => number.cast_unsigned().into(),
+        ValueRef::Real(number) => number.into(),
+        ValueRef::Text(text) => Redacted::new(&String::from_utf8_lossy(text)).as_str().into(),
+        ValueRef::Blob(blob) => match serde_json::from_slice(blob) {
+            Ok(json) => clean("", json),
+            Err(_binary) => match blob.try_into() {
+                Ok(uuid) => Uuid::from_bytes(uuid).to_string().into(),
+                Err(_other) => hex(blob).into(),
+            },
+        },
+    }
+}
+
+/// Redacts the free text in `json`, which is the value of the field `field`. Identifiers and keys are never rewritten.
+fn clean(field: &str, json: Value) -> Value {
+    match json {
+        Value::Null | Value::Bool(_) | Value::Number(_) => json,
+        // A lease or a workload handle, as its provider gave it.
+        Value::Object(ref fields)
+            if fields.contains_key("handle") && fields.contains_key("fence") =>
+        {
+            json
+        }
+        Value::Object(ref fields)
+            if field == "workload" && fields.values().all(Value::is_string) =>
+        {
+            json
+        }
+        Value::String(ref text) if field == "image" && !text.contains("://") => json,
+        Value::String(text) => Redacted::new(&text).as_str().into(),
+        Value::Array(items) if items.iter().all(Value::is_string) => {
+            arguments(items.iter().filter_map(Value::as_str)).collect()
+        }
+        Value::Array(items) => items.into_iter().map(|item| clean(field, item)).collect(),
+        Value::Object(fields) => {
+            // Elsewhere a key is a field of ours, or the name of a group or a port.
+            let has_user_values = matches!(field, "env" | "labels" | "secret_env");
+            let member = |(name, value): (String, Value)| {
+                let hidden = has_user_values && value.is_string() && is_secret_key(&name);
+                let value = if hidden { MARK.into() } else { clean(&name, value) };
+                (name, value)
+            };
+            Value::Object(fields.into_iter().map(member).collect())
+        }
+    }
+}

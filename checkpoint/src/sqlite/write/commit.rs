@@ -1,0 +1,277 @@
+//! One commit as SQL, inside a transaction that the writer holds.
+//!
+//! A refusal leaves it half applied, for the writer to undo; a failure of the database ends the store.
+
+use reconciler_core::{
+    checkpoint::Direction,
+    id::{LogicalNodeId, OperationId, ProviderName},
+    ownership::{Demand, Identity, Ownership},
+    time::Timestamp,
+};
+use rusqlite::{CachedStatement, Connection, params};
+use serde::Serialize;
+
+use super::{
+    event_dedup::{Gist, Repeats},
+    latest_steps::Current,
+};
+use crate::{
+    model::{
+        event::{EventWrite, PassRow},
+        operation_lease::Holder,
+        ownership,
+        ownership::Property,
+        record::{GroupWrite, RecordWrite, RolloutWrite, ShapeRow, UsedPlan},
+        recovered,
+    },
+    sqlite::{
+        checksum::sum,
+        codec::{num, time},
+    },
+    store::commit::{Commit, StoreError},
+};
+
+/// Room for most records, so that their text is not moved while it is written.
+const JSON_LEN: usize = 2_048;
+
+/// Why a commit was not applied.
+pub(crate) enum Fault {
+    /// Only this commit is refused.
+    Refused(StoreError),
+    /// The database failed.
+    Sql(rusqlite::Error),
+}
+
+impl From<StoreError> for Fault {
+    fn from(error: StoreError) -> Self {
+        Self::Refused(error)
+    }
+}
+
+impl From<rusqlite::Error> for Fault {
+    fn from(error: rusqlite::Error) -> Self {
+        Self::Sql(error)
+    }
+}
+
+pub(crate) type Applied = Result<(), Fault>;
+
+/// Applies commits in one transaction and counts the rows that they touch.
+pub(crate) struct Apply<'a> {
+    pub(crate) conn: &'a Connection,
+    pub(crate) holder: &'a Holder,
+    pub(crate) current: &'a mut Current,
+    repeats: &'a mut Repeats,
+    pub(crate) rows: u64,
+    /// Which way the operation goes that got an intent last.
+    pub(crate) way: Option<(OperationId, Direction)>,
+    /// What is taken of the provider that was asked about last.
+    pub(crate) taken: Option<(ProviderName, Demand)>,
+    /// The operations that it closed or broke off.
+    pub(crate) ended: Vec<OperationId>,
+}
+
+impl<'a> Apply<'a> {
+    /// Nothing is applied yet.
+    pub(crate) const fn new(
+        conn: &'a Connection,
+        holder: &'a Holder,
+        current: &'a mut Current,
+        repeats: &'a mut Repeats,
+    ) -> Self {
+        Self { conn, holder, current, repeats, rows: 0, way: None, taken: None, ended: Vec::new() }
+    }
+
+    /// Applies one commit, but for the rows of its records: see [`record`](Self::record).
+    pub(crate) fn commit(&mut self, commit: &Commit) -> Applied {
+        let at = commit.at;
+        commit.pass.iter().try_for_each(|pass| self.pass(pass))?;
+        commit.shape.iter().try_for_each(|shape| self.shape(shape))?;
+        commit.used_plan.iter().try_for_each(|plan| self.used_plan(plan, at))?;
+        let mut touched = Vec::new();
+        for write in &commit.operations {
+            self.open(write, at)?;
+            touched.extend(self.turn(write)?);
+        }
+        for step in &commit.steps {
+            touched.push(self.step(step)?);
+        }
+        for intent in &commit.intents {
+            self.intent(intent, at)?;
+            touched.push(intent.operation);
+        }
+        touched.sort_unstable();
+        touched.dedup();
+        touched.iter().try_for_each(|operation| self.derive(*operation, at))?;
+        commit.operations.iter().try_for_each(|write| self.close(write, at))?;
+        commit.records.iter().try_for_each(|write| ownership::record(self, write))?;
+        // After the records: they say what is gone, and so free, and whether a lease may be given back.
+        commit.intents.iter().try_for_each(|intent| self.own(intent, at))?;
+        commit.groups.iter().try_for_each(|group| self.group(group))?;
+        commit.rollouts.iter().try_for_each(|write| self.rollout(write))?;
+        commit.events.iter().try_for_each(|event| self.event(event))
+    }
+
+    /// Writes the row of a record.
+    pub(crate) fn record(&mut self, write: &RecordWrite) -> Applied {
+        let slot = write.slot().to_string();
+        let RecordWrite::Put(record) = write else {
+            return self.run("DELETE FROM record WHERE slot = ?1", [slot]).map(drop);
+        };
+        let json = encode("a record", record)?;
+        let values = params![slot, json, sum(&[slot.as_bytes(), &json])];
+        // Mostly it is there; one statement for both cases would build the new row before it finds that out.
+        if self.run("UPDATE record SET record = ?2, sum = ?3 WHERE slot = ?1", values)? == 0 {
+            self.run("INSERT INTO record VALUES (?1, ?2, ?3)", values)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn prepare(&self, sql: &str) -> Result<CachedStatement<'_>, Fault> {
+        Ok(self.conn.prepare_cached(sql)?)
+    }
+
+    pub(crate) fn run(&mut self, sql: &str, values: impl rusqlite::Params) -> Result<usize, Fault> {
+        let n = self.prepare(sql)?.execute(values)?;
+        self.rows = self.rows.saturating_add(n as u64);
+        Ok(n)
+    }
+
+    fn pass(&mut self, row: &PassRow) -> Applied {
+        let sql = "INSERT OR REPLACE INTO pass VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
+        let values = params![
+            num(row.pass.get()),
+            time(row.at),
+            row.trigger.as_str(),
+            row.facts,
+            row.transitions,
+            row.effects,
+            row.failures,
+            num(row.micros)
+        ];
+        self.run(sql, values).map(drop)
+    }
+
+    fn shape(&mut self, row: &ShapeRow) -> Applied {
+        // Never an older shape over a newer one, nor other content under one generation (C15, R20 to R22).
+        if let Some(present) = recovered::present_shape(self.conn)? {
+            let follows = present.shape.may_become(&row.shape);
+            follows.map_err(|error| Fault::Refused(StoreError::Shape(error)))?;
+        }
+        let sql = "INSERT OR REPLACE INTO shape (generation, shape, source, who, plan, \
+                   file_digest, at, sum) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
+        let generation = row.shape.generation.get();
+        let json = encode("the shape", &row.shape)?;
+        let values = params![
+            num(generation),
+            json,
+            row.source.as_str(),
+            row.who.as_str(),
+            row.plan.map(|plan| plan.to_string()),
+            row.file_digest,
+            time(row.at),
+            sum(&[&generation.to_le_bytes(), &json])
+        ];
+        self.run(sql, values).map(drop)
+    }
+
+    fn used_plan(&mut self, plan: &UsedPlan, at: Timestamp) -> Applied {
+        let sql = "INSERT INTO used_plan VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO NOTHING";
+        let hash = plan.hash.to_string();
+        let sum = sum(&[hash.as_bytes(), &plan.serial.get().to_le_bytes()]);
+        let values = params![hash, num(plan.serial.get()), time(at), sum];
+        match self.run(sql, values)? {
+            0 => Err(Fault::Refused(StoreError::PlanUsed(plan.hash))),
+            _inserted => Ok(()),
+        }
+    }
+
+    fn group(&mut self, write: &GroupWrite) -> Applied {
+        let group = write.group.as_str();
+        match &write.hold {
+            Some(hold) => {
+                let sql = "INSERT OR REPLACE INTO group_hold VALUES (?1, ?2, ?3)";
+                let json = encode("a hold", hold)?;
+                self.run(sql, params![group, json, sum(&[group.as_bytes(), &json])])
+            }
+            None => self.run("DELETE FROM group_hold WHERE node_group = ?1", [group]),
+        }
+        .map(drop)
+    }
+
+    fn rollout(&mut self, write: &RolloutWrite) -> Applied {
+        let group = write.group.as_str();
+        match &write.rollout {
+            Some(rollout) => {
+                let sql = "INSERT OR REPLACE INTO rollout VALUES (?1, ?2, ?3)";
+                let json = encode("an update", rollout)?;
+                self.run(sql, params![group, json, sum(&[group.as_bytes(), &json])])
+            }
+            None => self.run("DELETE FROM rollout WHERE node_group = ?1", [group]),
+        }
+        .map(drop)
+    }
+
+    fn event(&mut self, event: &EventWrite) -> Applied {
+        let subject = event.subject.to_string();
+        let (kind, text) = (event.kind.as_ref(), event.text.as_str());
+        let (at, pass) = (time(event.at), num(event.pass.get()));
+        let values = params![subject, kind, text, at, pass];
+        let gist = Gist::of([&subject, kind, text].map(str::as_bytes));
+        let again = "UPDATE event SET count = count + 1, at = ?4, pass = ?5 \
+                     WHERE seq = ?6 AND subject = ?1 AND kind = ?2 AND text = ?3";
+        if let Some(seq) = self.repeats.of(gist)
+            && self.run(again, params![subject, kind, text, at, pass, seq])? > 0
+        {
+            return Ok(());
+        }
+        let sql = "INSERT INTO event (first_at, at, pass, subject, kind, text, count) \
+                   VALUES (?4, ?4, ?5, ?1, ?2, ?3, 1)";
+        self.run(sql, values)?;
+        self.repeats.note(gist, self.conn.last_insert_rowid());
+        Ok(())
+    }
+}
+
+impl Property for Apply<'_> {
+    type Fault = Fault;
+
+    fn of_slot(&mut self, slot: &LogicalNodeId) -> Result<Vec<Ownership>, Fault> {
+        Ok(ownership::of_slot(self.conn, slot)?)
+    }
+
+    fn taken(&mut self, provider: &ProviderName) -> Result<Demand, Fault> {
+        if let Some((_, taken)) = self.taken.as_ref().filter(|(of, _)| of == provider) {
+            return Ok(*taken);
+        }
+        let taken = ownership::taken(self.conn, provider)?;
+        self.taken = Some((provider.clone(), taken));
+        Ok(taken)
+    }
+
+    fn put(&mut self, row: &Ownership, is_new: bool) -> Applied {
+        let n = ownership::put(self.conn, row)?;
+        self.rows = self.rows.saturating_add(n as u64);
+        if let Some((of, taken)) = self.taken.as_mut().filter(|_| is_new)
+            && *of == row.identity.provider
+        {
+            *taken = taken.and(row.demand);
+        }
+        Ok(())
+    }
+
+    fn drop(&mut self, identity: &Identity) -> Applied {
+        self.taken = None;
+        let n = ownership::remove(self.conn, identity)?;
+        self.rows = self.rows.saturating_add(n as u64);
+        Ok(())
+    }
+}
+
+pub(crate) fn encode(what: &str, value: &impl Serialize) -> Result<Vec<u8>, Fault> {
+    let mut json = Vec::with_capacity(JSON_LEN);
+    serde_json::to_writer(&mut json, value).map_err(|source| {
+        Fault::Refused(StoreError::Encode { what: what.to_owned(), source: source.into() })
+    })?;
+    Ok(json)
+}

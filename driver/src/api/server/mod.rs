@@ -1,0 +1,14 @@
+//! The HTTP server.
+
+pub(crate) mod accept;
+pub(crate) mod connection_limit;
+pub(crate) mod counters;
+pub(crate) mod history;
+pub(crate) mod limits;
+pub(crate) mod metrics;
+pub(crate) mod response;
+pub(crate) mod routes;
+pub(crate) mod serve;
+pub(crate) mod state;
+pub(crate) mod unix_socket;
+pub(crate) mod watch;

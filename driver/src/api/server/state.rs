@@ -1,0 +1,18 @@
+//! What every call of the API works with.
+
+use std::sync::Arc;
+
+use checkpoint::local::paths::StatePaths;
+
+use super::{counters::Tally, watch::broadcast::Feed};
+use crate::{mailbox::handle::Handle, util::clock::Clock};
+
+/// The driver behind the calls, and what is counted of them.
+#[derive(Clone)]
+pub(crate) struct Api {
+    pub(crate) handle: Handle,
+    pub(crate) paths: StatePaths,
+    pub(crate) clock: Clock,
+    pub(crate) feed: Feed,
+    pub(crate) tally: Arc<Tally>,
+}

@@ -1,0 +1,5 @@
+//! `GET /v1/watch`.
+
+pub(crate) mod broadcast;
+pub(crate) mod handler;
+pub(crate) mod view_cache;

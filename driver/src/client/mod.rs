@@ -1,0 +1,7 @@
+//! How a front end reaches a driver: in process, over the API, or from the journal alone.
+
+pub(crate) mod connection;
+pub(crate) mod offline;
+pub(crate) mod offline_inspect;
+pub(crate) mod offline_operations;
+pub(crate) mod watcher;

@@ -1,0 +1,95 @@
+//! Observes the providers without a driver, as a driver does when it starts.
+//!
+//! Providers are asked side by side, each with its own limit, so a slow one does not use up the time of the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use executor::plugin::Provider;
+use futures_util::{
+    StreamExt as _,
+    future::join_all,
+    stream::{self, select_all},
+};
+use reconciler_core::{
+    effect::Listing,
+    fold::Fact,
+    id::{AttemptId, LogicalNodeId, ProviderName},
+    limits,
+    observed::NodeRecord,
+    time::Millis,
+};
+
+use crate::{
+    controller::state::{Controller, millis},
+    runtime::inventory::{collect::unsaid, schedule::FIRST_ROUND_BOUND},
+    start::{Options, Providers},
+};
+
+/// Inspections at once at each provider. Each may be a process of its own.
+const INSPECTIONS_MAX: usize = 8;
+
+/// Lists every provider, then inspects the attempts that the listings leave open and those that `more` names.
+pub(crate) async fn observe(
+    state: &mut Controller,
+    options: &Options,
+    providers: &Providers,
+    more: impl FnOnce(&Controller) -> Vec<(LogicalNodeId, AttemptId)>,
+) {
+    let (mut open, _) = list(state, options, providers).await;
+    // A driver inspects these before it acts. Without them the plan would show other steps than it takes.
+    open.extend(state.cluster.missing());
+    open.extend(more(state));
+    let mut inspections: BTreeMap<ProviderName, Vec<_>> = BTreeMap::new();
+    for (slot, attempt) in open {
+        let record = state.cluster.record(&slot).and_then(|record| record.of_attempt(attempt));
+        let Some(record) = record else { continue };
+        let Some(provider) = providers.get(&record.spec.provider) else { continue };
+        let visibility = state.visibility(&slot, attempt);
+        let inspection = inspect(provider.as_ref(), options, record.clone(), visibility);
+        inspections.entry(record.spec.provider.clone()).or_default().push(inspection);
+    }
+    let limited = inspections.into_values().map(|all| stream::iter(all).buffered(INSPECTIONS_MAX));
+    let mut facts = select_all(limited);
+    let folding = async {
+        while let Some(fact) = facts.next().await {
+            state.fold(fact, (options.clock)());
+        }
+    };
+    let _the_rest_stays_unknown = tokio::time::timeout(FIRST_ROUND_BOUND, folding).await;
+}
+
+/// Folds a listing of each provider. Returns the attempts that they leave open, and the slots that they show.
+pub(crate) async fn list(
+    state: &mut Controller,
+    options: &Options,
+    providers: &Providers,
+) -> (BTreeSet<(LogicalNodeId, AttemptId)>, Vec<LogicalNodeId>) {
+    let asked_at = (options.clock)();
+    let listings = join_all(providers.values().map(|provider| provider.list_owned(options.uuid)));
+    let (mut open, mut listed) = (BTreeSet::new(), Vec::new());
+    for ((name, provider), listing) in providers.iter().zip(listings.await) {
+        let listing = options.secrets.listing(listing);
+        open.extend(state.cluster.unvouched(name, &listing));
+        open.extend(unsaid(&state.cluster, &listing));
+        if let Listing::Complete(owned) | Listing::Partial(owned, _) = &listing {
+            listed.extend(owned.iter().map(|lease| lease.slot.clone()));
+        }
+        let grace = limits::ABSENCE_GRACE.max(millis(provider.capabilities().visibility));
+        let (provider, fence) = (name.clone(), state.fence);
+        state.fold(Fact::Listed { provider, listing, asked_at, grace, fence }, (options.clock)());
+    }
+    (open, listed)
+}
+
+/// Inspects the attempt of `record`.
+pub(crate) async fn inspect(
+    provider: &dyn Provider,
+    options: &Options,
+    record: NodeRecord,
+    visibility: Millis,
+) -> Fact {
+    let (slot, attempt, idle) = (record.slot.clone(), record.attempt, record.idle_before());
+    let look = provider.inspect(options.uuid, &slot, attempt, record.stage.lease()).await;
+    let look = options.secrets.look(&slot.group, look);
+    Fact::Looked { slot, attempt, look, visibility, idle }
+}

@@ -1,0 +1,6 @@
+//! Error reports for the config file.
+
+pub(crate) mod diagnostic;
+pub(crate) mod mask;
+pub(crate) mod render;
+pub(crate) mod suggest;

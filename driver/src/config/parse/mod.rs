@@ -1,0 +1,8 @@
+//! Reads TOML values with their spans. It knows no keys.
+
+pub(crate) mod lines;
+pub(crate) mod quantity;
+pub(crate) mod reader;
+pub(crate) mod setting;
+pub(crate) mod source;
+pub(crate) mod syntax;

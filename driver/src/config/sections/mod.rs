@@ -1,0 +1,17 @@
+//! One file per table of the config file.
+
+pub(crate) mod agent;
+pub(crate) mod boot;
+pub(crate) mod capacity;
+pub(crate) mod dependencies;
+pub(crate) mod env;
+pub(crate) mod group;
+pub(crate) mod guardrail;
+pub(crate) mod hooks;
+pub(crate) mod keys;
+pub(crate) mod node_settings;
+pub(crate) mod policy;
+pub(crate) mod probes;
+pub(crate) mod provider;
+pub(crate) mod shape;
+pub(crate) mod update;

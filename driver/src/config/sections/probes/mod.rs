@@ -1,0 +1,4 @@
+//! The `policy.probes` table.
+
+pub(crate) mod options;
+pub(crate) mod table;

@@ -1,0 +1,139 @@
+//! Rejects placeholders that cannot be filled when a node starts.
+
+use executor::{
+    placeholder::{DATA, PORT, Placeholder, below_data, find},
+    plugin::Capabilities,
+};
+
+use crate::config::{
+    diagnostics::{
+        diagnostic::{Diagnostic, Report},
+        suggest::listed,
+    },
+    parse::reader::At,
+};
+
+/// The placeholders that may be written, for advice.
+const ALL: &str =
+    "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}`, `{levelhead}`";
+
+/// The longest name that an error quotes, in characters.
+const QUOTED_MAX: usize = 40;
+
+/// Where a group's nodes run, as far as placeholders depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Host {
+    /// On this machine. Every node has a data directory.
+    Local,
+    /// In an image. A node has a data directory if its `boot` uses one.
+    Image,
+    /// Wherever the user's own program puts them. That program names the ports, and there is no data directory.
+    External,
+}
+
+impl Host {
+    pub(crate) fn of(capabilities: Option<&Capabilities>) -> Self {
+        match capabilities {
+            Some(provider) if provider.kind == "exec" => Self::External,
+            Some(provider) if provider.images => Self::Image,
+            Some(_) | None => Self::Local,
+        }
+    }
+}
+
+/// The values that a text's placeholders can get.
+pub(crate) struct Scope<'a> {
+    pub(crate) host: Host,
+    /// The declared ports; `None` if they could not be read.
+    pub(crate) ports: Option<&'a Vec<String>>,
+    pub(crate) has_port: bool,
+    pub(crate) has_data: bool,
+}
+
+impl Scope<'_> {
+    /// Checks one word of a command or one environment value.
+    pub(crate) fn check(&self, text: &At<&str>, out: &mut Report) {
+        // Doubled braces are either filled or an escape.
+        for found in find(text.value).filter(|found| !found.doubled) {
+            if let Some((message, hint)) = self.problem(&found) {
+                out.push(Diagnostic::new(text.span.clone(), message).hint(hint));
+            }
+        }
+    }
+
+    /// Checks a `workdir`, in which only a leading `{data}` is filled. Returns true if it is valid.
+    pub(crate) fn check_workdir(&self, workdir: &At<&str>, out: &mut Report) -> bool {
+        let below = below_data(workdir.value);
+        let problem = if find(below.unwrap_or(workdir.value)).any(|found| !found.doubled) {
+            let hint = "write the path out, or start it with `{data}/`";
+            Some(("placeholders are not filled in here".to_owned(), hint.to_owned()))
+        } else {
+            below.and_then(|_| self.data_problem())
+        };
+        let Some((message, hint)) = problem else { return true };
+        out.push(Diagnostic::new(workdir.span.clone(), message).hint(hint));
+        false
+    }
+
+    /// Why `found` cannot be filled, and a hint.
+    fn problem(&self, found: &Placeholder<'_>) -> Option<(String, String)> {
+        let name: String = found.name.chars().take(QUOTED_MAX).collect();
+        let escape = format!("write `{{{{{name}}}}}` for the literal text");
+        match (found.name, found.port_name()) {
+            (DATA, _) => self.data_problem(),
+            (PORT, _) => (!self.has_port).then(|| {
+                let message = "`{port}` stands here, and the node has no port";
+                (message.to_owned(), "name one in `ports` of [group.NAME.boot]".to_owned())
+            }),
+            // A name such as `22/tcp` cannot be declared, but the user's program may report it.
+            (_, Some(port))
+                if self.host == Host::External && !found.is_word() && !port.contains(' ') =>
+            {
+                None
+            }
+            (_, Some(port)) => {
+                let ports = self.ports.filter(|ports| ports.iter().all(|known| known != port))?;
+                let declared = listed(ports.iter().map(String::as_str));
+                let message = format!("`{{{name}}}` names a port that is not declared");
+                Some((message, format!("declared ports: {declared}; {escape}")))
+            }
+            (_, None) if found.is_always_filled() => None,
+            (_, None) => Some((
+                format!("`{{{name}}}` is not a placeholder"),
+                format!("known: {ALL}; {escape}"),
+            )),
+        }
+    }
+
+    fn data_problem(&self) -> Option<(String, String)> {
+        let (message, hint) = match self.host {
+            Host::External => (
+                "`{data}` is not available with an `exec` provider",
+                "write a path on the node's machine, such as \"/var/lib/app/{slot}\"",
+            ),
+            Host::Image if !self.has_data => (
+                "`{data}` is used here, but the node has no data directory",
+                "use `{data}` in [group.NAME.boot] too, such as env = { DATA = \"{data}\" }",
+            ),
+            Host::Image | Host::Local => return None,
+        };
+        Some((message.to_owned(), hint.to_owned()))
+    }
+}
+
+/// True if nothing is left of `text` without its placeholders.
+pub(crate) fn is_all_placeholders(text: &str) -> bool {
+    find(text).map(|found| found.span.len()).sum::<usize>() == text.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_of_placeholders_alone_is_no_literal() {
+        assert!(is_all_placeholders("{port}"));
+        assert!(is_all_placeholders(""));
+        assert!(!is_all_placeholders("x{port}"));
+    }
+}

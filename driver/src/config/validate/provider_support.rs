@@ -1,0 +1,76 @@
+//! Whether groups can work as they and their providers are declared: one judgement for a file and for a live edit.
+
+use std::collections::BTreeMap;
+
+use executor::plugin::OptionProblem;
+use reconciler_core::{
+    desired::RunNodeGroupSpec,
+    id::{GroupId, PlanHash, ProviderName},
+};
+
+use crate::config::{registry::ProviderRegistry, sections::provider::ProviderDecl};
+
+/// The providers of a run, with those who know their options.
+#[derive(Default)]
+pub(crate) struct Fit {
+    providers: BTreeMap<ProviderName, ProviderDecl>,
+    catalogue: ProviderRegistry,
+}
+
+impl Fit {
+    pub(crate) fn new(
+        providers: &BTreeMap<ProviderName, ProviderDecl>,
+        catalogue: &ProviderRegistry,
+    ) -> Self {
+        Self { providers: providers.clone(), catalogue: catalogue.clone() }
+    }
+
+    /// The digest of the options that are declared for `name`, if any are; the layout of the file is no part of it.
+    pub(crate) fn options_digest(&self, name: &ProviderName) -> Option<PlanHash> {
+        let decl = self.providers.get(name).filter(|decl| !decl.options.is_empty())?;
+        let options: serde_json::Value = decl.options.clone().into_iter().collect();
+        Some(PlanHash::of(options.to_string().as_bytes()))
+    }
+
+    /// Every provider, with whether it allows unlimited retries.
+    pub(crate) fn unlimited_retries(&self) -> BTreeMap<ProviderName, bool> {
+        let allows = |decl: &ProviderDecl| {
+            let factory = self.catalogue.get(&decl.kind);
+            factory.is_some_and(|factory| factory.allows_unlimited_retries(&decl.options))
+        };
+        self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect()
+    }
+
+    /// True if the nodes of `group` may have slot data.
+    pub(crate) fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
+        let decl = self.providers.get(&group.spec.provider);
+        let factory = decl.and_then(|decl| self.catalogue.get(&decl.kind));
+        factory.is_some_and(|factory| factory.keeps_data(group))
+    }
+
+    /// What keeps each of `groups` from working, alone or beside those before it; `loopback` if agents are sent there.
+    pub(crate) fn problems<'g>(
+        &self,
+        groups: impl IntoIterator<Item = &'g RunNodeGroupSpec>,
+        loopback: bool,
+    ) -> Vec<(&'g RunNodeGroupSpec, OptionProblem)> {
+        let mut claimed: BTreeMap<String, &GroupId> = BTreeMap::new();
+        let mut found = Vec::new();
+        for group in groups {
+            let Some(decl) = self.providers.get(&group.spec.provider) else { continue };
+            let Some(factory) = self.catalogue.get(&decl.kind) else { continue };
+            let alone = factory.misfits(&decl.options, group, loopback);
+            let claims = factory.claims(&decl.options, group).into_iter();
+            let shared = claims.filter(|_| group.count > 0).filter_map(|claim| {
+                let other = claimed.insert(claim.clone(), &group.group)?;
+                Some(OptionProblem {
+                    key: "count".to_owned(),
+                    message: format!("it cannot share {claim} with group `{other}`"),
+                    hint: Some("give each its own, or keep one of them at count = 0".to_owned()),
+                })
+            });
+            found.extend(alone.into_iter().chain(shared).map(|problem| (group, problem)));
+        }
+        found
+    }
+}

@@ -1,0 +1,10 @@
+//! Turns an edit into a plan, and confirms it.
+
+pub(crate) mod edit;
+pub(crate) mod guardrails;
+pub(crate) mod images;
+pub(crate) mod planner;
+pub(crate) mod prerequisites;
+pub(crate) mod recent_plans;
+pub(crate) mod secrets;
+pub(crate) mod to_view;

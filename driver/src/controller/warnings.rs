@@ -1,0 +1,75 @@
+//! Turns the warnings of providers into drift for `status`, `explain` and `plan`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use executor::plugin::Warning;
+use reconciler_core::{
+    desired::ClusterShape,
+    drift::{DriftKind, Repair, Severity},
+    id::ProviderName,
+    observed::{ClusterState, NodeRecord},
+};
+
+use super::state::Controller;
+use crate::{snapshot::published::Snapshot, view::DriftView};
+
+/// The latest warnings of each provider.
+pub(crate) type Warnings = Arc<BTreeMap<ProviderName, Vec<Warning>>>;
+
+impl Controller {
+    /// The providers that a plan asks for warnings: those that run images and answered their last listing.
+    pub(crate) fn providers_with_warnings(&self) -> Vec<ProviderName> {
+        let responds = |name| self.cluster.providers().get(name).is_none_or(|it| !it.is_blind());
+        let all = self.capabilities.iter().filter(|(name, can)| can.images && responds(*name));
+        all.map(|(name, _)| name.clone()).collect()
+    }
+}
+
+impl Snapshot {
+    /// The warnings as drift.
+    pub(crate) fn warning_drift(&self) -> Vec<DriftView> {
+        as_drift(self.warnings.values().flatten(), &self.cluster, &self.shape)
+    }
+}
+
+/// Shows the warnings that still apply, given the `wanted` shape.
+///
+/// A warning about a group is dropped if the node is about to be replaced or removed anyway.
+pub(crate) fn as_drift<'a>(
+    warnings: impl IntoIterator<Item = &'a Warning>,
+    cluster: &ClusterState,
+    wanted: &ClusterShape,
+) -> Vec<DriftView> {
+    let subject = |warning: &Warning| {
+        let has_lease =
+            |one: &&NodeRecord| one.stage.lease().is_some_and(|it| it.id == warning.lease);
+        let record = cluster.record(&warning.slot)?.attempts().find(has_lease)?;
+        if warning.kind == DriftKind::Unhealthy {
+            return record.stage.workload().map(|_| warning.slot.to_string());
+        }
+        let group = wanted.wanted(&warning.slot)?;
+        (group.revision == record.revision).then(|| group.group.to_string())
+    };
+    let mut seen = BTreeSet::new();
+    let mut drift: Vec<DriftView> = warnings
+        .into_iter()
+        .filter_map(|warning| Some((subject(warning)?, warning)))
+        .filter(|(subject, warning)| seen.insert((subject.clone(), warning.kind)))
+        .map(|(subject, Warning { kind, reason, expected, found, .. })| DriftView {
+            subject,
+            kind: *kind,
+            severity: Severity::Warning,
+            repair: Repair::Person,
+            expected: expected.clone(),
+            found: found.clone(),
+            reason: reason.clone(),
+            detail: format!("desired={expected};observed={found}"),
+            way_out: None,
+        })
+        .collect();
+    drift.sort_by(|a, b| (&a.subject, a.kind).cmp(&(&b.subject, b.kind)));
+    drift
+}

@@ -1,0 +1,4 @@
+//! Messages to the event loop, and the handle that sends them.
+
+pub(crate) mod handle;
+pub(crate) mod message;

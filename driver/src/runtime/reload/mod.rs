@@ -1,0 +1,4 @@
+//! Reloads the config file when it changes.
+
+pub(crate) mod apply;
+pub(crate) mod watched_file;

@@ -1,0 +1,5 @@
+//! Seeded bugs, which show that the invariants catch real faults.
+
+pub(crate) mod catalog;
+pub(crate) mod provider;
+pub(crate) mod store;

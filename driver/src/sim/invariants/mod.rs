@@ -1,0 +1,8 @@
+//! The invariants that every simulation checks.
+
+pub(crate) mod commits;
+pub(crate) mod effects;
+pub(crate) mod history;
+pub(crate) mod liveness;
+pub(crate) mod quiescence;
+pub(crate) mod registry;

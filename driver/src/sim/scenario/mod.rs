@@ -1,0 +1,8 @@
+//! Generates and shrinks the scenarios that the simulator runs.
+
+pub(crate) mod event;
+pub(crate) mod fleet;
+pub(crate) mod generate;
+pub(crate) mod model;
+pub(crate) mod rng;
+pub(crate) mod shrink;

@@ -1,0 +1,9 @@
+//! Simulated providers, disk and operators.
+
+pub(crate) mod effect;
+pub(crate) mod faults;
+pub(crate) mod operator;
+pub(crate) mod probe_faults;
+pub(crate) mod provider;
+pub(crate) mod resources;
+pub(crate) mod store;

@@ -1,0 +1,92 @@
+//! Shares the effect permits between providers, so that slow providers cannot take all of them.
+//!
+//! Each provider has one permit of its own. The rest of `parallelism` is a pool that all providers draw from.
+//! With more providers than permits there is no pool, and only a repair may exceed `parallelism`.
+
+use std::collections::BTreeMap;
+
+use reconciler_core::id::ProviderName;
+
+/// A snapshot of the free effect permits.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AvailablePermits {
+    /// Free permits under `parallelism`.
+    free: usize,
+    /// Free permits in the shared pool.
+    pool: usize,
+    /// Effects in flight at each provider.
+    busy: BTreeMap<ProviderName, usize>,
+}
+
+impl AvailablePermits {
+    /// The permits that are left while `busy` effects are in flight.
+    pub(crate) fn new(parallelism: usize, busy: BTreeMap<ProviderName, usize>) -> Self {
+        let pooled: usize = busy.values().map(|count| count.saturating_sub(1)).sum();
+        Self {
+            free: parallelism.saturating_sub(busy.values().sum()),
+            pool: parallelism.saturating_sub(busy.len()).saturating_sub(pooled),
+            busy,
+        }
+    }
+
+    /// How many more effects `provider` may start.
+    pub fn left(&self, provider: &ProviderName) -> usize {
+        let own = |busy: &usize| self.free.min(self.pool + usize::from(*busy == 0));
+        self.busy.get(provider).map_or(self.free, own)
+    }
+
+    /// How many more repairs `provider` may start. An idle provider can always start one.
+    pub fn left_for_repairs(&self, provider: &ProviderName) -> usize {
+        self.left(provider).max(usize::from(self.busy.get(provider) == Some(&0)))
+    }
+
+    /// Takes a permit for `provider`, if one is left. An unknown provider gets one too: its effects fail at once.
+    pub fn take(&mut self, provider: &ProviderName) -> bool {
+        self.left(provider) > 0 && self.take_for_repair(provider)
+    }
+
+    /// Takes a permit for a repair at `provider`, if one is left.
+    pub fn take_for_repair(&mut self, provider: &ProviderName) -> bool {
+        if self.left_for_repairs(provider) == 0 {
+            return false;
+        }
+        self.free = self.free.saturating_sub(1);
+        if let Some(busy) = self.busy.get_mut(provider) {
+            self.pool -= usize::from(*busy > 0);
+            *busy += 1;
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn idle(parallelism: usize, names: &[&str]) -> AvailablePermits {
+        AvailablePermits::new(
+            parallelism,
+            names.iter().map(|name| (name.parse().unwrap(), 0)).collect(),
+        )
+    }
+
+    fn take_all(room: &mut AvailablePermits, name: &str) -> usize {
+        let name = name.parse().unwrap();
+        (0..100).filter(|_| room.take(&name)).count()
+    }
+
+    #[test]
+    fn greedy_providers_leave_a_permit_for_each_idle_one() {
+        let mut room = idle(16, &["a", "b", "c", "local"]);
+        let taken = ["a", "b", "c", "local", "unknown"].map(|name| take_all(&mut room, name));
+        assert_eq!(taken, [13, 1, 1, 1, 0]);
+    }
+
+    #[test]
+    fn only_a_repair_at_an_idle_provider_exceeds_the_parallelism() {
+        let mut room = idle(2, &["a", "b", "local"]);
+        assert_eq!(["a", "b", "local"].map(|name| take_all(&mut room, name)), [1, 1, 0]);
+        let repairs = ["a", "local", "local"].map(|at| room.take_for_repair(&at.parse().unwrap()));
+        assert_eq!(repairs, [false, true, false]);
+    }
+}

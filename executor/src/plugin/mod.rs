@@ -1,0 +1,31 @@
+//! What a provider must do, and the values that go in and out.
+
+mod backend;
+mod context;
+mod data;
+mod factory;
+mod fence_file;
+mod image;
+mod preflight;
+mod probe;
+mod provider;
+mod session;
+mod warning;
+
+pub use backend::Backend;
+pub use context::EffectContext;
+pub use data::{DataStore, SlotData};
+pub use factory::{
+    BuildError, OptionProblem, OutputRequest, OutputSink, ProviderEnv, ProviderFactory,
+    ProviderOptions,
+};
+pub use fence_file::{FENCE_FILE, highest_fence};
+pub use image::{ImageRequest, ImageResponse, ImageWant};
+pub use preflight::Preflight;
+pub use probe::ProbeCall;
+pub use provider::{BoxFuture, Capabilities, Exit, Fencing, Leased, Provider, Rate, Stopped};
+pub use session::{SessionObservation, SessionSink, StartRequest};
+pub use warning::Warning;
+
+#[doc(hidden)]
+pub use crate::compat::plugin::*;

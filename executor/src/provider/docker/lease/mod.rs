@@ -1,0 +1,14 @@
+//! Creates, inspects and destroys containers.
+
+pub(crate) mod cleanup;
+pub(crate) mod container_spec;
+pub(crate) mod container_state;
+pub(crate) mod create_request;
+pub(crate) mod created_cache;
+pub(crate) mod fence_file;
+pub(crate) mod inspect;
+pub(crate) mod labels;
+pub(crate) mod lifecycle;
+pub(crate) mod mounts;
+pub(crate) mod ownership;
+pub(crate) mod ports;

@@ -1,0 +1,59 @@
+//! What of outside stands in a node's file system: volumes that live with the lease or beyond it, and directories of
+//! the engine's machine.
+
+use std::collections::HashMap;
+
+use bollard::models::{Mount, MountType, MountVolumeOptions};
+use reconciler_core::id::Uuid;
+
+use crate::provider::docker::{
+    config::{options::Options, volumes::Volume},
+    data::NodeData,
+};
+
+/// The engine's name of a volume of one attempt.
+pub(crate) fn volume_name(volume: &Volume, attempt: Uuid) -> String {
+    if volume.keep {
+        return volume.name.clone();
+    }
+    format!("levelhead-{attempt}-{}", volume.name)
+}
+
+/// What stands in the nodes of an attempt; `labels` mark the volumes that go with it.
+pub(crate) fn mounts(
+    options: &Options,
+    attempt: Uuid,
+    labels: &HashMap<String, String>,
+    data: Option<&NodeData>,
+) -> Vec<Mount> {
+    let volumes = options.volumes.iter().map(|volume| Mount {
+        target: Some(volume.path.clone()),
+        source: Some(volume_name(volume, attempt)),
+        typ: Some(MountType::VOLUME),
+        read_only: Some(volume.read_only),
+        volume_options: (!volume.keep).then(|| MountVolumeOptions {
+            labels: Some(labels.clone()),
+            ..MountVolumeOptions::default()
+        }),
+        ..Mount::default()
+    });
+    let binds = options.binds.iter().map(|bind| Mount {
+        target: Some(bind.path.clone()),
+        source: Some(bind.source.clone()),
+        typ: Some(MountType::BIND),
+        read_only: Some(bind.read_only),
+        ..Mount::default()
+    });
+    volumes.chain(binds).chain(data.into_iter().flat_map(NodeData::mounts)).collect()
+}
+
+/// What is declared, a line each: source, path, and what is special about it.
+pub(crate) fn told(options: &Options) -> Vec<String> {
+    let line = |source: &str, path: &str, read_only: bool, keep: bool| {
+        let (mode, kept) = (if read_only { ":ro" } else { "" }, if keep { ":keep" } else { "" });
+        format!("{}:{}{mode}{kept}", source.escape_debug(), path.escape_debug())
+    };
+    let volumes = options.volumes.iter().map(|it| line(&it.name, &it.path, it.read_only, it.keep));
+    let binds = options.binds.iter().map(|it| line(&it.source, &it.path, it.read_only, false));
+    volumes.chain(binds).collect()
+}

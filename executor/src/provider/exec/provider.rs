@@ -1,0 +1,325 @@
+//! Each call of the seam as one call of the program, and its answer as an outcome.
+
+use std::time::Duration;
+
+use reconciler_core::{
+    desired::JoinMode,
+    effect::{
+        Certainty, EffectFailure, FailureClass, HookRun, Inspection, LeaseRevision, Listing,
+        NodeRequest, WorkloadState,
+    },
+    id::{AttemptId, LogicalNodeId, Uuid},
+    observed::{Endpoint, LeaseFacts, ProviderMetadata, SessionStage},
+    redact::Redacted,
+};
+use serde_json::Value;
+
+use super::{
+    agent::by_agent,
+    backend::Identity,
+    call::failed,
+    fence::FenceFile,
+    program::Program,
+    request::{Call, HookCall, Request, spec_value},
+    response,
+    visibility_window::Young,
+};
+use crate::{
+    plugin::{
+        Backend, BoxFuture, Capabilities, EffectContext, Exit, Leased, Provider,
+        SessionObservation, SessionSink, StartRequest, Stopped,
+    },
+    provider::common::template::{TemplateError, Values, filled},
+};
+
+/// Longest answer about one node.
+pub(super) const ANSWER_MAX: usize = 1024 * 1024;
+/// Longest listing: a hundred thousand entries.
+const LISTING_MAX: usize = 32 * 1024 * 1024;
+
+/// A provider that is a program of the user's own.
+#[derive(Debug)]
+pub(crate) struct ExecProvider {
+    pub(super) program: Program,
+    pub(super) identity: Identity,
+    pub(super) fences: FenceFile,
+    capabilities: Capabilities,
+    pub(super) timeout: Duration,
+    young: Young,
+    /// Where its nodes have the agent.
+    agent: Option<String>,
+}
+
+impl ExecProvider {
+    /// Makes one; `timeout` bounds each call.
+    pub(super) fn new(
+        program: Program,
+        identity: Identity,
+        fences: FenceFile,
+        capabilities: Capabilities,
+        timeout: Duration,
+    ) -> Self {
+        let young = Young::new(capabilities.visibility);
+        Self { program, identity, fences, capabilities, timeout, young, agent: None }
+    }
+
+    /// The same whose nodes have the agent at `agent`.
+    pub(super) fn with_agent(self, agent: Option<String>) -> Self {
+        Self { agent, ..self }
+    }
+}
+
+impl Provider for ExecProvider {
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn backend(&self) -> Option<&dyn Backend> {
+        Some(self)
+    }
+
+    fn create_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        request: &'a NodeRequest,
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
+        Box::pin(async move {
+            let call = Request {
+                spec: Some(spec_value(&request.spec)),
+                revision: Some(LeaseRevision::new(request.revision)),
+                ..Request::effect(Call::CreateLease, ctx)
+            };
+            let known = self.young.holds(ctx.attempt.uuid);
+            self.young.note(ctx.attempt.uuid);
+            let read = |ok: &Value| response::leased(ok, ctx.fence);
+            let result = self.effect(ctx, call, Duration::ZERO, read).await;
+            let definite = |failure: &EffectFailure| failure.certainty == Certainty::Definite;
+            if result.as_ref().is_err_and(definite) && !known {
+                self.young.forget(ctx.attempt.uuid);
+            } else {
+                self.young.note(ctx.attempt.uuid);
+            }
+            result
+        })
+    }
+
+    fn lookup_endpoint<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
+        Box::pin(async move {
+            let call = Request { lease: Some(lease), ..Request::effect(Call::LookupEndpoint, ctx) };
+            self.effect(ctx, call, Duration::ZERO, response::looked_up).await
+        })
+    }
+
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
+        Box::pin(async move {
+            let call = Request::of_run(Call::ListOwned, run);
+            let read = |ok: &Value| response::listed(ok, run, &self.program);
+            self.observe(call, LISTING_MAX, read).await.unwrap_or_else(Listing::Unknown)
+        })
+    }
+
+    fn inspect<'a>(
+        &'a self,
+        run: Uuid,
+        slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+        lease: Option<&'a LeaseFacts>,
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(async move {
+            let call = Request { lease, ..Request::look(Call::Inspect, run, slot, attempt) };
+            let read = |ok: &Value| response::inspected(ok, lease, &self.program);
+            match self.observe(call, ANSWER_MAX, read).await {
+                Ok(Inspection::Absent) if self.young.holds(attempt.uuid) => {
+                    Inspection::Unknown { why: Redacted::new(Inspection::NOT_VISIBLE_YET) }
+                }
+                Ok(look) => look,
+                Err(why) => Inspection::Unknown { why },
+            }
+        })
+    }
+
+    fn destroy_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            let call = Request { lease: Some(lease), ..Request::effect(Call::DestroyLease, ctx) };
+            let result = self.effect(ctx, call, Duration::ZERO, |_| Ok(())).await;
+            if result.is_ok() {
+                self.young.forget(ctx.attempt.uuid);
+            }
+            absent_is_done(result, ())
+        })
+    }
+
+    fn start_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        start: &'a StartRequest,
+        sink: SessionSink,
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
+        Box::pin(async move {
+            let StartRequest { request, endpoint, .. } = start;
+            let (attempt, boot) = (request.attempt.uuid, &request.spec.boot);
+            let values = Values::new(&request.slot, attempt, boot, &endpoint.ports);
+            let spec = filled(&request.spec, &values)
+                .map_err(|error| failed(Certainty::Definite, FailureClass::Invalid, &error))?;
+            let mut secrets = self.secrets(&request.spec.boot)?;
+            let spec = match (spec.join, &self.agent) {
+                (JoinMode::None | JoinMode::Probe, _) => spec,
+                (JoinMode::Agent, agent) => {
+                    let granted = agent.as_ref().zip(self.program.secrets().grants());
+                    let (agent, grants) = granted.ok_or_else(|| {
+                        let why = "the driver does not listen to agents, or its nodes have none";
+                        failed(Certainty::Definite, FailureClass::Unavailable, &why)
+                    })?;
+                    let told = grants.env(&ctx.slot, attempt, ctx.fence, (boot, &endpoint.ports));
+                    by_agent(agent, told, spec, &mut secrets)
+                }
+            };
+            sink(SessionObservation { seq: 1, stage: SessionStage::SwactorStarting, line: None });
+            let call = Request {
+                spec: Some(spec_value(&spec)),
+                lease: Some(&start.lease),
+                endpoint: Some(&start.endpoint),
+                session: Some(start.session),
+                timeout_ms: u64::try_from(start.timeout.as_millis()).ok(),
+                secrets,
+                ..Request::effect(Call::StartBootstrap, ctx)
+            };
+            let result = self.effect(ctx, call, start.timeout, response::started).await;
+            let (stage, line) = match &result {
+                Ok(_) => (SessionStage::WaitingForSwactorJoin, None),
+                Err(failure) if failure.certainty == Certainty::Definite => {
+                    (SessionStage::StartFailed, Some(failure.message.clone()))
+                }
+                // Whether it was started is for the look that follows to say.
+                Err(_) => return result,
+            };
+            sink(SessionObservation { seq: 2, stage, line });
+            result
+        })
+    }
+
+    fn cancel_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+        grace: Duration,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move { self.stop_workload(ctx, lease, workload, grace).await.map(drop) })
+    }
+
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+        grace: Duration,
+    ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
+        Box::pin(async move {
+            let call = Request {
+                lease: Some(lease),
+                workload: Some(workload),
+                grace_ms: u64::try_from(grace.as_millis()).ok(),
+                ..Request::effect(Call::CancelBootstrap, ctx)
+            };
+            absent_is_done(
+                self.effect(ctx, call, grace, response::stopped).await,
+                Stopped::Gracefully,
+            )
+        })
+    }
+
+    fn complete_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            // Nobody tells when a workload ends, so it is asked for before it counts as joined: what was started
+            // may have ended already, or was never there (C5). How it ended is for the look that follows to say.
+            let look = self.inspect(ctx.run, &ctx.slot, ctx.attempt, Some(lease)).await;
+            if shows_no_workload(&look) {
+                let class = FailureClass::Workload;
+                return Err(failed(
+                    Certainty::Ambiguous,
+                    class,
+                    &"the workload does not run any more",
+                ));
+            }
+            let call = Request {
+                lease: Some(lease),
+                workload: Some(workload),
+                ..Request::effect(Call::CompleteBootstrap, ctx)
+            };
+            absent_is_done(self.effect(ctx, call, Duration::ZERO, |_| Ok(())).await, ())
+        })
+    }
+
+    fn run_hook<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        run: &'a HookRun,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            let (attempt, boot) = (run.request.attempt.uuid, &run.request.spec.boot);
+            let values = Values::new(&run.request.slot, attempt, boot, &run.endpoint.ports);
+            let refuse = |error| failed(Certainty::Definite, FailureClass::Invalid, &error);
+            let spec = filled(&run.request.spec, &values).map_err(refuse)?;
+            let argv = run.hook.argv.iter().map(|text| values.fill(text));
+            let argv = argv.collect::<Result<_, TemplateError>>().map_err(refuse)?;
+            let secrets = self.secrets(boot)?;
+            let timeout = Duration::from_millis(run.hook.timeout.get());
+            let call = Request {
+                spec: Some(spec_value(&spec)),
+                lease: Some(&run.lease),
+                endpoint: Some(&run.endpoint),
+                session: Some(run.session),
+                timeout_ms: Some(run.hook.timeout.get()),
+                secrets,
+                hook: Some(HookCall { hook: run.point.as_str(), argv }),
+                ..Request::effect(Call::RunHook, ctx)
+            };
+            self.effect(ctx, call, timeout, |_| Ok(())).await
+        })
+    }
+
+    fn watch(
+        &self,
+        _lease: &LeaseFacts,
+        _workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
+        None
+    }
+}
+
+/// True if the program said that the attempt has no workload that runs.
+const fn shows_no_workload(look: &Inspection) -> bool {
+    match look {
+        Inspection::Present { workload, .. } => {
+            matches!(workload, WorkloadState::Exited { .. } | WorkloadState::Absent)
+        }
+        Inspection::Absent => true,
+        Inspection::Unknown { .. } => false,
+    }
+}
+
+/// Ending what is not there succeeds, if the program is sure that it is not there (R69).
+fn absent_is_done<T>(result: Result<T, EffectFailure>, done: T) -> Result<T, EffectFailure> {
+    match result {
+        Err(EffectFailure {
+            certainty: Certainty::Definite,
+            class: FailureClass::NotFound,
+            ..
+        }) => Ok(done),
+        other => other,
+    }
+}

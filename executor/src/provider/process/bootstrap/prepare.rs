@@ -1,0 +1,259 @@
+//! Turns a boot spec into something that can be executed: arguments, environment, program, directory.
+//!
+//! A node gets a small clean environment, whatever the driver's own is: a few inherited names, its user, its identity
+//! (`LEVELHEAD_RUN`, `_SLOT`, `_ATTEMPT`, `_ORDINAL`), `PORT` if it has exactly one, and what its spec sets. The
+//! spec and its secrets may replace all but the identity, by which the node is recognised later. No shell is involved.
+//! A node that joins by an agent is run by this program as its agent, which is told how it is let in.
+
+use std::{
+    collections::BTreeMap,
+    env,
+    ffi::{CString, OsStr},
+    fs,
+    os::unix::ffi::OsStrExt,
+    path::{Path, PathBuf},
+};
+
+use reconciler_core::{
+    desired::{BootSpec, HookPoint, JoinMode, NodeSpec},
+    id::Fence,
+};
+
+use super::launch::Launch;
+use crate::{
+    placeholder,
+    plugin::ProviderEnv,
+    provider::{
+        common::{
+            program,
+            template::{DATA_VAR, Values},
+        },
+        process::{
+            data,
+            error::Problem,
+            lease::files::{LeaseDir, Owner, STREAMS, hook_log_name},
+            os::{
+                identity::{ATTEMPT_VAR, HOOK_VAR, LEASE_VAR, PROBES, VERIFY_VAR},
+                user,
+                user::{Credentials, User},
+            },
+        },
+    },
+    secret::Missing,
+};
+
+/// Names that a node inherits from the driver.
+const INHERITED: [&str; 5] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"];
+/// The variables that hold the name of the node's user.
+const USER_VARS: [&str; 2] = ["USER", "LOGNAME"];
+/// Where programs are searched if nobody says so.
+const PATH_DEFAULT: &str = "/usr/local/bin:/usr/bin:/bin";
+
+type Env = BTreeMap<String, Vec<u8>>;
+
+/// What every node of this driver inherits; read once.
+#[derive(Clone, Debug)]
+pub(crate) struct Inherited(Env);
+
+impl Inherited {
+    pub(crate) fn read() -> Self {
+        let mut env = Env::from([("PATH".to_owned(), PATH_DEFAULT.as_bytes().to_vec())]);
+        for name in INHERITED {
+            if let Some(value) = env::var_os(name) {
+                env.insert(name.to_owned(), value.as_bytes().to_vec());
+            }
+        }
+        let name = user::own_name().or_else(|| Some(env::var_os("USER")?.as_bytes().to_vec()));
+        env.extend(
+            name.iter().flat_map(|name| USER_VARS.map(|var| (var.to_owned(), name.clone()))),
+        );
+        Self(env)
+    }
+}
+
+/// Makes launches for one attempt. Its environment holds secrets, so it is never shown.
+pub(crate) struct Preparation<'a> {
+    values: Values<'a>,
+    env: Env,
+    workdir: PathBuf,
+    program_dirs: Vec<PathBuf>,
+    place: &'a ProviderEnv,
+    user: Option<Credentials>,
+    owner: &'a Owner,
+}
+
+impl<'a> Preparation<'a> {
+    pub(crate) fn new(
+        inherited: &Inherited,
+        place: &'a ProviderEnv,
+        dir: &'a LeaseDir,
+        owner: &'a Owner,
+        spec: &NodeSpec,
+    ) -> Result<Self, Problem> {
+        let boot = &spec.boot;
+        let user = spec.settings().user.as_deref().map(User::resolve).transpose()?;
+        let data = data::prepare(&place.state_dir, dir, owner, spec)?;
+        let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);
+        let values = values.with_data(data.to_str());
+        let mut env = inherited.0.clone();
+        if let Some(user) = &user {
+            env.extend(USER_VARS.map(|var| (var.to_owned(), user.name.clone())));
+            let home = user.home.clone().unwrap_or_else(|| data.as_os_str().as_bytes().to_vec());
+            env.insert("HOME".to_owned(), home);
+        }
+        let mut ports = owner.ports.values();
+        if let (Some(port), None) = (ports.next(), ports.next()) {
+            env.insert("PORT".to_owned(), port.to_string().into_bytes());
+        }
+        for (name, value) in &boot.env {
+            if name.is_empty() || name.contains('=') {
+                return Err(Problem::Invalid(format!("`{name}` is no name of a variable")));
+            }
+            env.insert(name.clone(), values.fill(value)?.into_bytes());
+        }
+        let secrets = place.secrets.resolve(boot);
+        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::told(&missing)))?;
+        env.extend(secrets.iter().map(|(name, value)| (name.clone(), value.expose().into())));
+        let identity = [
+            ("LEVELHEAD_RUN", owner.run.to_string()),
+            ("LEVELHEAD_SLOT", owner.slot.to_string()),
+            (ATTEMPT_VAR, owner.attempt.to_string()),
+            ("LEVELHEAD_ORDINAL", owner.ordinal.to_string()),
+        ];
+        env.remove(VERIFY_VAR);
+        env.remove(HOOK_VAR);
+        env.insert(LEASE_VAR.to_owned(), dir.mark());
+        env.extend(identity.map(|(name, value)| (name.to_owned(), value.into_bytes())));
+        env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
+        let (workdir, program_dirs) = directories(&place.base_dir, &data, boot, &values)?;
+        let user = user.and_then(|user| user.credentials);
+        user.iter().try_for_each(|user| user.take_over(&data, &workdir))?;
+        Ok(Self { values, env, workdir, program_dirs, place, user, owner })
+    }
+
+    /// The workload itself, by its agent if it joins by one.
+    pub(crate) fn workload(&self, spec: &NodeSpec, fence: Fence) -> Result<Launch, Problem> {
+        let logs = STREAMS.map(str::to_owned).to_vec();
+        match spec.join {
+            JoinMode::None | JoinMode::Probe => {
+                let launch = self.launch(&spec.boot.command, logs, &[])?;
+                Ok(Launch { open_stdin: spec.settings().open_stdin, ..launch })
+            }
+            JoinMode::Agent => {
+                let grants = self.place.secrets.grants().ok_or(Problem::NoAgents)?;
+                let owner = self.owner;
+                let mut told =
+                    grants.env(&owner.slot, owner.attempt, fence, (&spec.boot, &owner.ports));
+                let dirs = serde_json::to_string(&self.program_dirs).ok();
+                told.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
+                told.extend(crate::agent::settings_env(spec));
+                let told: Vec<_> =
+                    told.iter().map(|(name, value)| (*name, value.as_str())).collect();
+                let (program, argv) = self.found(&spec.boot.command)?;
+                let agent =
+                    crate::program::local_path().map_err(Problem::io("find", "this program"))?;
+                let program = program.to_string_lossy().into_owned();
+                let wrapped =
+                    [agent.to_string_lossy().into_owned(), "agent".into(), "--".into(), program];
+                let wrapped: Vec<_> = wrapped.into_iter().chain(argv.into_iter().skip(1)).collect();
+                self.made(&agent, &wrapped, logs, &told)
+            }
+        }
+    }
+
+    /// A command that must succeed first.
+    pub(crate) fn verify(&self, argv: &[String]) -> Result<Launch, Problem> {
+        self.launch(argv, vec!["verify.log".to_owned()], &[(VERIFY_VAR, "1")])
+    }
+
+    /// A hook; marked like a verify command, so that it is never taken for a workload.
+    pub(crate) fn hook(&self, argv: &[String], point: HookPoint) -> Result<Launch, Problem> {
+        let marks = [(VERIFY_VAR, "1"), (HOOK_VAR, point.as_str())];
+        self.launch(argv, vec![hook_log_name(point)], &marks)
+    }
+
+    /// A question to the workload, which writes to `log`; marked as what it is.
+    pub(crate) fn probe(&self, argv: &[String], log: String) -> Result<Launch, Problem> {
+        self.launch(argv, vec![log], &[(VERIFY_VAR, PROBES)])
+    }
+
+    fn launch(
+        &self,
+        argv: &[String],
+        logs: Vec<String>,
+        marks: &[(&str, &str)],
+    ) -> Result<Launch, Problem> {
+        let (program, argv) = self.found(argv)?;
+        self.made(&program, &argv, logs, marks)
+    }
+
+    /// The program and the arguments of a command, with every placeholder filled.
+    fn found(&self, argv: &[String]) -> Result<(PathBuf, Vec<String>), Problem> {
+        let argv: Vec<String> =
+            argv.iter().map(|text| self.values.fill(text)).collect::<Result<_, _>>()?;
+        let Some(name) = argv.first().filter(|name| !name.is_empty()) else {
+            return Err(Problem::Invalid("the command is empty".to_owned()));
+        };
+        Ok((self.find(name)?, argv))
+    }
+
+    fn made(
+        &self,
+        program: &Path,
+        argv: &[String],
+        logs: Vec<String>,
+        marks: &[(&str, &str)],
+    ) -> Result<Launch, Problem> {
+        let marks = marks.iter().map(|(name, value)| (*name, value.as_bytes()));
+        let env = self.env.iter().map(|(name, value)| (name.as_str(), value.as_slice()));
+        let env = env
+            .chain(marks)
+            .map(|(name, value)| c_string(&[name.as_bytes(), b"=", value].concat(), "a variable"));
+        Ok(Launch {
+            program: c_string(program.as_os_str().as_bytes(), "the program")?,
+            env: env.collect::<Result<_, _>>()?,
+            argv: argv
+                .iter()
+                .map(|text| c_string(text.as_bytes(), "an argument"))
+                .collect::<Result<_, _>>()?,
+            workdir: c_string(self.workdir.as_os_str().as_bytes(), "the workdir")?,
+            logs,
+            open_stdin: false,
+            user: self.user.clone(),
+        })
+    }
+
+    fn find(&self, name: &str) -> Result<PathBuf, Problem> {
+        let path = self.env.get("PATH").map_or(PATH_DEFAULT.as_bytes(), Vec::as_slice);
+        program::find(name, &self.program_dirs, OsStr::from_bytes(path))
+            .map_err(|error| Problem::Workload(error.to_string()))
+    }
+}
+
+/// The working directory, and the directories in which `./program` is looked for.
+///
+/// The data directory is never searched: a workload must not be able to replace its own program.
+fn directories(
+    base_dir: &Path,
+    data: &Path,
+    boot: &BootSpec,
+    values: &Values<'_>,
+) -> Result<(PathBuf, Vec<PathBuf>), Problem> {
+    let mut program_dirs = vec![base_dir.to_owned()];
+    let Some(written) = &boot.workdir else { return Ok((data.to_owned(), program_dirs)) };
+    let workdir = base_dir.join(values.workdir(written)?);
+    if placeholder::below_data(written).is_some() {
+        fs::create_dir_all(&workdir).map_err(Problem::io("create", &workdir))?;
+    } else if workdir.is_dir() {
+        program_dirs.push(workdir.clone());
+    } else {
+        let text = format!("the workdir {} is no directory", workdir.display());
+        return Err(Problem::Workload(text));
+    }
+    Ok((workdir, program_dirs))
+}
+
+fn c_string(bytes: &[u8], what: &str) -> Result<CString, Problem> {
+    CString::new(bytes)
+        .map_err(|_nul| Problem::Invalid(format!("{what} contains a character of value zero")))
+}

@@ -1,0 +1,133 @@
+//! The records of processes that are kept in a lease. Fields that release 0.1 did not write have defaults.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use reconciler_core::{
+    desired::{HookPoint, JoinMode, NodeSpec, StopSignal, StopTarget},
+    effect::{ExitStatus, HandleFacts},
+    id::{Fence, IdempotencyKey, SessionId},
+    observed::ProviderMetadata,
+    time::Timestamp,
+};
+use rustix::process::{Pid, Signal};
+use serde::{Deserialize, Serialize};
+
+use crate::provider::process::sys::signal_from;
+
+/// What tells one process from every other, past and future.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Process {
+    pub(crate) pid: i32,
+    /// Clock ticks between boot and the start of the process.
+    pub(crate) start: u64,
+    pub(crate) boot: String,
+}
+
+/// Which process was started on a lease.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Started {
+    pub(crate) process: Process,
+    pub(crate) at: Timestamp,
+    pub(crate) session: SessionId,
+    pub(crate) fence: Fence,
+    pub(crate) key: IdempotencyKey,
+    /// True if it is an agent, whose workload leads a group of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) agent: bool,
+    #[serde(default)]
+    pub(crate) stop: StopSettings,
+    pub(crate) shim: Option<ShimFacts>,
+}
+
+/// How that process ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Ended {
+    pub(crate) status: ExitStatus,
+    /// Whose end it was; a status must never be taken for that of another process.
+    pub(crate) process: Process,
+    /// Whether any of its descendants outlived it, if that is known.
+    pub(crate) leftovers: Option<bool>,
+}
+
+/// The hook that was begun last on a lease.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Begun {
+    pub(crate) key: IdempotencyKey,
+    pub(crate) point: HookPoint,
+    /// Which process it is; none until that was recorded.
+    pub(crate) process: Option<Process>,
+    /// How it ended, if that was seen.
+    pub(crate) status: Option<ExitStatus>,
+}
+
+/// How a workload is stopped. A stop request carries no spec, so this is recorded at the start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StopSettings {
+    signal: Option<i32>,
+    /// True if the signal goes to the main process and not to its process group.
+    pub(crate) main_only: bool,
+}
+
+/// What the shim adds to the record of a workload.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ShimFacts {
+    /// The inodes of the pipes for standard output and standard error.
+    pub(crate) pipes: Vec<u64>,
+    pub(crate) log_max_bytes: u64,
+    /// The parent of the workload's cgroup, if it has one.
+    pub(crate) cgroups_in: Option<PathBuf>,
+}
+
+impl StopSettings {
+    /// An agent always gets SIGTERM, and applies the settings to its workload itself.
+    pub(crate) fn of(spec: &NodeSpec) -> Self {
+        if spec.join == JoinMode::Agent {
+            return Self::default();
+        }
+        let settings = spec.settings();
+        Self {
+            signal: settings.stop_signal.map(StopSignal::number),
+            main_only: settings.stop_target == Some(StopTarget::Main),
+        }
+    }
+
+    pub(crate) fn signal(self) -> Signal {
+        self.signal.and_then(signal_from).unwrap_or(Signal::TERM)
+    }
+}
+
+impl Started {
+    /// What the rest of the system keeps of this workload.
+    pub(crate) fn handle(&self) -> ProviderMetadata {
+        let mut facts = self.process.facts();
+        facts.insert("session".to_owned(), self.session.to_string());
+        ProviderMetadata::new(facts)
+    }
+}
+
+impl Process {
+    /// Its id, unless the record holds an impossible one.
+    pub(crate) fn pid(&self) -> Option<Pid> {
+        Pid::from_raw(self.pid.max(0))
+    }
+
+    fn facts(&self) -> HandleFacts {
+        BTreeMap::from([
+            ("pid".to_owned(), self.pid.to_string()),
+            ("start".to_owned(), self.start.to_string()),
+            ("boot".to_owned(), self.boot.clone()),
+        ])
+    }
+
+    /// What the rest of the system keeps of a workload whose session was not recorded.
+    pub(crate) fn handle(&self) -> ProviderMetadata {
+        ProviderMetadata::new(self.facts())
+    }
+
+    /// Reads a handle of this provider back.
+    pub(crate) fn from_handle(handle: &ProviderMetadata) -> Option<Self> {
+        let pid = handle.get("pid")?.parse().ok()?;
+        let start = handle.get("start")?.parse().ok()?;
+        Some(Self { pid, start, boot: handle.get("boot")?.to_owned() })
+    }
+}

@@ -1,0 +1,8 @@
+//! Removes secret values from text.
+
+pub(crate) mod encodings;
+pub(crate) mod lines;
+pub(crate) mod matcher;
+pub(crate) mod reports;
+pub(crate) mod scan;
+pub(crate) mod stream;

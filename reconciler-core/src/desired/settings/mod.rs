@@ -1,0 +1,8 @@
+//! Settings of nodes, groups and the cluster that are stored outside the specification's types.
+
+pub(crate) mod failed_updates;
+pub(crate) mod group;
+pub(crate) mod node;
+pub(crate) mod origin;
+pub(crate) mod shape;
+pub(crate) mod signal;

@@ -1,0 +1,97 @@
+//! Node settings that have no field of their own in [`NodeSpec`].
+//!
+//! Callers build `NodeSpec` with struct literals, so it cannot gain fields. These settings are stored in its labels,
+//! under a prefix that a config file cannot use. They therefore reach providers, the journal, the revision digest and
+//! rollback targets with the spec. A setting at its default is not stored, and so changes no digest.
+
+use alloc::{
+    borrow::ToOwned,
+    format,
+    string::{String, ToString},
+};
+
+use crate::desired::{NodeSpec, StopSignal};
+
+/// Labels with this prefix hold settings.
+const PREFIX: &str = "levelhead.boot.";
+
+/// How a node's workload is started and stopped. Changing any of these replaces the node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeSettings {
+    /// The signal for a graceful shutdown. `None` is SIGTERM, or the image's `STOPSIGNAL`.
+    pub stop_signal: Option<StopSignal>,
+    /// The processes that get the stop signal. `None` is the provider's default.
+    pub stop_target: Option<StopTarget>,
+    /// True if standard input stays open instead of being at end of file.
+    pub open_stdin: bool,
+    /// The account that runs the workload: `USER` or `USER:GROUP`, each a name or a number.
+    pub user: Option<String>,
+}
+
+/// The processes that get the stop signal. SIGKILL after the grace period always goes to all of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StopTarget {
+    /// The main process and the rest of its process group.
+    Group,
+    /// The main process only, which then stops its own children.
+    Main,
+}
+
+impl StopTarget {
+    /// The word in the config file.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Group => "group",
+            Self::Main => "main",
+        }
+    }
+
+    /// Reads the word in the config file.
+    pub fn parse(word: &str) -> Option<Self> {
+        [Self::Group, Self::Main].into_iter().find(|target| target.as_str() == word)
+    }
+}
+
+impl NodeSpec {
+    /// The settings that are stored in this spec.
+    pub fn settings(&self) -> NodeSettings {
+        let get = |key: &str| self.shape.labels.get(&format!("{PREFIX}{key}")).map(String::as_str);
+        NodeSettings {
+            stop_signal: get("stop_signal").and_then(StopSignal::parse),
+            stop_target: get("stop_target").and_then(StopTarget::parse),
+            open_stdin: get("stdin") == Some("open"),
+            user: get("user").map(ToOwned::to_owned),
+        }
+    }
+
+    /// The same spec with `settings` in place of its own.
+    #[must_use]
+    pub fn with_settings(mut self, settings: &NodeSettings) -> Self {
+        let NodeSettings { stop_signal, stop_target, open_stdin, user } = settings;
+        let values = [
+            ("stop_signal", stop_signal.map(|signal| signal.to_string())),
+            ("stop_target", stop_target.map(|target| target.as_str().to_owned())),
+            ("stdin", open_stdin.then(|| "open".to_owned())),
+            ("user", user.clone()),
+        ];
+        let labels = &mut self.shape.labels;
+        labels.retain(|name, _| !name.starts_with(PREFIX));
+        for (key, value) in values {
+            labels.extend(value.map(|value| (format!("{PREFIX}{key}"), value)));
+        }
+        self
+    }
+
+    /// The labels that the user declared, without the stored settings.
+    pub fn declared_labels(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.shape.labels.iter().filter(|(name, _)| !name.starts_with(PREFIX))
+    }
+
+    /// The stored settings by config key, with their values as text.
+    pub(crate) fn stored_settings(&self) -> impl Iterator<Item = (&str, &str)> {
+        let labels = self.shape.labels.iter();
+        labels.filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.as_str())))
+    }
+}

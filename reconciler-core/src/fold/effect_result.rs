@@ -1,0 +1,277 @@
+//! Folding an effect's outcome: command × result.
+
+use alloc::boxed::Box;
+
+use super::{
+    EventKind, StepEnd, Verdict,
+    apply::fold_dispatched,
+    exit,
+    failure::{classify, crash_loop},
+    hooks,
+    node_update::{Folding, ambiguity},
+    observation::{inspection, verify},
+    stages,
+};
+use crate::{
+    effect::{
+        ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport,
+        FailureClass, Inspection,
+    },
+    id::{AttemptId, LogicalNodeId, StepId},
+    limits,
+    observed::{ClusterState, FailureFacts, NodeStage, Pending, Remains},
+    redact::Redacted,
+    time::{Millis, Timestamp},
+};
+
+impl ClusterState {
+    pub(super) fn fold_report(&mut self, mut report: EffectReport, now: Timestamp) -> Verdict {
+        let EffectReport { step, ref slot, attempt, command, result, ref mut look } = report;
+        let pause = match &result {
+            Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) => {
+                Some(*retry_after)
+            }
+            Ok(_) | Err(_) => None,
+        };
+        let verdict =
+            self.with(slot, attempt, now, |f| fold_outcome(f, (step, command), result, look));
+        if let (Verdict::Applied, Some(length)) = (verdict, pause) {
+            self.pause_provider(slot, attempt, now.after(length.min(limits::PAUSE_MAX)));
+        }
+        self.heal_mass(&slot.group, now);
+        verdict
+    }
+
+    /// Sends a step and hears of its success at once, as a projection does: the two folds in one change of the
+    /// record. A destroyed lease is predicted to be gone.
+    pub(crate) fn fold_predicted(
+        &mut self,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
+        pending: &Pending,
+        outcome: EffectOutcome,
+        now: Timestamp,
+    ) -> Verdict {
+        self.with(slot, attempt, now, |f| match fold_dispatched(f, pending) {
+            Verdict::Applied => {
+                if matches!(outcome, EffectOutcome::Released) {
+                    inspection::fold_released(f, Some(&Inspection::Absent));
+                } else {
+                    verified(f, outcome);
+                }
+                Verdict::Applied
+            }
+            refused @ (Verdict::Unchanged | Verdict::Stale | Verdict::Illegal) => refused,
+        })
+    }
+
+    fn pause_provider(&mut self, slot: &LogicalNodeId, attempt: AttemptId, until: Timestamp) {
+        let record = self.record(slot).and_then(|record| record.of_attempt(attempt));
+        let Some(name) = record.map(|r| r.spec.provider.clone()) else { return };
+        let provider = self.providers.entry(name.clone()).or_default();
+        provider.paused_until = provider.paused_until.max(Some(until));
+        self.tell(&name.clone(), EventKind::Paused(name));
+    }
+}
+
+fn fold_outcome(
+    f: &mut Folding<'_>,
+    (step, command): (StepId, ActionKind),
+    result: Result<EffectOutcome, EffectFailure>,
+    look: &mut Option<Inspection>,
+) -> Verdict {
+    if f.record.pending.as_ref().is_none_or(|pending| pending.step != step) {
+        return Verdict::Stale;
+    }
+    let asked = f.record.pending.as_ref().map(|pending| pending.command);
+    let unseen = matches!(look, Some(Inspection::Unknown { .. }));
+    match result {
+        Ok(outcome) if asked == Some(outcome.answers()) => fold_success(f, outcome, look),
+        Ok(_) => {
+            let message = Redacted::new("the provider answered another question");
+            fold_ambiguous(f, FailureClass::Crashed, message, look.take());
+        }
+        // After a crash that nobody could look behind, it may have happened.
+        Err(error)
+            if error.certainty == Certainty::Ambiguous
+                || (unseen && error.class == FailureClass::Crashed) =>
+        {
+            fold_ambiguous(f, error.class, error.message, look.take());
+        }
+        Err(error) => fold_definite(f, command, &error, look.take()),
+    }
+    Verdict::Applied
+}
+
+fn fold_ambiguous(
+    f: &mut Folding<'_>,
+    class: FailureClass,
+    message: Redacted,
+    seen: Option<Inspection>,
+) {
+    let Some(pending) = f.record.pending.clone() else { return };
+    crash_loop::note_ambiguous(f, class);
+    classify::retry_later(f, &message);
+    f.settle_failed(StepEnd::Ambiguous, (class, Certainty::Ambiguous), message);
+    f.record.pending = None;
+    f.record.ambiguity = Some(Box::new(ambiguity(&pending, f.now)));
+    f.tell(EventKind::Ambiguous(pending.command));
+    // An absence this early proves nothing: the effect may still be under way.
+    if let Some(seen) = seen.filter(|seen| !matches!(seen, Inspection::Absent)) {
+        let _same_record = inspection::fold_look(f, seen, Millis::ZERO);
+    }
+}
+
+fn fold_success(f: &mut Folding<'_>, outcome: EffectOutcome, seen: &mut Option<Inspection>) {
+    if matches!(outcome, EffectOutcome::Released) {
+        return inspection::fold_released(f, seen.as_ref());
+    }
+    match seen.take() {
+        Some(look) => verify::accepted(f, outcome, look),
+        None => verified(f, outcome),
+    }
+}
+
+/// Ends the pending step as verified.
+pub(super) fn verified(f: &mut Folding<'_>, outcome: EffectOutcome) {
+    f.settle(StepEnd::Verified, Redacted::default());
+    f.record.pending = None;
+    f.record.retry = None;
+    apply_outcome(f, outcome);
+}
+
+/// Moves the record to the stage that follows a successful effect.
+#[inline]
+pub(super) fn apply_outcome(f: &mut Folding<'_>, outcome: EffectOutcome) {
+    match outcome {
+        EffectOutcome::Started { workload } => stages::started(f, workload),
+        EffectOutcome::Cancelled => stages::stopped(f, f.record.stage.clone()),
+        EffectOutcome::Hooked(point) => hooks::completed(f, point),
+        outcome @ (EffectOutcome::Leased { .. }
+        | EffectOutcome::Endpoint(_)
+        | EffectOutcome::Closed
+        | EffectOutcome::Released) => goes_on(f, outcome),
+    }
+}
+
+/// The stage that follows an outcome, if it follows the present one.
+fn goes_on(f: &mut Folding<'_>, outcome: EffectOutcome) {
+    let now = f.now;
+    f.goes_on(|stage, record| match (outcome, stage) {
+        (EffectOutcome::Leased { lease, endpoint }, NodeStage::LeaseRequested) => {
+            Ok(NodeStage::LeaseCreated { lease, endpoint, probe_at: None })
+        }
+        (EffectOutcome::Endpoint(Some(endpoint)), NodeStage::LeaseCreated { lease, .. }) => {
+            Ok(NodeStage::EndpointKnown { lease, endpoint })
+        }
+        (EffectOutcome::Endpoint(None), NodeStage::LeaseCreated { lease, endpoint, .. }) => {
+            let probe_at = Some(now.after(limits::ENDPOINT_PROBE));
+            Ok(NodeStage::LeaseCreated { lease, endpoint, probe_at })
+        }
+        (
+            EffectOutcome::Closed,
+            NodeStage::SwactorJoined { lease, endpoint, session, joined_at },
+        ) => {
+            let member = stages::member(session, joined_at, now);
+            let stable_at = now.after(record.policy.stable);
+            Ok(NodeStage::HandedOff { lease, endpoint, member, stable_at })
+        }
+        (_, stage) => Err(stage),
+    });
+}
+
+fn fold_definite(
+    f: &mut Folding<'_>,
+    kind: ActionKind,
+    error: &EffectFailure,
+    seen: Option<Inspection>,
+) {
+    let failure = (error.class, Certainty::Definite);
+    f.settle_failed(end_of(error.class), failure, error.message.clone());
+    f.record.pending = None;
+    let note = EventKind::Failure { command: Some(kind), message: error.message.clone() };
+    if matches!(error.class, FailureClass::RateLimited { .. } | FailureClass::Withdrawn) {
+        // The provider's wish (C7) or the controller's own, not the node's fault: nothing is charged.
+        if matches!(f.record.stage, NodeStage::LeaseRequested) {
+            f.enter(NodeStage::New);
+        }
+        return;
+    }
+    if error.class == FailureClass::Fenced {
+        f.tell(note);
+        if matches!(f.record.stage, NodeStage::LeaseRequested) {
+            f.enter(NodeStage::New);
+        }
+        return classify::hold(f, crate::hold::HoldCode::NewerFence, &error.message);
+    }
+    let gone = error.class == FailureClass::NotFound;
+    let facts = FailureFacts { at: f.now, class: error.class, message: error.message.clone() };
+    let command = match kind {
+        ActionKind::Hook(point) => return hooks::failed(f, point, facts),
+        ActionKind::Command(command) => command,
+    };
+    match (command, f.record.stage.clone()) {
+        (CommandKind::CreateLease, _) => classify::fail(f, facts, made(seen)),
+        (CommandKind::LookupEndpoint, _) if gone => classify::fail(f, facts, Remains::Nothing),
+        (CommandKind::StartBootstrap, stage) => {
+            let remains = stage
+                .lease()
+                .map_or(Remains::Nothing, |lease| Remains::Lease { lease: lease.clone() });
+            classify::fail(f, facts, remains);
+        }
+        (
+            CommandKind::BootstrapConvergenceObserved,
+            NodeStage::SwactorJoined { lease, session, .. },
+        ) if gone || error.class == FailureClass::Workload => {
+            if !exit::awaits_end(f, &error.message) {
+                classify::fail(f, facts, Remains::Session { lease, session });
+            }
+        }
+        (CommandKind::CancelBootstrap, stage) if gone => stages::stopped(f, stage),
+        (CommandKind::DestroyLease, stage) if gone => f.enter(stages::without_lease(stage)),
+        (
+            CommandKind::BootstrapConvergenceObserved,
+            NodeStage::SwactorJoined { lease, session, .. },
+        ) if classify::is_last_try(f) => {
+            classify::fail(f, facts, Remains::Session { lease, session });
+        }
+        // What a retry cannot mend is for a person, who is told which slot it is (P6).
+        (CommandKind::CancelBootstrap | CommandKind::DestroyLease, _)
+            if matches!(error.class, FailureClass::Auth | FailureClass::Invalid) =>
+        {
+            f.tell(note);
+            f.record.retry = None;
+            classify::hold(f, crate::hold::HoldCode::CleanupRefused, &error.message);
+        }
+        _ => {
+            f.tell(note);
+            classify::retry_later(f, &error.message);
+        }
+    }
+}
+
+/// What a provider made before it crashed is cleaned up, never forgotten.
+fn made(seen: Option<Inspection>) -> Remains {
+    match seen {
+        Some(Inspection::Present { lease, .. }) => Remains::Lease { lease },
+        Some(Inspection::Absent | Inspection::Unknown { .. }) | None => Remains::Nothing,
+    }
+}
+
+/// How a step ends that surely failed so.
+const fn end_of(class: FailureClass) -> StepEnd {
+    match class {
+        FailureClass::Withdrawn => StepEnd::NotBegun,
+        FailureClass::Fenced => StepEnd::ContextStale,
+        FailureClass::Auth
+        | FailureClass::Quota
+        | FailureClass::Capacity
+        | FailureClass::RateLimited { .. }
+        | FailureClass::NotFound
+        | FailureClass::Invalid
+        | FailureClass::Unavailable
+        | FailureClass::TimedOut
+        | FailureClass::Crashed
+        | FailureClass::Workload => StepEnd::NoEffect,
+    }
+}

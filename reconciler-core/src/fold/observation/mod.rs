@@ -1,0 +1,8 @@
+//! Applies inspections and provider listings.
+
+pub(crate) mod adopt_workload;
+pub(crate) mod common;
+pub(crate) mod inspection;
+pub(crate) mod listing;
+pub(crate) mod listing_present;
+pub(crate) mod verify;

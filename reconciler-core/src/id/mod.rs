@@ -1,0 +1,6 @@
+//! Identifiers.
+
+mod newtypes;
+pub(crate) mod slot;
+
+pub use newtypes::*;

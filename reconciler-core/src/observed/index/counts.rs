@@ -1,0 +1,235 @@
+//! Counts over a group's records, kept up to date by each change.
+
+use alloc::vec::Vec;
+
+use crate::{
+    desired::ProbeKind,
+    id::RevisionDigest,
+    observed::node::{
+        record::{AttemptSide, NodeRecord},
+        stage::StageName,
+    },
+};
+
+/// What is counted of a record beside its stage.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub(crate) enum Count {
+    /// It serves.
+    Ready,
+    /// An attempt of the slot is held.
+    Held,
+    /// An attempt of the slot is being deleted.
+    Deleting,
+    /// An effect is on its way, or its outcome is unknown.
+    Busy,
+    /// It failed, and what followed does not serve yet.
+    Failing,
+    /// A provider may hold something for the present attempt.
+    Owning,
+    /// A listing lacked it, or said without proof that it ended, or its liveness probe fails.
+    Doubted,
+    /// Its workload was started, and runs or ended well.
+    Started,
+    /// It is a job's, and its workload ended well.
+    Completed,
+    /// The slot has a second attempt.
+    Seconds,
+    /// A provider may hold something for the second attempt.
+    OwningSeconds,
+    /// The second attempt is held because it failed too often or was refused.
+    StuckSeconds,
+    /// It serves, and its liveness probe does not pass.
+    OnTrial,
+    /// Nothing of the present attempt is left.
+    Gone,
+    /// The present attempt is held because it failed too often or was refused.
+    Stuck,
+}
+
+/// How many counts there are.
+const COUNTS: usize = Count::Stuck as usize + 1;
+
+/// What a slot counts as, a bit for each [`Count`].
+fn bits(record: &NodeRecord) -> u16 {
+    let own = own_bits(record);
+    let Some(second) = record.side(AttemptSide::Second) else { return own };
+    let shared = [Count::Held, Count::Deleting, Count::Busy, Count::Failing, Count::Doubted];
+    let shared = shared.into_iter().fold(0, |all, count| all | bit(count, true));
+    own | (own_bits(second) & shared)
+        | bit(Count::Seconds, true)
+        | bit(Count::OwningSeconds, second.may_own())
+        | bit(Count::StuckSeconds, second.is_stuck())
+}
+
+const fn bit(count: Count, if_so: bool) -> u16 {
+    (if_so as u16) << (count as u8)
+}
+
+/// What an attempt by itself counts as.
+#[inline]
+fn own_bits(record: &NodeRecord) -> u16 {
+    let mut bits = bit(Count::Deleting, record.deletion.is_some())
+        | bit(Count::Busy, record.is_open())
+        | bit(Count::Failing, is_failing(record))
+        | bit(Count::Owning, record.may_own())
+        | bit(Count::Doubted, is_doubted(record))
+        | bit(Count::Started, record.is_started())
+        | bit(Count::Gone, record.is_destroyed());
+    if record.is_ready() {
+        bits |= bit(Count::Ready, true)
+            | bit(Count::Completed, record.is_completed())
+            | bit(Count::OnTrial, record.is_on_trial());
+    }
+    if record.hold.is_some() {
+        bits |= bit(Count::Held, true) | bit(Count::Stuck, record.is_stuck());
+    }
+    bits
+}
+
+/// What serves again, or did what it was for, fails no more; its failures are forgotten only once it is stable.
+fn is_failing(record: &NodeRecord) -> bool {
+    record.backoff.failures > 0 && !record.is_ready() && !record.is_completed()
+}
+
+fn is_doubted(record: &NodeRecord) -> bool {
+    let unseen = record.missing_since.or(record.suspect_since).is_some();
+    unseen || record.gives_up() == Some(ProbeKind::Liveness)
+}
+
+/// Counts over a group's records.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tally {
+    stages: [u32; StageName::ALL.len()],
+    /// Few: the wanted round, and those that are behind it.
+    rounds: Vec<(u32, u32)>,
+    /// Few: the wanted revision, and those that give way to it.
+    revisions: Vec<Share>,
+}
+
+/// The slots whose present attempt is of one revision.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Share {
+    pub(crate) revision: RevisionDigest,
+    pub(crate) records: u32,
+    counts: [u32; COUNTS],
+}
+
+impl Share {
+    /// How many of its records count as `count`.
+    pub(crate) fn get(&self, count: Count) -> u32 {
+        self.counts.get(count as usize).copied().unwrap_or(0)
+    }
+
+    fn step(&mut self, mut bits: u16, step: Step) {
+        while bits != 0 {
+            if let Some(count) = self.counts.get_mut(bits.trailing_zeros() as usize) {
+                *count = step(*count, 1);
+            }
+            bits &= bits.wrapping_sub(1);
+        }
+    }
+}
+
+/// What a record counted as before a change, and in which of the shares.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Counted {
+    stage: StageName,
+    round: u32,
+    bits: u16,
+    share: usize,
+}
+
+/// One up, or one down.
+type Step = fn(u32, u32) -> u32;
+
+impl Tally {
+    /// Counts a record in.
+    pub(crate) fn add(&mut self, record: &mut NodeRecord) {
+        record.counted = bits(record);
+        let counted = self.counted(record);
+        if counted.share == self.revisions.len() {
+            let revision = record.revision;
+            self.revisions.push(Share { revision, records: 0, counts: [0; COUNTS] });
+        }
+        self.step(counted, u32::saturating_add);
+    }
+
+    /// Counts a record out.
+    pub(crate) fn take(&mut self, record: &NodeRecord) {
+        self.step(self.counted(record), u32::saturating_sub);
+    }
+
+    /// What a record counts as; a revision that is new has its share behind the others.
+    #[inline]
+    pub(crate) fn counted(&self, record: &NodeRecord) -> Counted {
+        let share = self.revisions.iter().take_while(|it| it.revision != record.revision).count();
+        debug_assert_eq!(record.counted, bits(record));
+        Counted { stage: record.stage.name(), round: record.round, bits: record.counted, share }
+    }
+
+    /// Counts a record as what it is now.
+    pub(crate) fn change(&mut self, before: Counted, record: &mut NodeRecord) {
+        let same = |it: &&mut Share| it.revision == record.revision && before.round == record.round;
+        let Some(share) = self.revisions.get_mut(before.share).filter(same) else {
+            self.step(before, u32::saturating_sub);
+            return self.add(record);
+        };
+        record.counted = bits(record);
+        share.step(before.bits & !record.counted, u32::saturating_sub);
+        share.step(record.counted & !before.bits, u32::saturating_add);
+        if before.stage != record.stage.name() {
+            self.step_stage(before.stage, u32::saturating_sub);
+            self.step_stage(record.stage.name(), u32::saturating_add);
+        }
+    }
+
+    fn step(&mut self, Counted { stage, round, bits, share: place }: Counted, step: Step) {
+        self.step_stage(stage, step);
+        tell(&mut self.rounds, round, step);
+        let Some(share) = self.revisions.get_mut(place) else { return };
+        share.records = step(share.records, 1);
+        share.step(bits, step);
+        if share.records == 0 {
+            self.revisions.swap_remove(place);
+        }
+    }
+
+    fn step_stage(&mut self, stage: StageName, step: Step) {
+        if let Some(stage) = self.stages.get_mut(stage as usize) {
+            *stage = step(*stage, 1);
+        }
+    }
+
+    /// How many records are in `stage`.
+    pub(crate) fn in_stage(&self, stage: StageName) -> u32 {
+        self.stages.get(stage as usize).copied().unwrap_or(0)
+    }
+
+    /// How many records count as `count`.
+    pub(crate) fn get(&self, count: Count) -> u32 {
+        self.revisions.iter().map(|share| share.get(count)).fold(0, u32::saturating_add)
+    }
+
+    /// The rounds that there are, each with how many records are of it.
+    pub(crate) fn rounds(&self) -> &[(u32, u32)] {
+        &self.rounds
+    }
+
+    /// The revisions that there are.
+    pub(crate) fn shares(&self) -> &[Share] {
+        &self.revisions
+    }
+}
+
+/// Counts one up or down among few.
+fn tell<K: PartialEq>(counts: &mut Vec<(K, u32)>, of: K, step: Step) {
+    let Some(place) = counts.iter().position(|(known, _)| *known == of) else {
+        return counts.push((of, step(0, 1)));
+    };
+    let Some((_, n)) = counts.get_mut(place) else { return };
+    *n = step(*n, 1);
+    if *n == 0 {
+        counts.swap_remove(place);
+    }
+}

@@ -1,0 +1,126 @@
+//! The moments at which slots fall due, the earliest first. When a record is due is decided in `due.rs`.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use super::slot_set::{indices, row_of};
+use crate::{
+    id::{GroupId, LogicalNodeId},
+    time::Timestamp,
+};
+
+/// Slots by the moment at which they fall due.
+///
+/// Of a group many fall due at once: under their moment and name, 64 indices in a row are the bits of one word.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Calendar {
+    rows: BTreeMap<Row, u64>,
+    /// The rows that were written last, taken out of the others and maybe empty: neighbours go from one moment to the
+    /// next together.
+    open: Vec<(Row, u64)>,
+}
+
+/// A moment, a group, and the first of 64 indices.
+type Row = (Timestamp, GroupId, u32);
+
+/// Rows that stay open: the moments before an effect, during it and after it, and one to spare.
+const OPEN_MAX: usize = 4;
+
+impl Calendar {
+    /// The earliest moment.
+    pub(crate) fn first(&self) -> Option<Timestamp> {
+        let open = self.open.iter().filter(|(_, bits)| *bits != 0).map(|(row, _)| row);
+        open.chain(self.rows.keys().next()).map(|(at, ..)| *at).min()
+    }
+
+    /// Notes that a slot falls due.
+    pub(crate) fn insert(&mut self, at: Timestamp, slot: &LogicalNodeId) {
+        self.write(at, slot, |bits, bit| bits | bit);
+    }
+
+    /// Notes that a slot falls due at `next` and no longer at `old`.
+    #[inline]
+    pub(crate) fn shift(
+        &mut self,
+        slot: &LogicalNodeId,
+        old: Option<Timestamp>,
+        next: Option<Timestamp>,
+    ) {
+        if old == next {
+            return;
+        }
+        if let Some(at) = old {
+            self.remove(at, slot);
+        }
+        if let Some(at) = next {
+            self.insert(at, slot);
+        }
+    }
+
+    fn remove(&mut self, at: Timestamp, slot: &LogicalNodeId) {
+        self.write(at, slot, |bits, bit| bits & !bit);
+    }
+
+    fn write(&mut self, at: Timestamp, slot: &LogicalNodeId, change: impl FnOnce(u64, u64) -> u64) {
+        let (first, bit) = row_of(slot.index);
+        let is_its = |row: &Row| (row.0, row.2, &row.1) == (at, first, &slot.group);
+        if let Some((_, bits)) = self.open.iter_mut().rfind(|(row, _)| is_its(row)) {
+            *bits = change(*bits, bit);
+            return;
+        }
+        self.open((at, slot.group.clone(), first), |bits| change(bits, bit));
+    }
+
+    #[cold]
+    fn open(&mut self, row: Row, change: impl FnOnce(u64) -> u64) {
+        if self.open.len() == OPEN_MAX {
+            self.close();
+        }
+        let bits = change(self.rows.remove(&row).unwrap_or(0));
+        self.open.push((row, bits));
+    }
+
+    fn close(&mut self) {
+        self.rows.extend(self.open.drain(..).filter(|(_, bits)| *bits != 0));
+    }
+
+    /// Takes out some of the earliest slots, if they are due at `now`.
+    pub(crate) fn pop_due(
+        &mut self,
+        now: Timestamp,
+    ) -> Option<(GroupId, impl Iterator<Item = u32> + use<>)> {
+        self.close();
+        let row = self.rows.first_entry().filter(|row| row.key().0 <= now)?;
+        let ((_, group, first), bits) = row.remove_entry();
+        Some((group, indices(first, bits)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn it_is_a_set_of_moments_and_slots_whichever_rows_are_open() {
+        let (mut calendar, mut plain) = (Calendar::default(), BTreeSet::new());
+        for n in 0..3_000_u32 {
+            let group = if n % 31 < 9 { "db" } else { "web" };
+            let slot = LogicalNodeId::new(group.parse().unwrap(), n % 200);
+            let at = Timestamp::from_millis((n / 7 % 3).into());
+            if n % 11 < 4 {
+                calendar.remove(at, &slot);
+                plain.remove(&(at, slot));
+            } else {
+                calendar.insert(at, &slot);
+                plain.insert((at, slot));
+            }
+            assert_eq!(calendar.first(), plain.first().map(|(at, _)| *at));
+            assert!(calendar.open.len() <= OPEN_MAX);
+        }
+        let due = core::iter::from_fn(|| calendar.pop_due(Timestamp::MAX));
+        let due =
+            due.flat_map(|(group, row)| row.map(move |at| LogicalNodeId::new(group.clone(), at)));
+        assert!(due.eq(plain.into_iter().map(|(_, slot)| slot)));
+    }
+}

@@ -1,0 +1,16 @@
+//! The record of one node.
+
+pub(crate) mod agent;
+pub(crate) mod agent_admission;
+pub(crate) mod deletion;
+pub(crate) mod due;
+pub(crate) mod expected_exit;
+pub(crate) mod facts;
+pub(crate) mod health;
+pub(crate) mod hooks;
+pub(crate) mod readiness;
+pub(crate) mod record;
+pub(crate) mod skip;
+pub(crate) mod stage;
+pub(crate) mod stalled;
+pub(crate) mod unconfirmed;

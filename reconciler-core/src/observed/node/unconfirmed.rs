@@ -1,0 +1,69 @@
+//! What a listing leaves open, so that a first observation is whole only with a look by id at each (C1, D6).
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use super::{record::NodeRecord, stage::NodeStage};
+use crate::{
+    effect::{Listing, WorkloadState},
+    id::{AttemptId, LogicalNodeId, ProviderName, SessionId},
+    observed::cluster::ClusterState,
+};
+
+impl NodeRecord {
+    /// The session that comes next, if it has a lease on which it knows of no workload, and nothing else is the matter.
+    pub fn idle_before(&self) -> Option<SessionId> {
+        let bare =
+            matches!(self.stage, NodeStage::LeaseCreated { .. } | NodeStage::EndpointKnown { .. });
+        let free = !self.is_open() && self.deletion.is_none() && self.blocking_hold().is_none();
+        (bare && free).then_some(self.next_session)
+    }
+
+    /// True if the attempt failed, or replaces one that failed and is not ready yet. Its effects go before all others.
+    pub fn is_under_repair(&self) -> bool {
+        let replaces = (self.backoff.failures > 0 || self.served) && self.deletion.is_none();
+        matches!(self.stage, NodeStage::Failed { .. }) || (replaces && !self.stage.is_ready())
+    }
+
+    /// True if a look by id is to follow any listing that says `listed` of its workload.
+    pub fn asks_look(&self, listed: &WorkloadState) -> bool {
+        match (listed, self.idle_before()) {
+            (WorkloadState::Running { .. }, idle) => idle.is_some(),
+            // Of a lease that was adopted and never started from here, nothing says what runs on it.
+            (WorkloadState::Unknown, Some(next)) => self.begun.is_none() && next.get() == 1,
+            (WorkloadState::Unknown, None) => self.stage.has_workload() && !self.is_open(),
+            (WorkloadState::Absent | WorkloadState::Exited { .. }, _) => false,
+        }
+    }
+}
+
+impl ClusterState {
+    /// The attempts at `provider` whose lease `listing` lacks, whose workload it does not show running, or that are idle
+    /// where it does not rule a workload out.
+    pub fn unvouched(
+        &self,
+        provider: &ProviderName,
+        listing: &Listing,
+    ) -> Vec<(LogicalNodeId, AttemptId)> {
+        let (Listing::Complete(owned) | Listing::Partial(owned, _)) = listing else {
+            return Vec::new();
+        };
+        let shown: BTreeMap<_, _> =
+            owned.iter().map(|one| ((one.attempt, one.lease.id.as_str()), &one.workload)).collect();
+        let is_left_open = |one: &&NodeRecord| {
+            let rests = !one.is_open() && one.deletion.is_none() && !one.is_completed();
+            let Some(lease) = one.stage.lease().filter(|_| rests) else { return false };
+            shown.get(&(one.attempt.uuid, lease.id.as_str())).is_none_or(|workload| {
+                let (runs, idle) = (one.stage.has_workload(), one.idle_before().is_some());
+                match workload {
+                    WorkloadState::Running { .. } => idle,
+                    WorkloadState::Unknown => runs || idle,
+                    WorkloadState::Absent | WorkloadState::Exited { .. } => runs,
+                }
+            })
+        };
+        let records = self.groups().flat_map(|(_, group)| group.records());
+        let attempts = records.flat_map(|record| record.attempts());
+        let here = attempts.filter(|one| one.spec.provider == *provider);
+        here.filter(is_left_open).map(|one| (one.slot.clone(), one.attempt)).collect()
+    }
+}

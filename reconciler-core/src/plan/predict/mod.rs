@@ -1,0 +1,5 @@
+//! Predicts the steps of a change by running the reconciler ahead.
+
+pub(crate) mod assumptions;
+pub(crate) mod dry_run;
+pub(crate) mod probes;

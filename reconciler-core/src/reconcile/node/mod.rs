@@ -1,0 +1,11 @@
+//! The rules for one node.
+
+pub(crate) mod admission;
+pub(crate) mod decision;
+pub(crate) mod hooks;
+pub(crate) mod next_step;
+pub(crate) mod probes;
+pub(crate) mod reappeared;
+pub(crate) mod rules;
+pub(crate) mod run_state;
+pub(crate) mod serving_count;

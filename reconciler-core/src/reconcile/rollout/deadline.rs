@@ -1,0 +1,70 @@
+//! When the clock of an update stands: its deadline judges the new revision, and not what keeps that from being tried
+//! (R175, C10).
+//!
+//! What follows from a deadline that has passed stands in `rollout`.
+
+use super::progress::RolloutChange;
+use crate::{
+    desired::{GroupKind, RunNodeGroupSpec},
+    observed::{AttemptSide, GroupState, NodeRecord},
+    reconcile::{dependencies::Passage, node::decision::GroupContext},
+    time::Timestamp,
+};
+
+/// What becomes of the clock of a group's update, once `change` is folded.
+pub(crate) fn decide(
+    group: &GroupContext<'_>,
+    change: Option<&RolloutChange>,
+    now: Timestamp,
+) -> Option<RolloutChange> {
+    let known = group.observed.rollout(&group.name);
+    let (runs, stands) = match change {
+        None | Some(RolloutChange::Served(_)) => {
+            (known?.deadline.is_some(), known?.respite.left.is_some())
+        }
+        Some(RolloutChange::Begin { .. }) => (true, false),
+        Some(RolloutChange::Progress { .. }) => (!known?.paused, false),
+        Some(
+            RolloutChange::Wait
+            | RolloutChange::GoOn
+            | RolloutChange::Revert { .. }
+            | RolloutChange::Fail { .. }
+            | RolloutChange::End,
+        ) => return None,
+    };
+    let (state, wanted) = (group.observed.group(&group.name)?, group.desired?);
+    let waits = || {
+        let hindered = wanted.count_on() == 0
+            || group.passage != Passage::Open
+            || has_no_place(group, state, wanted);
+        // A job takes as long as its work does.
+        wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))
+    };
+    if runs {
+        return waits().then_some(RolloutChange::Wait);
+    }
+    (stands && !waits()).then_some(RolloutChange::GoOn)
+}
+
+/// True if what no record accounts for has the place or the name that a node of the new revision needs.
+fn has_no_place(group: &GroupContext<'_>, state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
+    let beside = group.spare > 0 && group.budget.is_some();
+    let full = group.orphans > 0 && group.room == 0 && !beside;
+    let mut named = state.squatted().filter_map(|index| state.record(index));
+    full || named.any(|record| record.revision != wanted.revision || !record.may_own())
+}
+
+/// True if a workload of the new revision runs and has yet to prove itself: nothing outside excuses that one.
+fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> bool {
+    let runs = |one: &NodeRecord| one.revision == wanted.revision && one.may_run();
+    let observation = wanted.policy.update.observation;
+    let proven = |one: &NodeRecord| {
+        let observed = one.ready_since().is_some_and(|since| since.after(observation) <= now);
+        observed && one.unproven_probe().is_none()
+    };
+    state.on_trial_at(wanted.revision) > 0
+        || state.unsettled_as(wanted).any(|record| {
+            let candidate = record.side(AttemptSide::Second).filter(|one| !proven(one));
+            (runs(record) && !record.is_ready()) || candidate.is_some_and(runs)
+        })
+}

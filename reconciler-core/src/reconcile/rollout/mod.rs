@@ -1,0 +1,7 @@
+//! Rolling updates.
+
+pub(crate) mod budget;
+pub(crate) mod deadline;
+pub(crate) mod progress;
+pub(crate) mod replace;
+pub(crate) mod surge;

@@ -1,0 +1,7 @@
+//! Argument definitions.
+
+pub(crate) mod commands;
+pub(crate) mod flags;
+pub(crate) mod global;
+pub(crate) mod recovery;
+pub(crate) mod values;

@@ -1,0 +1,90 @@
+//! The verbs that change a run by an edit of its live shape: shown, confirmed by a hash, or asked for.
+
+use driver::view::Edit;
+
+use super::{apply, request::Way};
+use crate::cli::{
+    args::flags::{Confirming, Going, Volumes},
+    commands::deploy::{plan, volumes::Deletion},
+    output::{
+        exit::{Exit, Failure, Outcome},
+        plan_text, print,
+    },
+    session::context::Context,
+};
+
+/// Shows `edit` or carries it out. `words` are the verb and what it names.
+pub(crate) async fn run(
+    context: &Context,
+    edit: Edit,
+    words: &str,
+    how: &Confirming,
+    going: &Going,
+) -> Outcome {
+    let way = Way::new(context, going);
+    if how.dry_run {
+        let found = way.planned(&edit).await?;
+        let next = context.command(&format!("{words} {}", plan_text::confirmation(&found)));
+        plan::show(context, &found, &next)?;
+        return Ok(Exit::Done);
+    }
+    match how.confirm {
+        Some(hash) => apply::confirmed(&way, edit, hash).await,
+        None => apply::change(way, edit, words, None).await,
+    }
+}
+
+/// The same for an edit that removes slots, whose data `--volumes` deletes.
+pub(crate) async fn removing(
+    context: &Context,
+    edit: Edit,
+    words: &str,
+    data: Volumes,
+    how: &Confirming,
+    going: &Going,
+) -> Outcome {
+    if !data.volumes {
+        return run(context, edit, words, how, going).await;
+    }
+    let (way, words) = (Way::new(context, going), format!("{words} --volumes"));
+    let (removal, edit) = (edit.clone(), without_former_groups(&way, edit).await?);
+    if !how.dry_run && how.confirm.is_none() {
+        return apply::change(way, edit, &words, Some(&removal)).await;
+    }
+    let deletion = Deletion::of(context, &removal).await?;
+    let plan = way.planned(&edit).await?;
+    let (of_nodes, plan) = (plan.hash, deletion.bind(plan));
+    match how.confirm {
+        None => {
+            let next = context.command(&format!("{words} {}", plan_text::confirmation(&plan)));
+            deletion.show(context, &plan, &next)
+        }
+        Some(hash) if hash == plan.hash => {
+            apply::confirmed_deleting(&way, edit, of_nodes, &deletion).await
+        }
+        Some(_) if plan.empty => {
+            print::note("nothing to do: the nodes and their data are gone already");
+            Ok(Exit::Done)
+        }
+        Some(_) => {
+            let text = "the nodes or their data have changed since that plan; nothing was deleted";
+            Err(Failure::new(Exit::Stale, text)
+                .hint(context.command(&format!("{words} --dry-run"))))
+        }
+    }
+}
+
+/// Leaves out of `rm` the groups that were removed earlier and only have data left. The driver no longer knows them.
+async fn without_former_groups(way: &Way<'_>, edit: Edit) -> Result<Edit, Failure> {
+    let Edit::Remove { groups } = &edit else { return Ok(edit) };
+    way.context.bring_up()?;
+    let deletion = Deletion::of(way.context, &edit).await?;
+    let mut left = Vec::new();
+    for group in groups {
+        let alone = Edit::Counts { counts: [(group.clone(), 0)].into() };
+        let is_former = deletion.has_only_unused_data_of(group)
+            && way.planned(&alone).await.is_err_and(|failure| failure.exit == Exit::Invalid);
+        left.extend((!is_former).then(|| group.clone()));
+    }
+    Ok(Edit::Remove { groups: left })
+}

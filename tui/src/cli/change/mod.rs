@@ -1,0 +1,9 @@
+//! Plan, confirm, apply and wait: shared by every verb that changes a run.
+
+pub(crate) mod apply;
+pub(crate) mod deadline;
+pub(crate) mod entry;
+pub(crate) mod kills;
+pub(crate) mod prompt;
+pub(crate) mod request;
+pub(crate) mod wait;

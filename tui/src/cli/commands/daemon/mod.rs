@@ -1,0 +1,5 @@
+//! Verbs that run until they are stopped.
+
+pub(crate) mod agent;
+pub(crate) mod pid1;
+pub(crate) mod supervise;

@@ -1,0 +1,28 @@
+//! `levelhead down`: removes every node.
+
+use clap::Args;
+use driver::view::Edit;
+
+use crate::cli::{
+    args::flags::{Confirming, FileArg, Going, Volumes},
+    change::entry,
+    output::exit::Outcome,
+    session::context::Context,
+};
+
+#[derive(Debug, Args)]
+pub(crate) struct Down {
+    #[command(flatten)]
+    pub(crate) file: FileArg,
+    #[command(flatten)]
+    data: Volumes,
+    #[command(flatten)]
+    how: Confirming,
+    #[command(flatten)]
+    going: Going,
+}
+
+/// Takes everything down.
+pub(crate) async fn run(context: &Context, args: &Down) -> Outcome {
+    entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.going).await
+}

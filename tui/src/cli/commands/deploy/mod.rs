@@ -1,0 +1,14 @@
+//! Verbs that change a run.
+
+pub(crate) mod apply;
+pub(crate) mod down;
+pub(crate) mod init;
+pub(crate) mod node;
+pub(crate) mod plan;
+pub(crate) mod scale;
+pub(crate) mod start_stop;
+pub(crate) mod up;
+pub(crate) mod update;
+pub(crate) mod validate;
+pub(crate) mod volumes;
+pub(crate) mod wait;

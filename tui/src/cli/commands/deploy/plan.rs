@@ -1,0 +1,155 @@
+//! `levelhead plan`: what would be done, and the hash that confirms it.
+
+use std::path::Path;
+
+use driver::{
+    Offline, StartMode,
+    view::{Edit, PlanView, Refusal, RefusalKind},
+};
+use reconciler_core::id::PlanHash;
+use serde::Serialize;
+
+use crate::cli::{
+    output::{
+        exit::{Exit, Failure, Outcome},
+        plan_text, print,
+    },
+    session::context::Context,
+};
+
+/// Shows the plan towards the file's shape; `offline`, as the journal alone leads to it, and says that nobody looked
+/// (R83).
+pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
+    let edit = context.file_edit()?;
+    let plan = if offline { unseen(context, &edit)? } else { dry_run(context, &edit).await? };
+    let next = if offline {
+        context.command("plan")
+    } else {
+        context.command(&format!("apply {}", plan_text::confirmation(&plan)))
+    };
+    show(context, &plan, &next)?;
+    Ok(if detailed && !plan.empty { Exit::Changes } else { Exit::Done })
+}
+
+/// Plans `edit` on what the journal says.
+fn unseen(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
+    let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
+    let plan = Offline::open(&context.paths)?.plan_unseen(&options, edit)?;
+    Ok(context.place.plan(plan))
+}
+
+/// Plans `edit` without changing anything: by the driver that runs, or on a look of our own.
+pub(crate) async fn dry_run(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
+    // Without a driver, the plan below makes this check.
+    if context.is_driven()? {
+        crate::cli::commands::repair::provider::check(context).await?;
+    }
+    if let Some(answer) = context.asked(async |link| link.plan(edit.clone()).await).await? {
+        return Ok(context.place.plan(answer?));
+    }
+    let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
+    Ok(context.place.plan(Offline::open(&context.paths)?.plan(&options, edit).await?))
+}
+
+/// True if `hash` is of a plan that succeeded, and `edit` asks for nothing more: doing it again is done already (R106).
+pub(crate) async fn is_done(
+    context: &Context,
+    edit: &Edit,
+    hash: PlanHash,
+) -> Result<bool, Failure> {
+    // Elsewhere the journal is the driver's to ask, and it knows that the plan was used.
+    if context.named.is_some() || !Offline::has_succeeded(&context.paths, hash)? {
+        return Ok(false);
+    }
+    Ok(dry_run(context, edit).await.is_ok_and(|present| present.empty))
+}
+
+/// Checks without taking the run that `hash` still is the plan of `edit`, and gives that.
+pub(crate) async fn still_holds(
+    context: &Context,
+    edit: &Edit,
+    hash: PlanHash,
+) -> Result<PlanView, Failure> {
+    let present = dry_run(context, edit).await?;
+    if present.hash == hash {
+        return Ok(present);
+    }
+    let used = Offline::was_used(&context.paths, hash)?;
+    let message = if used {
+        "this plan was confirmed before; a plan is good for one use"
+    } else {
+        "what the plan was made from has changed"
+    };
+    let mut moved = vec![
+        format!("the live generation is {}", present.base),
+        format!("{} plans were confirmed so far", present.serial),
+        format!("the plan would now be {}", present.hash),
+    ];
+    if !used {
+        // Nobody kept what the plan was made from: the file knows its age, the journal what happened lately.
+        moved.extend(written(context, edit));
+        moved.extend(Offline::open(&context.paths)?.news());
+    }
+    Err(Refusal {
+        kind: RefusalKind::Stale,
+        message: message.to_owned(),
+        moved,
+        hint: Some("make the plan again, look at it, and confirm its new hash".to_owned()),
+    }
+    .into())
+}
+
+/// When the file was written last, where the plan is made from it.
+fn written(context: &Context, edit: &Edit) -> Option<String> {
+    if !matches!(edit, Edit::File { .. }) {
+        return None;
+    }
+    let age = context.file.metadata().ok()?.modified().ok()?.elapsed().ok()?;
+    Some(format!("{} was written {} s ago", context.file.display(), age.as_secs()))
+}
+
+/// The file that the run was last applied from, if it is not the one that was named now.
+pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
+    if context.named.is_some() {
+        return None;
+    }
+    let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();
+    // Relative paths start at the file's directory, so a link to the same file from another directory differs.
+    let locate = |file: &Path| {
+        let file = std::path::absolute(file).ok()?;
+        Some(file.parent()?.canonicalize().ok()?.join(file.file_name()?))
+    };
+    (locate(Path::new(&path)) != locate(&context.file)).then_some(path)
+}
+
+/// Tells the user that the run was last applied from `path`.
+pub(crate) fn path_note(context: &Context, path: &str) -> String {
+    let file = std::path::absolute(&context.file).unwrap_or_else(|_| context.file.clone());
+    format!("note: this run was last applied from {path}, not from {}", file.display())
+}
+
+/// A plan as `--json` prints it.
+#[derive(Serialize)]
+struct PlanJson<'a> {
+    #[serde(flatten)]
+    plan: &'a PlanView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_applied_from: Option<String>,
+}
+
+/// Prints a plan as data, with the command that carries it out.
+pub(crate) fn show(context: &Context, plan: &PlanView, next: &str) -> Result<(), Failure> {
+    let applied_from = applied_elsewhere(context);
+    if context.global.json {
+        return print::json(&PlanJson { plan, last_applied_from: applied_from });
+    }
+    applied_from.iter().map(|path| path_note(context, path)).for_each(print::line);
+    for line in plan_text::lines(plan) {
+        print::line(line);
+    }
+    // A pause has no step, and is worth carrying out all the same.
+    if !plan.empty {
+        print::line(format!("next: {next}"));
+    }
+    Ok(())
+}

@@ -1,0 +1,29 @@
+//! `levelhead scale`: other counts, live; the file is not touched.
+
+use driver::view::Edit;
+use reconciler_core::id::GroupId;
+
+use crate::cli::{
+    args::flags::{Powering, Volumes},
+    change::entry,
+    output::exit::{Exit, Failure, Outcome},
+    session::context::Context,
+};
+
+/// Sets `counts`.
+pub(crate) async fn run(
+    context: &Context,
+    counts: Vec<(GroupId, u32)>,
+    data: Volumes,
+    rest: &Powering,
+) -> Outcome {
+    let words: Vec<String> = counts.iter().map(|(group, n)| format!("{group}={n}")).collect();
+    let mut names: Vec<&GroupId> = counts.iter().map(|(group, _)| group).collect();
+    names.sort_unstable();
+    if let Some([twice, _]) = names.windows(2).find(|pair| pair.first() == pair.last()) {
+        return Err(Failure::new(Exit::Usage, format!("`{twice}` is given two counts")));
+    }
+    let edit = Edit::Counts { counts: counts.into_iter().collect() };
+    let words = format!("scale {}", words.join(" "));
+    entry::removing(context, edit, &words, data, &rest.how, &rest.going).await
+}

@@ -1,0 +1,30 @@
+//! `levelhead update`, `resume` and `rollback`: pause an update that is under way, let it go on, or take it back.
+
+use driver::view::Edit;
+use reconciler_core::id::GroupId;
+
+use crate::cli::{
+    args::{flags::Updating, values::UpdateWhat},
+    change::entry,
+    output::exit::Outcome,
+    session::context::Context,
+};
+
+/// Does `what` to the updates of `groups`.
+pub(crate) async fn run(
+    context: &Context,
+    what: UpdateWhat,
+    Updating { groups, rest }: Updating,
+) -> Outcome {
+    let names: Vec<&str> = groups.iter().map(GroupId::as_str).collect();
+    let names = names.join(" ");
+    let (edit, flag) = if what.rollback {
+        (Edit::Rollback { groups }, "--rollback")
+    } else if what.pause {
+        (Edit::Pause { groups }, "--pause")
+    } else {
+        (Edit::Resume { groups }, "--resume")
+    };
+    let words = format!("update {names} {flag}");
+    entry::run(context, edit, &words, &rest.how, &rest.going).await
+}

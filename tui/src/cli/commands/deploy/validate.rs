@@ -1,0 +1,44 @@
+//! `levelhead validate`: checks a file, and names everything that is wrong with it.
+
+use std::{collections::BTreeMap, path::Path, sync::Arc};
+
+use driver::config::{self, ProviderRegistry};
+use reconciler_core::{desired::RunNodeGroupSpec, id::GroupId};
+
+use crate::cli::{
+    args::global::Global,
+    output::{
+        exit::{Exit, Outcome},
+        print,
+    },
+};
+
+/// Checks `file`.
+pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
+    let loaded = config::load(file, catalogue)?;
+    let nodes: u64 = loaded.shape.groups().map(|group| u64::from(group.count)).sum();
+    let groups = loaded.shape.groups().len();
+    let hooks: BTreeMap<_, Vec<_>> = loaded.shape.groups().filter_map(hooks_of).collect();
+    if global.json {
+        print::json(&serde_json::json!({
+            "valid": true,
+            "run": loaded.shape.run,
+            "uuid": loaded.shape.uuid,
+            "groups": groups,
+            "nodes": nodes,
+            "hooks": hooks,
+        }))?;
+    } else {
+        print::line(format!("{} is valid: {groups} groups, {nodes} nodes", file.display()));
+        for (group, points) in hooks {
+            print::line(format!("hooks of {group}: {}", points.join(", ")));
+        }
+    }
+    Ok(Exit::Done)
+}
+
+/// The hooks of a group by their points, if it declares any.
+fn hooks_of(group: &Arc<RunNodeGroupSpec>) -> Option<(GroupId, Vec<&'static str>)> {
+    let points: Vec<_> = group.policy.hooks.declared().map(|(point, _)| point.as_str()).collect();
+    (!points.is_empty()).then(|| (group.group.clone(), points))
+}

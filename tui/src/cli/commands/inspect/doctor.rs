@@ -1,0 +1,181 @@
+//! `levelhead doctor`: checks the surroundings, or puts a provider through the conformance battery.
+
+use std::{io, path::Path};
+
+use checkpoint::store::{OpenError, check_modes};
+use driver::{Offline, StartError};
+use executor::{
+    conformance,
+    conformance::{Outcome as CheckOutcome, Report, SuiteOptions},
+    plugin::ProviderEnv,
+    secret::Secrets,
+};
+use reconciler_core::id::{GroupId, ProviderName, Uuid};
+use rustix::{
+    fs::{Access, access, statvfs},
+    io::Errno,
+};
+
+use crate::cli::{
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print,
+    },
+    session::context::Context,
+};
+
+/// Bytes that must be free: less does not hold a new journal with its log.
+const ROOM_MIN: u64 = 256 * 1024;
+
+/// Checks the run's surroundings, or one provider.
+pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
+    if let Some(name) = provider {
+        return battery(context, name).await;
+    }
+    let exit = surroundings(context)?;
+    crate::cli::commands::repair::provider::check(context).await.map(|()| exit)
+}
+
+/// Whether something could be written in `dir`, or where it would be made; asked without writing.
+fn takes_writes(dir: &Path) -> io::Result<()> {
+    let there = dir.ancestors().find(|dir| dir.exists()).unwrap_or(dir);
+    access(there, Access::WRITE_OK)?;
+    let disk = statvfs(there)?;
+    let free = if rustix::process::geteuid().is_root() { disk.f_bfree } else { disk.f_bavail };
+    // A file system without a bound tells none.
+    let is_full = (disk.f_blocks > 0 && free.saturating_mul(disk.f_frsize) < ROOM_MIN)
+        || (disk.f_files > 0 && disk.f_ffree == 0);
+    if is_full { Err(Errno::NOSPC.into()) } else { Ok(()) }
+}
+
+/// The backend that the provider `name` connects to, if it has one.
+fn address(context: &Context, name: &ProviderName) -> Option<String> {
+    let decl = context.loaded.providers.get(name)?;
+    let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
+    let place = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
+    context.catalogue.get(&decl.kind)?.address(&decl.options, &place)
+}
+
+fn surroundings(context: &Context) -> Outcome {
+    let dir = context.paths.dir();
+    check_modes(&context.paths).map_err(StartError::Journal)?;
+    takes_writes(dir).map_err(|error| {
+        StartError::Journal(OpenError::Io { path: dir.to_owned(), source: error.into() })
+    })?;
+    context.filesystem_warning().into_iter().for_each(print::note);
+    let driven = context.is_driven()?;
+    if context.global.json {
+        let providers: Vec<_> = context
+            .loaded
+            .providers
+            .iter()
+            .map(|(name, decl)| {
+                let mut provider = serde_json::json!({"name": name, "kind": decl.kind});
+                if let Some(address) = address(context, name) {
+                    provider["address"] = address.into();
+                }
+                provider
+            })
+            .collect();
+        print::json(&serde_json::json!({
+            "file": context.file,
+            "state": context.paths.dir(),
+            "records": Offline::open(&context.paths)?.records().len(),
+            "driven": driven,
+            "providers": providers,
+        }))?;
+        return Ok(Exit::Done);
+    }
+    let offline = Offline::open(&context.paths)?;
+    print::line(format!("file      {} is valid", context.file.display()));
+    print::line(format!("state     {}", context.paths.dir().display()));
+    print::line(format!(
+        "journal   {}",
+        if offline.is_blank() {
+            "none yet".to_owned()
+        } else {
+            format!("{} records", offline.records().len())
+        }
+    ));
+    print::line(format!("driver    {}", if driven { "runs" } else { "none runs" }));
+    for (name, decl) in &context.loaded.providers {
+        let address = address(context, name).map(|it| format!(": {it}")).unwrap_or_default();
+        print::line(format!("provider  {name} of kind {}{address}", decl.kind));
+    }
+    print::line(
+        context
+            .place
+            .text("next: `levelhead doctor --provider NAME` puts a provider through its battery"),
+    );
+    Ok(Exit::Done)
+}
+
+async fn battery(context: &Context, name: &str) -> Outcome {
+    let name: ProviderName = name.parse().map_err(|error: reconciler_core::id::IdError| {
+        Failure::new(Exit::Invalid, error.to_string())
+    })?;
+    let Some(decl) = context.loaded.providers.get(&name) else {
+        let known: Vec<&str> = context.loaded.providers.keys().map(ProviderName::as_str).collect();
+        let failure = Failure::new(Exit::Invalid, format!("there is no provider `{name}`"));
+        return Err(failure.hint(format!("the providers are: {}", known.join(", "))));
+    };
+    let factory = context.catalogue.get(&decl.kind).ok_or_else(|| {
+        Failure::new(
+            Exit::Unavailable,
+            format!("this build has no provider of kind `{}`", decl.kind),
+        )
+    })?;
+    // A place of its own: the battery must not meet the run's fence or leases.
+    let scratch = context.paths.dir().join("doctor").join(name.as_str());
+    let (base_dir, secrets) = (context.base_dir(), Secrets::default());
+    let place = ProviderEnv { state_dir: scratch, base_dir, secrets };
+    let run = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
+    let group: GroupId = "battery".parse().map_err(|error: reconciler_core::id::IdError| {
+        Failure::new(Exit::Internal, error.to_string())
+    })?;
+    let mut groups = context.loaded.shape.groups().filter(|group| group.spec.provider == name);
+    let image = groups.find_map(|group| group.spec.shape.image.clone());
+    let (mut options, mut declared) = (SuiteOptions::new(name, group, run), decl.options.clone());
+    if image.is_some() {
+        // Another revision each time, so that no earlier trial has locked its image.
+        options.shape.labels.insert("trial".to_owned(), run.to_string());
+    }
+    options.shape.image = image;
+    factory.fit_to_battery(&mut declared, &mut options.once);
+    let provider = factory.build(&declared, &place).map_err(|error| {
+        Failure::new(Exit::Unavailable, crate::cli::output::exit::chain(&error))
+    })?;
+    let report = conformance::run(provider, options).await;
+    // The volumes of the trial's image would outlive its nodes.
+    if let Ok(Some(store)) = factory.data_store(&declared, &place, run)
+        && let Err(error) = async { store.delete(&store.list().await?).await }.await
+    {
+        print::note(format!("warning: cannot delete the data of the trial: {error}"));
+    }
+    show(context, &report)
+}
+
+fn show(context: &Context, report: &Report) -> Outcome {
+    let mut failed = 0;
+    for check in &report.checks {
+        let (word, why) = match &check.outcome {
+            CheckOutcome::Passed => ("passed", String::new()),
+            CheckOutcome::Failed(why) => {
+                failed += 1;
+                ("FAILED", format!(": {why}"))
+            }
+            CheckOutcome::Skipped(why) => ("skipped", format!(": {why}")),
+        };
+        if context.global.json {
+            let line = serde_json::json!({"check": check.name, "cites": check.cites, "outcome": word, "why": why.trim_start_matches(": ")});
+            print::json(&line)?;
+        } else {
+            print::line(format!("{word:<8} {} ({}){why}", check.name, check.cites.join(", ")));
+        }
+    }
+    if failed > 0 {
+        return Err(Failure::new(Exit::Unavailable, format!("{failed} checks failed")));
+    }
+    print::note("the provider passes the battery");
+    Ok(Exit::Done)
+}

@@ -1,0 +1,94 @@
+//! `levelhead explain`: why a slot is where it is, what was read to decide that, and what it waits for.
+//!
+//! The words come from the decider; only how they stand on the screen is decided here.
+
+use driver::{
+    Offline, StartMode,
+    api::CallError,
+    view::{ExplainView, Refusal},
+};
+
+use super::status;
+use crate::{
+    cli::{
+        output::{
+            exit::{Exit, Failure, Outcome},
+            print, style,
+        },
+        session::context::Context,
+    },
+    explain_rows,
+};
+
+/// Explains a slot, or every slot of a group; with `short`, in one line each.
+pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcome {
+    let views = explained(context, subject).await?;
+    let views: Vec<ExplainView> =
+        views.into_iter().map(|view| context.place.explained(view)).collect();
+    if context.global.json {
+        print::json(&views)?;
+        return Ok(Exit::Done);
+    }
+    if !views.iter().all(|view| view.driven) {
+        print::note("no driver is running; the nodes are not supervised");
+    }
+    for view in &views {
+        let shown = if short { vec![line(view)] } else { lines(view) };
+        for line in shown {
+            print::line(line);
+        }
+    }
+    Ok(Exit::Done)
+}
+
+async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>, Failure> {
+    let unknown =
+        |refusal: Refusal| Failure::new(Exit::Invalid, refusal.message).hint("levelhead status");
+    if let Some(answer) = context.asked(async |link| link.explain(subject).await).await? {
+        return answer.map_err(|error| match error {
+            CallError::Refused(refusal) => unknown(refusal),
+            CallError::Socket { .. }
+            | CallError::Untrusted { .. }
+            | CallError::Broken(_)
+            | CallError::Answer(_)
+            | CallError::Call(_) => error.into(),
+        });
+    }
+    let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
+    let inspected = Offline::open(&context.paths)?.inspect(&options).await;
+    let mut views = inspected.published.explain(subject).map_err(unknown)?;
+    for view in &mut views {
+        status::mark_stale(&mut view.node, &inspected.stale);
+    }
+    Ok(views)
+}
+
+fn line(view: &ExplainView) -> String {
+    let due = view.node.due.map(|at| format!("; due {}", style::time(at)));
+    format!("{}: {}{}", view.node.slot, view.node.reason, due.unwrap_or_default())
+}
+
+fn lines(view: &ExplainView) -> Vec<String> {
+    let node = &view.node;
+    let mut lines = vec![format!("{}: {}", node.slot, node.reason)];
+    let mut add = |name: &str, value: &str| lines.push(format!("  {name:<19} {value}"));
+    for (name, value) in explain_rows::facts(view, style::time) {
+        add(name, &value);
+    }
+    add("ready", if node.ready { "yes" } else { "no" });
+    let beside = [
+        ("endpoint", node.endpoint.clone()),
+        ("last error", node.last_error.clone()),
+        ("due", node.due.map(style::time)),
+    ];
+    let told = |name: &str| view.facts.iter().any(|fact| fact.name == name);
+    for (name, value) in beside {
+        if let Some(value) = value.filter(|_| !told(name)) {
+            add(name, &value);
+        }
+    }
+    for (name, value) in explain_rows::obstacles(view) {
+        add(name, &value);
+    }
+    lines
+}

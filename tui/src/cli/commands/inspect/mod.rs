@@ -1,0 +1,10 @@
+//! Verbs that show a run.
+
+pub(crate) mod console;
+pub(crate) mod doctor;
+pub(crate) mod events;
+pub(crate) mod explain;
+pub(crate) mod export;
+pub(crate) mod status;
+pub(crate) mod status_all;
+pub(crate) mod watch;

@@ -1,0 +1,9 @@
+//! One file per verb, grouped as in `--help`.
+
+pub(crate) mod daemon;
+pub(crate) mod default;
+pub(crate) mod deploy;
+pub(crate) mod inspect;
+pub(crate) mod logs;
+pub(crate) mod repair;
+pub(crate) mod setup;

@@ -1,0 +1,36 @@
+//! `levelhead journal backup`: the journal in one file that vouches for itself.
+
+use std::path::Path;
+
+use checkpoint::sqlite::maintenance::backup;
+
+use super::place::{Place, now};
+use crate::{
+    cli::output::{
+        exit::{Exit, Outcome},
+        print,
+    },
+    command_hint::quoted,
+};
+
+/// Makes a backup.
+pub(crate) fn run(place: &Place, target: &Path) -> Outcome {
+    let manifest = backup::make(place.paths.dir(), target, now())?;
+    if place.global.json {
+        print::json(&serde_json::json!({"file": target, "manifest": manifest}))?;
+        return Ok(Exit::Done);
+    }
+    print::line(format!(
+        "{}: run {}, generation {}, fence {}, {} records",
+        target.display(),
+        manifest.name,
+        manifest.generation,
+        manifest.fence,
+        manifest.rows.get("record").copied().unwrap_or_default()
+    ));
+    print::line(format!("sha256 {}", manifest.sha256));
+    let words = format!("restore {}", quoted(target));
+    print::note("should the journal be lost, this puts the backup in its place");
+    print::note(format!("next: {}", place.command(&words)));
+    Ok(Exit::Done)
+}

@@ -1,0 +1,95 @@
+//! `levelhead journal compact`: history dropped and room given back, once that is confirmed.
+
+use std::{path::PathBuf, time::Duration};
+
+use checkpoint::sqlite::maintenance::compact::{CompactError, Compaction, Preview};
+use reconciler_core::{id::PlanHash, time::Millis};
+
+use super::place::{Place, not_taken, now, unsound};
+use crate::{
+    cli::{
+        output::{
+            exit::{Exit, Failure, Outcome, chain},
+            print,
+        },
+        session::absolute_path::absolute,
+    },
+    command_hint::quoted,
+};
+
+/// What is to go.
+pub(crate) struct Scope {
+    pub(crate) older_than: Duration,
+    pub(crate) keep: u64,
+    pub(crate) backup: Option<PathBuf>,
+}
+
+/// Shows what would go, or drops it.
+pub(crate) fn run(place: &Place, what: &Scope, confirm: Option<PlanHash>) -> Outcome {
+    if let Some(missing) = what.backup.as_deref().filter(|backup| !backup.exists()) {
+        let file = quoted(missing);
+        let message = format!("{file} does not exist, and --backup names one that was made before");
+        let failure = Failure::new(Exit::Journal, format!("{message}; nothing was changed"));
+        return Err(failure.hint(place.command(&format!("backup {file}"))));
+    }
+    let named = what.backup.as_deref().map(|backup| format!(" --backup {}", quoted(backup)));
+    let again = place.command(&format!(
+        "compact --older-than {}s --keep {}{}",
+        what.older_than.as_secs(),
+        what.keep,
+        named.unwrap_or_default()
+    ));
+    let compaction = Compaction {
+        dir: place.paths.dir(),
+        older_than: Millis::new(u64::try_from(what.older_than.as_millis()).unwrap_or(u64::MAX)),
+        keep: what.keep,
+        backup: what.backup.as_deref().map(absolute).transpose()?,
+        now: now(),
+    };
+    let failed = |error| failure(error, place, &again);
+    let Some(hash) = confirm else {
+        let preview = compaction.preview().map_err(failed)?;
+        if place.global.json {
+            print::json(&preview)?;
+        } else {
+            show(&preview);
+            print::line(format!("next: {again} --confirm {}", preview.hash));
+        }
+        return Ok(Exit::Done);
+    };
+    let done = compaction.confirm(hash).map_err(failed)?;
+    if place.global.json {
+        print::json(&done)?;
+    } else {
+        show(&done.preview);
+        print::line(format!("the backup is {}", done.backup.display()));
+        print::line(format!(
+            "the journal is {}, and has {} bytes",
+            done.integrity.as_str(),
+            done.bytes
+        ));
+    }
+    Ok(Exit::Done)
+}
+
+fn show(preview: &Preview) {
+    let drops: Vec<String> = preview.drops.iter().map(|(kind, n)| format!("{n} {kind}")).collect();
+    print::line(format!("drops {}", drops.join(", ")));
+    print::line(format!("of a journal of {} bytes", preview.bytes));
+}
+
+fn failure(error: CompactError, place: &Place, again: &str) -> Failure {
+    match error {
+        CompactError::Journal(error) => not_taken(error, place),
+        CompactError::Backup(error) => error.into(),
+        CompactError::Unsound(report) => unsound(&report),
+        CompactError::OtherContent(_) => {
+            let message = format!("{}; nothing was changed", chain(&error));
+            Failure::new(Exit::Refused, message).hint("make a new one, or leave --backup out")
+        }
+        CompactError::Stale { .. } => {
+            let message = format!("{}; nothing was changed", chain(&error));
+            Failure::new(Exit::Stale, message).hint(format!("{again} shows what it is now"))
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! `levelhead journal verify`: how whole a journal or a backup is, and what is wrong with it.
+
+use std::path::Path;
+
+use checkpoint::sqlite::maintenance::{finding::Integrity, verify, verify::Report};
+
+use super::place::{Place, of_file, unsound};
+use crate::cli::output::{
+    exit::{Exit, Failure, Outcome},
+    journal_error::ways_on,
+    print,
+};
+
+/// This verb, which is no way on from its own failure.
+const ITSELF: &str = "levelhead journal verify";
+
+/// Checks the journal.
+pub(crate) fn journal(place: &Place) -> Outcome {
+    let hint = "`levelhead journal restore BACKUP` puts a backup in its place";
+    check_journal(place).map_err(|failure| leading_on(failure, hint))
+}
+
+/// Checks a backup.
+pub(crate) fn backup(file: &Path, json: bool) -> Outcome {
+    check_backup(file, json).map_err(|failure| leading_on(failure, "take another backup"))
+}
+
+fn leading_on(failure: Failure, hint: &str) -> Failure {
+    let circles = failure.hint.as_ref().is_none_or(|hint| hint.contains(ITSELF));
+    if failure.exit == Exit::Journal && circles { failure.hint(hint) } else { failure }
+}
+
+fn check_journal(place: &Place) -> Outcome {
+    let report = verify::journal(place.paths.dir()).map_err(of_file)?;
+    show(&report, place.global.json)?;
+    match report.integrity {
+        Integrity::Healthy => Ok(Exit::Done),
+        Integrity::Degraded => {
+            print::note("a driver goes on with it: what is bad is held, or was history");
+            Ok(Exit::NotConverged)
+        }
+        Integrity::Unrecoverable => {
+            let mut details = ways_on(&place.paths.journal());
+            details.retain(|way| !way.contains(ITSELF));
+            Err(Failure { details, ..unsound(&report) })
+        }
+    }
+}
+
+fn check_backup(file: &Path, json: bool) -> Outcome {
+    let report = verify::backup(file).map_err(of_file)?;
+    show(&report, json)?;
+    match report.integrity {
+        Integrity::Healthy => Ok(Exit::Done),
+        Integrity::Degraded => Ok(Exit::NotConverged),
+        Integrity::Unrecoverable => Err(unsound(&report)),
+    }
+}
+
+fn show(report: &Report, json: bool) -> Result<(), Failure> {
+    if json {
+        return print::json(report);
+    }
+    print::line(format!("{} is {}", report.file.display(), report.integrity.as_str()));
+    if let Some(manifest) = &report.manifest {
+        let rows: Vec<String> =
+            manifest.rows.iter().map(|(table, n)| format!("{table} {n}")).collect();
+        print::line(format!(
+            "run {} ({})  schema {}  fence {}  generation {}",
+            manifest.name, manifest.run, manifest.schema, manifest.fence, manifest.generation
+        ));
+        print::line(format!("rows: {}", rows.join(", ")));
+        print::line(format!("sha256 {}", manifest.sha256));
+    }
+    for found in &report.findings {
+        let word = found.integrity.as_str();
+        print::line(format!("{word:<14} {:<10} {:<12} {}", found.place, found.key, found.what));
+    }
+    Ok(())
+}

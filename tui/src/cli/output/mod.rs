@@ -1,0 +1,9 @@
+//! Printing.
+
+pub(crate) mod escape;
+pub(crate) mod exit;
+pub(crate) mod journal_error;
+pub(crate) mod plan_text;
+pub(crate) mod print;
+pub(crate) mod progress;
+pub(crate) mod style;

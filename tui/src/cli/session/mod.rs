@@ -1,0 +1,12 @@
+//! Finds the run and reaches its driver.
+
+pub(crate) mod absolute_path;
+pub(crate) mod attach;
+pub(crate) mod context;
+pub(crate) mod driver_gone;
+pub(crate) mod logging;
+pub(crate) mod ping;
+pub(crate) mod remote;
+pub(crate) mod settings;
+pub(crate) mod signals;
+pub(crate) mod systemd;

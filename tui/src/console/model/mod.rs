@@ -1,0 +1,17 @@
+//! State of the console.
+
+pub(crate) mod action;
+pub(crate) mod confirm;
+pub(crate) mod cursor;
+pub(crate) mod draft;
+pub mod filter;
+pub(crate) mod history;
+pub(crate) mod popup;
+pub(crate) mod release;
+pub(crate) mod rows;
+pub(crate) mod selection;
+pub(crate) mod sort;
+pub(crate) mod stage_counts;
+mod state;
+
+pub use state::*;

@@ -1,0 +1,9 @@
+//! The console's event loop, and record and replay.
+
+pub(crate) mod backoff;
+pub mod connection;
+pub(crate) mod files;
+pub mod recording;
+pub(crate) mod redraw_timer;
+pub(crate) mod replay;
+pub(crate) mod run;

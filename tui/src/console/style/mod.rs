@@ -1,0 +1,9 @@
+//! Layout, colours and text.
+
+pub(crate) mod clock;
+pub(crate) mod glyphs;
+pub(crate) mod layout;
+pub(crate) mod palette;
+pub mod stage;
+pub(crate) mod text;
+pub(crate) mod time;

@@ -1,0 +1,9 @@
+//! Handles commands that change the run.
+
+pub(crate) mod count;
+pub(crate) mod guards;
+pub(crate) mod plan;
+pub(crate) mod recover;
+pub(crate) mod release;
+pub(crate) mod save;
+pub(crate) mod write_back;

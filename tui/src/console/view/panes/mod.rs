@@ -1,0 +1,10 @@
+//! The panes of the main screen.
+
+pub(crate) mod detail;
+pub(crate) mod events;
+pub(crate) mod fleet;
+pub(crate) mod footer;
+pub(crate) mod groups;
+pub(crate) mod header;
+pub(crate) mod overview;
+pub(crate) mod passes;
