@@ -2,13 +2,13 @@
 
 use alloc::{boxed::Box, sync::Arc};
 
+use super::RolloutChange;
 use crate::{
     desired::{LogicalNodeSpec, Probe, ProbeKind},
     effect::{EffectReport, ExitStatus, Inspection, Listing, lease::LeaseFacts},
     hold::Hold,
     id::{AttemptId, Fence, GroupId, LogicalNodeId, ProviderName, SessionId},
     observed::{AgentNews, DeleteReason, Pending, ProbeAnswer, ProviderMetadata, SessionStage},
-    reconcile::RolloutChange,
     redact::Redacted,
     time::{Millis, Timestamp},
 };

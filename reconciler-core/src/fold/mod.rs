@@ -23,6 +23,7 @@ pub(crate) use apply::forbids_everything;
 pub use fact::{Fact, Returned, Transition, Verdict};
 pub(crate) use failure::classify::delay;
 pub(crate) use probe::is_believed;
+pub use rollout::RolloutChange;
 
 #[doc(hidden)]
 pub use crate::compat::fold::*;

@@ -24,7 +24,7 @@ pub use explain::{
 };
 pub use node::{decision::Decision, rules::reconcile_node};
 pub use pass::{ReconcilePlan, Start, reconcile, reconcile_some};
-pub use rollout::progress::RolloutChange;
 
 #[doc(hidden)]
 pub use crate::compat::reconcile::*;
+pub use crate::fold::RolloutChange;

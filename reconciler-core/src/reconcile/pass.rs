@@ -14,12 +14,12 @@ use super::{
         decision::{Decision, GroupContext},
         rules,
     },
-    rollout::{budget::Budget, deadline, progress, progress::RolloutChange, surge},
+    rollout::{budget::Budget, deadline, progress, surge},
 };
 use crate::{
     desired::{ClusterShape, LogicalNodeSpec, RunNodeGroupSpec},
     effect::{Action, ActionKind},
-    fold::Transition,
+    fold::{RolloutChange, Transition},
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Slots,

@@ -3,9 +3,9 @@
 //!
 //! What follows from a deadline that has passed stands in `rollout`.
 
-use super::progress::RolloutChange;
 use crate::{
     desired::{GroupKind, RunNodeGroupSpec},
+    fold::RolloutChange,
     observed::{AttemptSide, GroupState, NodeRecord},
     reconcile::{dependencies::Passage, node::decision::GroupContext},
     time::Timestamp,

@@ -5,71 +5,15 @@ use alloc::{boxed::Box, format, string::String};
 use super::budget::young;
 use crate::{
     desired::{GroupKind, OnFailure, RunNodeGroupSpec},
+    fold::RolloutChange,
     hold::HoldCode,
     id::RevisionDigest,
     observed::{Failing, GroupState, Hooked, Prior, RollbackUnavailable, Rollout},
     reconcile::node::decision::GroupContext,
     redact::Redacted,
     saga::{Decision, HoldMark, of_wave},
-    time::{Millis, Timestamp},
+    time::Timestamp,
 };
-
-/// What becomes of a group's update.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RolloutChange {
-    /// Nodes are to give way to another revision.
-    Begin {
-        /// Which.
-        target: RevisionDigest,
-        /// What served before, if anything did.
-        prior: Option<Box<Prior>>,
-        /// True if it goes back to what served before a failed update.
-        reverts: bool,
-        /// How long it may go without progress.
-        patience: Millis,
-    },
-    /// It had no way back, and a node of another revision has come to serve.
-    Served(Box<Prior>),
-    /// More nodes of the new revision are ready than ever before.
-    Progress {
-        /// How many.
-        done: u32,
-        /// How long it may go without a further one.
-        patience: Millis,
-    },
-    /// Time says nothing of its revision at present: its clock stands.
-    Wait,
-    /// Its clock runs on from where it stood.
-    GoOn,
-    /// It has failed, and the group goes back to what served before.
-    Revert {
-        /// To what.
-        to: Box<Prior>,
-        /// What went wrong.
-        text: Redacted,
-    },
-    /// It has failed, and the group is held as it stands.
-    Fail {
-        /// The hold.
-        code: HoldCode,
-        /// What went wrong.
-        text: Redacted,
-    },
-    /// Every wanted node is of the new revision and ready, or none is wanted any more.
-    End,
-}
-
-impl RolloutChange {
-    /// The same change under an operation that goes back, if `goes_back`: an update that begins there is the way back,
-    /// and is not reverted either (D10).
-    #[must_use]
-    pub fn under(mut self, goes_back: bool) -> Self {
-        if let Self::Begin { reverts, .. } = &mut self {
-            *reverts |= goes_back;
-        }
-        self
-    }
-}
 
 /// Decides what becomes of one group's update.
 pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<RolloutChange> {
