@@ -7,7 +7,6 @@ use crate::{
     desired::{GroupKind, OnFailure, RunNodeGroupSpec},
     fold::RolloutChange,
     hold::HoldCode,
-    id::RevisionDigest,
     observed::{Failing, GroupState, Hooked, Prior, RollbackUnavailable, Rollout},
     reconcile::node::decision::GroupContext,
     redact::Redacted,
