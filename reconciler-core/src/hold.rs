@@ -148,3 +148,22 @@ impl Hold {
         format!("levelhead release {subject}")
     }
 }
+
+/// Whether the hold means that the record cannot be trusted, so that no step may be taken.
+pub(crate) const fn forbids_everything(code: HoldCode) -> bool {
+    match code {
+        HoldCode::Unrecognised | HoldCode::NewerFence | HoldCode::DuplicateIdentity => true,
+        HoldCode::CrashLoop
+        | HoldCode::Refused
+        | HoldCode::CleanupRefused
+        | HoldCode::Implausible
+        | HoldCode::MassUnhealthy
+        | HoldCode::ExitUnknown
+        | HoldCode::UpdateStalled
+        | HoldCode::HookUnknown
+        | HoldCode::IrreversibleHook
+        | HoldCode::RestoredHealthFailed
+        | HoldCode::PlanningIncomplete
+        | HoldCode::HandedOver => false,
+    }
+}

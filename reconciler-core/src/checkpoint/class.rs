@@ -53,7 +53,7 @@ impl CheckpointClass {
     }
 
     /// True where what comes next can only be the way back: forward work is never taken up again (R123).
-    pub const fn is_of_the_way_back(self) -> bool {
+    pub const fn is_rollback(self) -> bool {
         match self {
             Self::Compensation | Self::RestoredHealth => true,
             Self::Intent

@@ -102,14 +102,14 @@ impl DesiredRunState {
 
     /// The same with the whole group asked to begin anew.
     #[must_use]
-    pub fn anew(&self) -> Self {
+    pub fn restarted(&self) -> Self {
         let most = self.rounds.iter().fold(self.round, |most, (_, round)| most.max(*round));
         Self { round: most.saturating_add(1), rounds: Vec::new(), ..self.clone() }
     }
 
     /// The same with one slot asked to begin anew.
     #[must_use]
-    pub fn anew_slot(&self, index: u32) -> Self {
+    pub fn restarted_slot(&self, index: u32) -> Self {
         let mut next = self.clone();
         let round = (index, self.round(index).saturating_add(1));
         match self.place(index) {

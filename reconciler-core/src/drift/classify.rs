@@ -185,7 +185,7 @@ fn unaccounted(
     }
     for (provider, owned) in state.orphans() {
         let subject = DriftSubject::Slot(owned.slot.clone());
-        let found = format!("{provider} holds {}", owned.told());
+        let found = format!("{provider} holds {}", owned.description());
         let twins = places.get(&(owned.slot.index, owned.attempt)).map_or(0, BTreeSet::len);
         let record = state.record(owned.slot.index);
         let recorded = record.filter(|record| record.attempt.uuid == owned.attempt);

@@ -161,7 +161,7 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
 
 /// A declared probe that is not known to pass (R159).
 fn of_probe(record: &NodeRecord, probe: ProbeKind, whose: &str) -> Option<Drift> {
-    let trial = record.trial(probe);
+    let trial = record.probe_status(probe);
     let unknown = |found| (DriftKind::HealthUnknown, found, "its health is not known");
     let (kind, found, reason) =
         match (record.verdict(probe), trial.and_then(|t| t.trouble.as_ref())) {

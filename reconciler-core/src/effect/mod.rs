@@ -1,6 +1,7 @@
 //! Commands sent to a provider, and their results.
 
 pub(crate) mod action;
+pub(crate) mod admission;
 pub(crate) mod command;
 pub(crate) mod hook;
 pub(crate) mod idempotency;

@@ -5,7 +5,6 @@ use core::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use super::lease::{Endpoint, LeaseFacts, ProviderMetadata};
 pub use super::{
     action::Action,
     command::{NodeManagerCommand, NodeRequest},
@@ -17,13 +16,16 @@ pub use super::{
     manager_command::CommandKind,
     workload::{ExitStatus, WorkloadState},
 };
+use super::{
+    admission::Admission,
+    lease::{Endpoint, LeaseFacts, ProviderMetadata},
+};
 use crate::{
     desired::HookPoint,
     id::{
         AttemptId, Fence, IdempotencyKey, LogicalNodeId, OperationId, ProviderName, RevisionDigest,
         StepId, Uuid,
     },
-    ownership::Admission,
     redact::{Redacted, identifier},
     time::Millis,
 };
@@ -316,7 +318,7 @@ impl OwnedLease {
     }
 
     /// The name of the lease with where it is, in one line.
-    pub fn told(&self) -> String {
+    pub fn description(&self) -> String {
         let id = identifier(self.lease.id.as_str());
         match self.site.place.as_str() {
             "" => id,

@@ -227,22 +227,3 @@ fn session_remains(stage: &NodeStage) -> Option<Remains> {
     };
     Some(Remains::Session { lease: lease.clone(), session: session.clone() })
 }
-
-/// True for holds that say that the record itself is not to be trusted.
-pub(crate) const fn forbids_everything(code: HoldCode) -> bool {
-    match code {
-        HoldCode::Unrecognised | HoldCode::NewerFence | HoldCode::DuplicateIdentity => true,
-        HoldCode::CrashLoop
-        | HoldCode::Refused
-        | HoldCode::CleanupRefused
-        | HoldCode::Implausible
-        | HoldCode::MassUnhealthy
-        | HoldCode::ExitUnknown
-        | HoldCode::UpdateStalled
-        | HoldCode::HookUnknown
-        | HoldCode::IrreversibleHook
-        | HoldCode::RestoredHealthFailed
-        | HoldCode::PlanningIncomplete
-        | HoldCode::HandedOver => false,
-    }
-}

@@ -19,9 +19,7 @@ mod saga;
 mod stages;
 mod transition;
 
-pub(crate) use apply::forbids_everything;
 pub use fact::{Fact, Returned, Transition, Verdict};
-pub(crate) use failure::classify::delay;
 pub(crate) use probe::is_believed;
 pub use rollout::RolloutChange;
 

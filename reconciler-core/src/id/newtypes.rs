@@ -337,16 +337,9 @@ macro_rules! digest_type {
         impl FromStr for $name {
             type Err = IdError;
             fn from_str(text: &str) -> Result<Self, IdError> {
-                let bad = || fails($what, text, "it must be 64 hexadecimal digits");
-                if text.len() != 64 || !text.bytes().all(|b| b.is_ascii_hexdigit()) {
-                    return Err(bad());
-                }
                 let mut bytes = [0; 32];
-                for (at, byte) in bytes.iter_mut().enumerate() {
-                    let start = at.saturating_mul(2);
-                    let pair = text.get(start..start.saturating_add(2)).ok_or_else(bad)?;
-                    *byte = u8::from_str_radix(pair, 16).map_err(|_bad| bad())?;
-                }
+                hex::decode_to_slice(text, &mut bytes)
+                    .map_err(|_bad| fails($what, text, "it must be 64 hexadecimal digits"))?;
                 Ok(Self(bytes))
             }
         }

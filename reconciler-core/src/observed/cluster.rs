@@ -22,12 +22,12 @@ use super::{
         slot_set::{Marks, Slots},
         timer_queue::Calendar,
     },
-    node::{due::next_due, record::NodeRecord},
+    node::{due::next_due, record::NodeRecord, redigest::Redigest},
     retries::RetryProviders,
     rollout::Rollout,
 };
 use crate::{
-    desired::{Brief, revision::Redigest},
+    desired::Brief,
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     redact::Redacted,
@@ -237,7 +237,7 @@ impl ClusterState {
         let mut redigest = Redigest::default();
         for mut record in records {
             pull_in(&mut record, now);
-            if redigest.bring_up(&mut record) {
+            if redigest.upgrade(&mut record) {
                 state.migrated.insert(record.slot.clone());
             }
             state.put(record, now);

@@ -275,7 +275,7 @@ impl GroupState {
     /// Asks from the highest index down: what goes, goes from the lowest, so that the first answer is mostly the last.
     pub fn runs_beyond(&self, count: u32) -> bool {
         let beyond = self.fleet.iter_down().take_while(|record| record.slot.index >= count);
-        let untouchable = |hold: &Hold| crate::fold::forbids_everything(hold.code);
+        let untouchable = |hold: &Hold| crate::hold::forbids_everything(hold.code);
         beyond.filter(|r| !r.hold.as_deref().is_some_and(untouchable)).any(|r| r.may_run())
     }
 

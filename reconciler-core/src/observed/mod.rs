@@ -26,7 +26,7 @@ pub use node::{
     record::{Ambiguity, AttemptSide, Backoff, NodeRecord, Pending, Retry, SurgeAttempt},
     stage::{FailureFacts, NodeStage, Remains, StageName},
 };
-pub(crate) use retries::{Retries, RetryProviders, is_outage};
+pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
 
 #[doc(hidden)]

@@ -9,13 +9,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{Backoff, ClusterState, NodeRecord, NodeStage};
 use crate::{
-    desired::{GroupKind, LivenessBudget, Policy, ProbeKind, compact_serde::is_default},
+    desired::{
+        GroupKind, LivenessBudget, Policy, ProbeKind, RestartPolicy, compact_serde::is_default,
+    },
     effect::FailureClass,
-    fold::delay,
     hold::{Hold, HoldCode},
-    id::ProviderName,
+    id::{AttemptId, ProviderName},
     limits,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 /// Providers by name, each with whether it allows unlimited retries.
@@ -39,6 +40,28 @@ pub(crate) struct Retries {
     /// True if the create request with an unknown outcome reported an outage.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) outage_reported: bool,
+}
+
+/// The `nth` backoff delay, counted from 0.
+///
+/// It doubles from the initial delay up to the cap. The jitter is derived from the attempt, so the
+/// result is deterministic.
+pub(crate) fn delay(policy: &RestartPolicy, nth: u32, attempt: AttemptId) -> Millis {
+    let doubled = policy.initial.get().saturating_mul(1u64.checked_shl(nth).unwrap_or(u64::MAX));
+    let full = doubled.min(policy.cap.get());
+    let seed = attempt
+        .uuid
+        .as_bytes()
+        .iter()
+        .rev()
+        .take(4)
+        .fold(u64::from(nth), |sum, byte| sum.wrapping_mul(257).wrapping_add(u64::from(*byte)));
+    let off_permille = match u64::from(policy.jitter_percent.min(50)).saturating_mul(10) {
+        0 => 0,
+        most => seed.checked_rem(most.saturating_add(1)).unwrap_or(0),
+    };
+    let off = full.saturating_mul(off_permille) / 1_000;
+    Millis::new(full.saturating_sub(off))
 }
 
 /// True for a failure that says that the provider cannot serve the request at the moment.

@@ -130,7 +130,7 @@ impl Rollout {
     ///
     /// # Errors
     /// Says why there is no way back; a way back has none itself (C10).
-    pub fn way_back(&self, declared: RevisionDigest) -> Result<&Prior, RollbackUnavailable> {
+    pub fn rollback_target(&self, declared: RevisionDigest) -> Result<&Prior, RollbackUnavailable> {
         if self.goes_back(declared) {
             return Err(RollbackUnavailable::GoesBack);
         }

@@ -6,7 +6,7 @@ mod finalizer;
 mod handoff;
 mod row;
 
-pub use capacity::{Admission, Capacity, Demand, Ledger, Resource, Shortage, Usage};
+pub use capacity::{Ledger, Shortage, Usage};
 pub use controller::{ControllerId, HolderLife, LeaseConflict, LeaseLength, OperationLease};
 pub use finalizer::{Finalizer, FinalizerState, Finalizers, ResourceStatus, holds, standing};
 pub use handoff::{Claimed, HandoffRefusal, HandoffTarget, Mismatch, hand_off, reclaim};
@@ -14,3 +14,4 @@ pub use row::{Identity, Ownership, OwnershipError, OwnershipState, is_unremarkab
 
 #[doc(hidden)]
 pub use crate::compat::ownership::*;
+pub use crate::effect::admission::{Admission, Capacity, Demand, Resource};

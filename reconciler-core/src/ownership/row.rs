@@ -5,7 +5,7 @@ use alloc::{boxed::Box, format};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    capacity::{Admission, Demand},
+    Admission, Demand,
     controller::ControllerId,
     finalizer::{Finalizer, FinalizerState, Finalizers, ResourceStatus, standing},
 };

@@ -33,7 +33,7 @@ pub fn doubtful(group: Option<&GroupState>) -> impl Iterator<Item = &NodeRecord>
 
 /// What a driver does not decide by itself: a hold that says something else, a slot whose ownership or history is in
 /// doubt, a hook that has completed.
-pub fn left_to_person(
+pub fn manual_recovery_reason(
     group: Option<&GroupState>,
     rollout: Option<&Rollout>,
 ) -> Option<ManualRecoveryReason> {

@@ -17,7 +17,7 @@ mod retry_policy;
 
 pub use compensation::{BrokenRecord, Compensation, WrittenStep, audit};
 pub use decide::{Answer, Decision, EffectEvidence, HoldMark, decide, is_retry_safe, of_wave};
-pub use handover::{ManualRecoveryReason, doubtful, left_to_person};
+pub use handover::{ManualRecoveryReason, doubtful, manual_recovery_reason};
 pub use marks::{failed_inverse, hold_mark};
 pub use needs_operation::{Cover, Touched};
 pub use retry_policy::{Remedy, Retry};

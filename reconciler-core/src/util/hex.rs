@@ -1,37 +1,21 @@
-//! Bytes as text. Plans hold tens of thousands of digests, so a block is written at a time.
+//! Formats digests and UUIDs on the stack, because a large plan holds tens of thousands of them.
 
-/// A one in each byte of a word.
-const ONES: u64 = u64::MAX / 0xff;
-
-/// The eight lower-case digits of four bytes, all made at once: each half of a byte is spread to a byte of its own.
-fn digits(bytes: [u8; 4]) -> [u8; 8] {
-    let spread = |word: u64, by: u32, mask: u64| (word | (word << by)) & mask;
-    let pairs = spread(u32::from_be_bytes(bytes).into(), 16, 0x0000_ffff_0000_ffff);
-    let halves = spread(spread(pairs, 8, 0x00ff_00ff_00ff_00ff), 4, ONES * 0xf);
-    // Six more carry over from ten on, where letters begin.
-    let letters = (halves.wrapping_add(ONES * 6) >> 4) & ONES;
-    let gaps = letters.wrapping_mul((b'a' - b'9' - 1).into());
-    halves.wrapping_add(ONES.wrapping_mul(b'0'.into())).wrapping_add(gaps).to_be_bytes()
+/// Encodes `bytes` as `N` lower-case digits; `N` must be twice their length.
+fn digits<const N: usize>(bytes: &[u8]) -> [u8; N] {
+    let mut text = [0; N];
+    let encoded = hex::encode_to_slice(bytes, &mut text);
+    debug_assert!(encoded.is_ok());
+    text
 }
 
-/// Writes two digits for each of `bytes`, which come in fours.
-fn fill(text: &mut [u8], bytes: &[u8]) {
-    for (eight, four) in text.as_chunks_mut().0.iter_mut().zip(bytes.as_chunks().0) {
-        *eight = digits(*four);
-    }
-}
-
-/// Hands 32 bytes as hexadecimal digits to `write`.
+/// Calls `write` with the hexadecimal text of a digest.
 pub(crate) fn with_hex<T>(bytes: &[u8; 32], write: impl FnOnce(&str) -> T) -> T {
-    let mut text = [0; 64];
-    fill(&mut text, bytes);
-    write(core::str::from_utf8(&text).unwrap_or_default())
+    write(core::str::from_utf8(&digits::<64>(bytes)).unwrap_or_default())
 }
 
-/// Sixteen bytes as a UUID: digits with hyphens after the bytes 4, 6, 8 and 10.
+/// Encodes a UUID in the hyphenated 8-4-4-4-12 form.
 pub(crate) fn uuid_digits(bytes: &[u8; 16]) -> [u8; 36] {
-    let (mut digits, mut text) = ([0; 32], [b'-'; 36]);
-    fill(&mut digits, bytes);
+    let (digits, mut text) = (digits::<32>(bytes), [b'-'; 36]);
     text[..8].copy_from_slice(&digits[..8]);
     text[9..13].copy_from_slice(&digits[8..12]);
     text[14..18].copy_from_slice(&digits[12..16]);
@@ -40,21 +24,7 @@ pub(crate) fn uuid_digits(bytes: &[u8; 16]) -> [u8; 36] {
     text
 }
 
-/// Hands sixteen bytes as a UUID to `write`.
+/// Calls `write` with the hyphenated text of a UUID.
 pub(crate) fn with_uuid<T>(bytes: &[u8; 16], write: impl FnOnce(&str) -> T) -> T {
     write(core::str::from_utf8(&uuid_digits(bytes)).unwrap_or_default())
-}
-
-#[cfg(test)]
-mod tests {
-    use alloc::format;
-
-    #[test]
-    fn every_byte_has_its_digits_in_every_place() {
-        for word in (0..256_u32).flat_map(|byte| [0, 8, 16, 24].map(|by| byte << by)) {
-            for word in [word, !word] {
-                assert_eq!(super::digits(word.to_be_bytes()), format!("{word:08x}").as_bytes());
-            }
-        }
-    }
 }

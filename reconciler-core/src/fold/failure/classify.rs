@@ -4,13 +4,12 @@ use alloc::{boxed::Box, format, string::String};
 
 use super::crash_loop;
 use crate::{
-    desired::{GroupKind, RestartPolicy},
+    desired::GroupKind,
     effect::{ExitStatus, FailureClass},
     fold::{EventKind, node_update::Folding},
     hold::{Hold, HoldCode},
-    id::AttemptId,
     limits,
-    observed::{FailureFacts, NodeStage, Remains, Retry},
+    observed::{FailureFacts, NodeStage, Remains, Retry, delay},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -123,25 +122,6 @@ pub(crate) fn tried_enough(f: &Folding<'_>) -> bool {
 pub(crate) fn is_last_try(f: &Folding<'_>) -> bool {
     let before = f.record.retry.as_ref().map_or(0, |retry| retry.tries);
     before.saturating_add(1) >= limits::EFFECT_TRIES_MAX
-}
-
-/// The `nth` delay (from 0): doubling from the initial one to the cap, less a jitter that is derived, not drawn.
-pub(crate) fn delay(policy: &RestartPolicy, nth: u32, attempt: AttemptId) -> Millis {
-    let doubled = policy.initial.get().saturating_mul(1u64.checked_shl(nth).unwrap_or(u64::MAX));
-    let full = doubled.min(policy.cap.get());
-    let seed = attempt
-        .uuid
-        .as_bytes()
-        .iter()
-        .rev()
-        .take(4)
-        .fold(u64::from(nth), |sum, byte| sum.wrapping_mul(257).wrapping_add(u64::from(*byte)));
-    let off_permille = match u64::from(policy.jitter_percent.min(50)).saturating_mul(10) {
-        0 => 0,
-        most => seed.checked_rem(most.saturating_add(1)).unwrap_or(0),
-    };
-    let off = full.saturating_mul(off_permille) / 1_000;
-    Millis::new(full.saturating_sub(off))
 }
 
 /// What came of a process, to follow its name.

@@ -6,7 +6,7 @@ use super::adopt_workload;
 use crate::{
     effect::{CommandKind, ExitStatus, WorkloadState},
     fold::{EventKind, Verdict, exit, failure::classify, node_update::Folding},
-    observed::{Ambiguity, Endpoint, LeaseFacts, NodeStage, Remains},
+    observed::{Ambiguity, Endpoint, LeaseFacts, NodeStage, Remains, delay},
     redact::Redacted,
 };
 
@@ -14,7 +14,7 @@ use crate::{
 pub(crate) fn look_again(f: &mut Folding<'_>, mut open: Ambiguity) -> Verdict {
     let nth = open.looks;
     open.looks = nth.saturating_add(1);
-    let wait = classify::delay(&f.record.policy.restart, nth, f.record.attempt);
+    let wait = delay(&f.record.policy.restart, nth, f.record.attempt);
     open.look_at = f.now.after(wait);
     f.record.ambiguity = Some(Box::new(open));
     Verdict::Applied

@@ -72,7 +72,7 @@ impl NodeRecord {
     }
 
     /// The session in which its workload is to join, of which no last lines are known yet, and until when it has time to.
-    pub fn is_unquoted(&self) -> Option<(SessionId, Timestamp)> {
+    pub fn awaits_log_tail(&self) -> Option<(SessionId, Timestamp)> {
         let NodeStage::BootstrapRunning { session, .. } = &self.stage else { return None };
         let until = self.since.after(self.policy.timeouts.bootstrap);
         let asks = self.deletion.is_none() && self.said.is_none();

@@ -11,7 +11,7 @@ impl NodeRecord {
 
     /// The workload that ended, where its agent says in `session` that it did; `None` if that says nothing new: the
     /// session is over, or its workload is being stopped.
-    pub fn end_told_in(&self, session: SessionId) -> Option<&ProviderMetadata> {
+    pub fn exited_workload(&self, session: SessionId) -> Option<&ProviderMetadata> {
         let counts = self.stage.session() == Some(session) && self.ends_by_itself();
         self.stage.workload().filter(|_| counts)
     }

@@ -10,6 +10,7 @@ pub(crate) mod health;
 pub(crate) mod hooks;
 pub(crate) mod readiness;
 pub(crate) mod record;
+pub(crate) mod redigest;
 pub(crate) mod skip;
 pub(crate) mod stage;
 pub(crate) mod stalled;

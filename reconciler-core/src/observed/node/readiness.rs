@@ -15,14 +15,14 @@ use crate::{
 
 impl NodeRecord {
     /// What the probe of `kind` has shown of the workload that runs.
-    pub fn trial(&self, kind: ProbeKind) -> Option<&ProbeStatus> {
+    pub fn probe_status(&self, kind: ProbeKind) -> Option<&ProbeStatus> {
         let health = self.health.as_deref()?;
         (self.stage.session() == Some(health.session)).then(|| health.of(kind))
     }
 
     /// What the answers of the probe of `kind` amount to.
     pub fn verdict(&self, kind: ProbeKind) -> ProbeVerdict {
-        self.trial(kind).map_or(ProbeVerdict::Unproven, |trial| trial.verdict)
+        self.probe_status(kind).map_or(ProbeVerdict::Unproven, |trial| trial.verdict)
     }
 
     /// True if no probe of `kind` is declared, or it passes.
@@ -59,7 +59,7 @@ impl NodeRecord {
     pub fn ready_since(&self) -> Option<Timestamp> {
         match &self.stage {
             NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, .. } => {
-                let passes = self.trial(ProbeKind::Readiness).map(|trial| trial.since);
+                let passes = self.probe_status(ProbeKind::Readiness).map(|trial| trial.since);
                 Some(passes.map_or(member.ready_at, |since| member.ready_at.max(since)))
             }
             NodeStage::New
@@ -88,7 +88,7 @@ impl NodeRecord {
     pub fn probes(&self) -> impl Iterator<Item = (ProbeKind, &Arc<Probe>, Timestamp)> {
         let started = self.started_at();
         let probes = &self.policy.probes;
-        let up = match (&probes.startup, self.trial(ProbeKind::Startup)) {
+        let up = match (&probes.startup, self.probe_status(ProbeKind::Startup)) {
             (None, _) => started,
             (Some(_), Some(trial)) if trial.verdict == ProbeVerdict::Passing => {
                 started.map(|at| at.max(trial.since))

@@ -25,7 +25,7 @@ impl NodeRecord {
     }
 
     /// True if a look by id is to follow any listing that says `listed` of its workload.
-    pub fn asks_look(&self, listed: &WorkloadState) -> bool {
+    pub fn needs_inspection(&self, listed: &WorkloadState) -> bool {
         match (listed, self.idle_before()) {
             (WorkloadState::Running { .. }, idle) => idle.is_some(),
             // Of a lease that was adopted and never started from here, nothing says what runs on it.
@@ -39,7 +39,7 @@ impl NodeRecord {
 impl ClusterState {
     /// The attempts at `provider` whose lease `listing` lacks, whose workload it does not show running, or that are idle
     /// where it does not rule a workload out.
-    pub fn unvouched(
+    pub fn unconfirmed_by_listing(
         &self,
         provider: &ProviderName,
         listing: &Listing,

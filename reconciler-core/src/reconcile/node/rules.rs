@@ -16,8 +16,8 @@ use super::{
 use crate::{
     desired::{LogicalNodeSpec, RunNodeGroupSpec},
     effect::Action,
-    fold::{Transition, forbids_everything},
-    hold::{Hold, HoldCode},
+    fold::Transition,
+    hold::{Hold, HoldCode, forbids_everything},
     id::Uuid,
     observed::{AttemptSide, DeleteReason, NodeRecord, NodeStage},
     reconcile::{explain::reason::Rule, rollout::replace},

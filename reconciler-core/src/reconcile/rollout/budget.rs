@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use crate::{
     desired::{RunNodeGroupSpec, UpdateMode},
-    fold::forbids_everything,
+    hold::forbids_everything,
     observed::{Freeze, GroupState, NodeRecord},
     reconcile::{dependencies::Passage, explain::reason::Rule},
     time::Timestamp,
