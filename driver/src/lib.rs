@@ -26,9 +26,9 @@ pub use client::{
     offline::{Offline, OfflineError, events},
     watcher::Watcher,
 };
+pub use config::sections::agent::AgentListenConfig;
 pub use mailbox::{handle::Handle, message::StopReason};
 pub use runtime::{
-    agents::registry::AgentListenConfig,
     reload::watched_file::{Content, Load},
     run::{DriveError, Ended},
 };

@@ -25,6 +25,7 @@ use tokio::{
 };
 
 use crate::{
+    AgentListenConfig,
     api::Listen,
     backend::ProviderGuards,
     config::{Fit, ProviderDecl, ProviderRegistry},
@@ -35,14 +36,14 @@ use crate::{
         state::{Controller, Mode},
         time_gap::LastRun,
     },
-    mailbox::{handle::Handle, message::Wake},
+    mailbox::{handle::Handle, message::Message},
     runtime::{
-        agents::registry::{AgentListenConfig, Agents},
+        agents::registry::Agents,
         event_loop::{EventLoop, News},
-        inventory::{fact_queue::Waiting, schedule::Listings},
+        inventory::{fact_queue::FactQueue, schedule::Listings},
         pending_replies::Answers,
         probes::{join::Joining, schedule::Prober},
-        reload::watched_file::{Follow, Load},
+        reload::watched_file::{Load, WatchedConfig},
         run::{DriveError, Ended},
     },
     util::clock::Clock,
@@ -126,7 +127,7 @@ pub enum StartError {
 /// A driver that took its run and is about to work.
 pub struct Driver {
     handle: Handle,
-    inbox: mpsc::UnboundedSender<Wake>,
+    inbox: mpsc::UnboundedSender<Message>,
     paths: StatePaths,
     looping: EventLoop,
     listen: Option<Listen>,
@@ -153,7 +154,7 @@ impl Driver {
 
     /// The loop itself and the way into it, for who steps it on simulated time.
     #[cfg(feature = "sim")]
-    pub(crate) fn into_parts(self) -> (EventLoop, mpsc::UnboundedSender<Wake>) {
+    pub(crate) fn into_parts(self) -> (EventLoop, mpsc::UnboundedSender<Message>) {
         (self.looping, self.inbox)
     }
 
@@ -267,7 +268,7 @@ pub fn start_on<E>(
 ) -> Result<Driver, E> {
     let (inbox, queue) = mpsc::unbounded_channel();
     let wake = inbox.clone();
-    let wake = Box::new(move || drop(wake.send(Wake::Committed)));
+    let wake = Box::new(move || drop(wake.send(Message::Committed)));
     let Backends { store, recovered, fence, providers } = make(&options, wake)?;
     secrets::expect(&recovered, &options.secrets);
     let state = resume(&options, recovered, capabilities(&providers));
@@ -291,12 +292,12 @@ pub fn start_on<E>(
         clock: options.clock,
         last_run: LastRun::new(now),
         driver,
-        follow: options.follow.map(|f| Follow::new(f.path, f.load, options.providers)),
+        follow: options.follow.map(|f| WatchedConfig::new(f.path, f.load, options.providers)),
         answers: Answers::default(),
         warnings: Arc::default(),
         retained: None,
         pace: options.pace,
-        facts: Waiting::default(),
+        facts: FactQueue::default(),
         agents: Agents::new(options.agents, options.paths.agents()),
         prober: Prober::default(),
         joining: Joining::new(),
@@ -304,7 +305,7 @@ pub fn start_on<E>(
         early: Vec::new(),
         open_commits: 0,
         barrier: None,
-        untold: crate::controller::commit::Untold::default(),
+        untold: crate::controller::commit::PendingLogEvents::default(),
         unpublished: false,
         trigger: "start",
         news: News::default(),
@@ -322,7 +323,7 @@ fn dispatcher(
     options: &Options,
     providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
     fence: FenceReader,
-    inbox: mpsc::UnboundedSender<Wake>,
+    inbox: mpsc::UnboundedSender<Message>,
 ) -> Dispatcher {
     let parallelism = usize::try_from(options.parallelism).unwrap_or(1);
     Dispatcher::new(
@@ -335,7 +336,7 @@ fn dispatcher(
         },
         providers,
         fence,
-        Arc::new(move |report| drop(inbox.send(Wake::Report(report)))),
+        Arc::new(move |report| drop(inbox.send(Message::Report(report)))),
     )
 }
 
@@ -349,7 +350,7 @@ fn resume(
     let before = recovered.previous_owner.as_ref().map_or(Fence::default(), |owner| owner.fence);
     let (mode, plan_fence) = match options.begin {
         StartMode::Driving => (Mode::Driving, recovered.fence),
-        StartMode::Waiting => (Mode::Waiting, before),
+        StartMode::Waiting => (Mode::ObserveOnly, before),
     };
     let given = Given {
         run: options.run.clone(),

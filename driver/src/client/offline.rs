@@ -311,7 +311,7 @@ impl Offline {
             fit: Fit::default(),
             parallelism: limits::PARALLELISM_DEFAULT,
             plan_fence: self.recovered.fence,
-            mode: Mode::Waiting,
+            mode: Mode::ObserveOnly,
         }
     }
 

@@ -23,7 +23,7 @@ use super::{
     sections::{agent, capacity, group, guardrail, provider, provider::ProviderDecl},
     validate::provider_errors,
 };
-use crate::runtime::agents::registry::AgentListenConfig;
+use crate::config::sections::agent::AgentListenConfig;
 
 /// The version of the file format that this program reads.
 pub const FORMAT_VERSION: u32 = 1;

@@ -18,7 +18,7 @@ use reconciler_core::{
 use tracing::Level;
 
 use super::{
-    log_event::{Told, words},
+    log_event::{LogEvent, words},
     pass::Tally,
     state::Controller,
 };
@@ -90,7 +90,7 @@ impl Controller {
     /// Writes one event, keeps it for the lists, and notes it for the log.
     fn write_news(&mut self, event: EventWrite, commit: &mut Commit) {
         self.history.push_event(event.clone());
-        self.told.push(Told { level: Level::INFO, event: event.clone() });
+        self.told.push(LogEvent { level: Level::INFO, event: event.clone() });
         commit.events.push(event);
     }
 
@@ -98,7 +98,7 @@ impl Controller {
     fn write_step(&mut self, event: EventWrite, commit: &mut Commit) {
         self.history.push_new(event.clone());
         if tracing::enabled!(Level::DEBUG) {
-            self.told.push(Told { level: Level::DEBUG, event: event.clone() });
+            self.told.push(LogEvent { level: Level::DEBUG, event: event.clone() });
         }
         commit.events.push(event);
     }
@@ -106,14 +106,14 @@ impl Controller {
 
 /// Events on their way to the log, which has nothing that the journal refused.
 #[derive(Default)]
-pub(crate) struct Untold {
-    waiting: VecDeque<(Ticket, Vec<Told>)>,
-    kept: Vec<Told>,
+pub(crate) struct PendingLogEvents {
+    waiting: VecDeque<(Ticket, Vec<LogEvent>)>,
+    kept: Vec<LogEvent>,
 }
 
-impl Untold {
+impl PendingLogEvents {
     /// Takes the events of the commit that got `ticket`.
-    pub(crate) fn wait(&mut self, ticket: Ticket, told: Vec<Told>) {
+    pub(crate) fn wait(&mut self, ticket: Ticket, told: Vec<LogEvent>) {
         if !told.is_empty() {
             self.waiting.push_back((ticket, told));
         }
@@ -136,7 +136,8 @@ impl Untold {
 
     /// Logs what was kept since the last call. A log may be slow: nothing that is decided waits for it.
     pub(crate) fn log(&mut self) {
-        for Told { level, event: EventWrite { subject, kind, text, .. } } in self.kept.drain(..) {
+        for LogEvent { level, event: EventWrite { subject, kind, text, .. } } in self.kept.drain(..)
+        {
             let kind = kind.as_ref();
             if level == Level::DEBUG {
                 tracing::debug!(%subject, kind, "{text}");

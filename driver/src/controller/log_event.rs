@@ -7,7 +7,7 @@ use reconciler_core::{fold::EventKind, observed::StageName, redact::Redacted};
 use tracing::Level;
 
 /// An event on its way to the log.
-pub(crate) struct Told {
+pub(crate) struct LogEvent {
     pub(crate) level: Level,
     pub(crate) event: EventWrite,
 }

@@ -92,7 +92,7 @@ impl Controller {
         let mut commit = Commit { at: now, ..Commit::default() };
         let mut room = input.room;
         let Decided { looks, reverts } = match self.mode {
-            Mode::Waiting => Decided::default(),
+            Mode::ObserveOnly => Decided::default(),
             Mode::Driving => self.decide(&mut room, now, &mut commit, &mut tally),
         };
         let decided = self.take_up_changes(&mut changed);

@@ -36,7 +36,7 @@ use super::{
         rollback::{SentSteps, recognise_older},
         table::{Operations, Unread},
     },
-    plan::recent_plans::Shown,
+    plan::recent_plans::RecentPlans,
     state::{Controller, Counters, Mode},
 };
 use crate::{
@@ -103,7 +103,7 @@ impl Controller {
             requeue_at: None,
             history: History::restore(&recovered.events),
             totals: Totals::default(),
-            shown: Shown::default(),
+            shown: RecentPlans::default(),
             told: Vec::new(),
             capabilities: given.capabilities,
             backends: ProviderGuards::default(),

@@ -23,13 +23,13 @@ use reconciler_core::{
 use super::{
     capacity::Declared,
     history::History,
-    log_event::Told,
+    log_event::LogEvent,
     metrics::Totals,
     operation::{
         rollback::{Check, SentSteps},
         table::Operations,
     },
-    plan::recent_plans::Shown,
+    plan::recent_plans::RecentPlans,
 };
 use crate::{backend::ProviderGuards, config::Fit, runtime::permit_queue::PermitQueue};
 
@@ -37,7 +37,7 @@ use crate::{backend::ProviderGuards, config::Fit, runtime::permit_queue::PermitQ
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// Observing only: nothing is decided until a plan is confirmed.
-    Waiting,
+    ObserveOnly,
     /// Working.
     Driving,
 }
@@ -90,9 +90,9 @@ pub(crate) struct Controller {
     /// What was done so far, in numbers.
     pub(crate) totals: Totals,
     /// What the plans that were shown last are bound to.
-    pub(crate) shown: Shown,
+    pub(crate) shown: RecentPlans,
     /// Events of the commit that is being made.
-    pub(crate) told: Vec<Told>,
+    pub(crate) told: Vec<LogEvent>,
     /// What the providers can do.
     pub(crate) capabilities: BTreeMap<ProviderName, Capabilities>,
     /// The backends that the providers point to.

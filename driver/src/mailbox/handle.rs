@@ -5,7 +5,7 @@ use std::sync::Arc;
 use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::message::{Answer, Ask, StopReason, Wake};
+use super::message::{Message, Request, Responder, StopReason};
 use crate::{
     snapshot::published::Snapshot,
     view::{
@@ -17,13 +17,13 @@ use crate::{
 /// A driver that runs in this process. Cheap to clone; dropping it stops nothing.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    inbox: mpsc::UnboundedSender<Wake>,
+    inbox: mpsc::UnboundedSender<Message>,
     published: watch::Receiver<Arc<Snapshot>>,
 }
 
 impl Handle {
     pub(crate) fn new(
-        inbox: mpsc::UnboundedSender<Wake>,
+        inbox: mpsc::UnboundedSender<Message>,
         published: watch::Receiver<Arc<Snapshot>>,
     ) -> Self {
         Self { inbox, published }
@@ -39,7 +39,7 @@ impl Handle {
     /// # Errors
     /// Refuses an edit that makes no sense, and any while the driver stops.
     pub async fn plan(&self, edit: Edit) -> Result<PlanView, Refusal> {
-        self.ask(|answer| Ask::Plan(edit, answer)).await
+        self.ask(|answer| Request::Plan(edit, answer)).await
     }
 
     /// Explains a slot, or every slot of a group, from the latest snapshot.
@@ -74,7 +74,7 @@ impl Handle {
         consent: Consent,
         source: Requester,
     ) -> Result<AcceptedView, Refusal> {
-        self.ask(|answer| Ask::Apply { edit, consent, source, answer }).await
+        self.ask(|answer| Request::Apply { edit, consent, source, answer }).await
     }
 
     /// Looks anew at a held slot or group, and ends its holds if `confirm` is the hash that they print.
@@ -86,7 +86,7 @@ impl Handle {
         subject: String,
         confirm: Option<PlanHash>,
     ) -> Result<ReleaseView, Refusal> {
-        self.ask(|answer| Ask::Release { subject, confirm, answer }).await
+        self.ask(|answer| Request::Release { subject, confirm, answer }).await
     }
 
     /// What the agent of `slot` told last of what its workload wrote.
@@ -94,7 +94,7 @@ impl Handle {
     /// # Errors
     /// Refuses a slot of which no agent is heard.
     pub async fn output(&self, slot: LogicalNodeId) -> Result<OutputView, Refusal> {
-        self.ask(|answer| Ask::Output(slot, answer)).await
+        self.ask(|answer| Request::Output(slot, answer)).await
     }
 
     /// Comes back once the loop has turned and nothing of it waits for the journal; for a watchdog.
@@ -102,16 +102,16 @@ impl Handle {
     /// # Errors
     /// Fails if the driver has stopped.
     pub async fn ping(&self) -> Result<(), Refusal> {
-        self.ask(Ask::Ping).await
+        self.ask(Request::Ping).await
     }
 
     /// Asks the driver to stop at its next safe point; what runs goes on running.
     pub fn stop(&self, reason: StopReason) {
         // A driver that is gone has stopped.
-        drop(self.inbox.send(Wake::Stop(reason)));
+        drop(self.inbox.send(Message::Stop(reason)));
     }
 
-    async fn ask<T>(&self, ask: impl FnOnce(Answer<T>) -> Ask) -> Result<T, Refusal> {
+    async fn ask<T>(&self, ask: impl FnOnce(Responder<T>) -> Request) -> Result<T, Refusal> {
         let (answer, reply) = oneshot::channel();
         let gone = || Refusal {
             kind: RefusalKind::Unavailable,
@@ -119,7 +119,7 @@ impl Handle {
             moved: Vec::new(),
             hint: None,
         };
-        self.inbox.send(Wake::Ask(ask(answer))).map_err(|_closed| gone())?;
+        self.inbox.send(Message::Request(ask(answer))).map_err(|_closed| gone())?;
         reply.await.map_err(|_dropped| gone())?
     }
 }

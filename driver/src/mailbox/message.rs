@@ -4,8 +4,8 @@ use executor::{dispatch::Report, plugin::Warning};
 use reconciler_core::id::{LogicalNodeId, PlanHash, ProviderName};
 use tokio::sync::oneshot;
 
+use super::agent::AgentEvent;
 use crate::{
-    api::agents::Heard,
     controller::plan::prerequisites::Checks,
     view::{
         AcceptedView, Edit, OutputView, PlanView, Refusal, ReleaseView, consent::Consent,
@@ -26,19 +26,19 @@ pub enum StopReason {
 
 /// Something that wakes the driver.
 #[derive(Debug)]
-pub(crate) enum Wake {
+pub(crate) enum Message {
     /// The dispatcher observed something.
     Report(Report),
     /// Something was heard of an agent.
-    Agent(Heard),
+    Agent(AgentEvent),
     /// The journal has answered a commit.
     Committed,
     /// The desired-state file may have changed.
     FileChanged,
     /// A face asks for something.
-    Ask(Ask),
+    Request(Request),
     /// The backends were identified for this ask.
-    Refreshed(Ask),
+    Refreshed(Request),
     /// Images or secrets of what is to be confirmed were asked for.
     Checked(Box<Checked>),
     /// The warnings of a provider changed.
@@ -51,14 +51,14 @@ pub(crate) enum Wake {
 #[derive(Debug)]
 pub(crate) struct Checked {
     /// What is to be confirmed.
-    pub(crate) then: Then,
+    pub(crate) then: DeferredApply,
     /// What lacks, if something does.
     pub(crate) result: Result<Checks, Refusal>,
 }
 
 /// What is confirmed once its images and secrets are at hand.
 #[derive(Debug)]
-pub(crate) enum Then {
+pub(crate) enum DeferredApply {
     /// What a face asked for.
     Apply {
         /// The edit.
@@ -68,20 +68,20 @@ pub(crate) enum Then {
         /// Who asks.
         source: Requester,
         /// What it leads to.
-        answer: Answer<AcceptedView>,
+        answer: Responder<AcceptedView>,
     },
     /// The content of the followed file.
     File(Edit),
 }
 
 /// Where an answer goes.
-pub(crate) type Answer<T> = oneshot::Sender<Result<T, Refusal>>;
+pub(crate) type Responder<T> = oneshot::Sender<Result<T, Refusal>>;
 
 /// What a face can ask for.
 #[derive(Debug)]
-pub(crate) enum Ask {
+pub(crate) enum Request {
     /// What an edit would do.
-    Plan(Edit, Answer<PlanView>),
+    Plan(Edit, Responder<PlanView>),
     /// Do what was shown.
     Apply {
         /// The edit.
@@ -91,12 +91,12 @@ pub(crate) enum Ask {
         /// Who asks.
         source: Requester,
         /// What it leads to.
-        answer: Answer<AcceptedView>,
+        answer: Responder<AcceptedView>,
     },
     /// What the agent of a slot told last of what its workload wrote.
-    Output(LogicalNodeId, Answer<OutputView>),
+    Output(LogicalNodeId, Responder<OutputView>),
     /// Whether the loop turns; answered once nothing waits for the journal.
-    Ping(Answer<()>),
+    Ping(Responder<()>),
     /// End the holds of a slot or group, after a fresh look.
     Release {
         /// The slot or group.
@@ -104,11 +104,11 @@ pub(crate) enum Ask {
         /// The hash that the hold printed; nothing happens without it.
         confirm: Option<PlanHash>,
         /// What was found, and whether it was done.
-        answer: Answer<ReleaseView>,
+        answer: Responder<ReleaseView>,
     },
 }
 
-impl Ask {
+impl Request {
     /// Answers whoever asked with `refusal`.
     pub(crate) fn refuse(self, refusal: &Refusal) {
         // A face that went away does not want its answer any more.

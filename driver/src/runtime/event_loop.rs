@@ -16,14 +16,14 @@ use tokio::{
 
 use super::{
     agents::registry::Agents,
-    inventory::{fact_queue::Waiting, schedule::Listings},
+    inventory::{fact_queue::FactQueue, schedule::Listings},
     pending_replies::Answers,
     probes::{join::Joining, schedule::Prober},
-    reload::watched_file::Follow,
+    reload::watched_file::WatchedConfig,
 };
 use crate::{
-    controller::{commit::Untold, state::Controller, time_gap::LastRun},
-    mailbox::message::{Ask, StopReason, Wake},
+    controller::{commit::PendingLogEvents, state::Controller, time_gap::LastRun},
+    mailbox::message::{Message, Request, StopReason},
     snapshot::published::Snapshot,
     util::clock::Clock,
     view::DriverView,
@@ -45,14 +45,14 @@ pub(crate) struct EventLoop {
     pub(crate) state: Controller,
     pub(crate) store: Box<dyn Store>,
     pub(crate) dispatcher: Dispatcher,
-    pub(crate) inbox: mpsc::UnboundedReceiver<Wake>,
+    pub(crate) inbox: mpsc::UnboundedReceiver<Message>,
     /// The way into the inbox, for what is done beside the loop.
-    pub(crate) wake: mpsc::UnboundedSender<Wake>,
+    pub(crate) wake: mpsc::UnboundedSender<Message>,
     pub(crate) publisher: watch::Sender<Arc<Snapshot>>,
     pub(crate) clock: Clock,
     pub(crate) last_run: LastRun,
     pub(crate) driver: DriverView,
-    pub(crate) follow: Option<Follow>,
+    pub(crate) follow: Option<WatchedConfig>,
     pub(crate) listings: Listings,
     pub(crate) answers: Answers,
     /// The latest warnings of the providers.
@@ -62,7 +62,7 @@ pub(crate) struct EventLoop {
     /// Least time between two passes, so that a person can watch the steps.
     pub(crate) pace: Duration,
     /// What came in and is not folded yet.
-    pub(crate) facts: Waiting,
+    pub(crate) facts: FactQueue,
     /// The agents that are heard.
     pub(crate) agents: Agents,
     /// When workloads are asked by their probes.
@@ -73,12 +73,12 @@ pub(crate) struct EventLoop {
     /// With each, the session that its record was idle before when it was asked for.
     pub(crate) looking: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
     /// Asks that wait for the first observation.
-    pub(crate) early: Vec<Ask>,
+    pub(crate) early: Vec<Request>,
     /// Commits that were submitted and not answered.
     pub(crate) open_commits: usize,
     pub(crate) barrier: Option<Ticket>,
     /// Events whose commits were not answered, or that the log does not have yet.
-    pub(crate) untold: Untold,
+    pub(crate) untold: PendingLogEvents,
     /// True if a pass ran that nobody was shown yet.
     pub(crate) unpublished: bool,
     pub(crate) trigger: &'static str,

@@ -7,7 +7,7 @@ use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash, ProviderName};
 
 use crate::{
     controller::operation::release_hold::Subject,
-    mailbox::message::{Answer, Ask},
+    mailbox::message::{Request, Responder},
     view::{Refusal, RefusalKind, ReleaseView, refusal::refuse},
 };
 
@@ -26,7 +26,7 @@ pub(crate) struct Answers {
 pub(crate) struct PendingPlan {
     pub(crate) waiting: BTreeSet<(LogicalNodeId, AttemptId)>,
     pub(crate) listings: BTreeSet<ProviderName>,
-    pub(crate) ask: Ask,
+    pub(crate) ask: Request,
 }
 
 impl PendingPlan {
@@ -41,7 +41,7 @@ pub(crate) struct PendingRelease {
     pub(crate) subject: Subject,
     pub(crate) confirm: Option<PlanHash>,
     pub(crate) waiting: BTreeSet<(LogicalNodeId, AttemptId)>,
-    pub(crate) answer: Answer<ReleaseView>,
+    pub(crate) answer: Responder<ReleaseView>,
 }
 
 impl Answers {
@@ -73,7 +73,12 @@ impl Answers {
     }
 
     /// Answers with `value` once `ticket` is durable.
-    pub(crate) fn defer<T: Send + 'static>(&mut self, ticket: Ticket, value: T, answer: Answer<T>) {
+    pub(crate) fn defer<T: Send + 'static>(
+        &mut self,
+        ticket: Ticket,
+        value: T,
+        answer: Responder<T>,
+    ) {
         let send = move |result: Result<(), Refusal>| {
             // A face that went away does not want its answer any more.
             drop(answer.send(result.map(|()| value)));

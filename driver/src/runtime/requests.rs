@@ -12,35 +12,37 @@ use crate::{
     controller::{
         plan::{
             planner::{Confirmed, Confirming},
-            prerequisites::{Checks, Lacking},
+            prerequisites::{Checks, MissingPrerequisite},
         },
         state::{Controller, Mode},
     },
-    mailbox::message::{Answer, Ask, Checked, Then, Wake},
+    mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
     view::{AcceptedView, Edit, PlanView, ReleaseView, consent::Consent, requester::Requester},
 };
 
 impl EventLoop {
     /// Answers one ask, now or when it can be.
-    pub(crate) fn answer(&mut self, ask: Ask) {
-        let plans = matches!(ask, Ask::Plan(..) | Ask::Apply { .. });
+    pub(crate) fn answer(&mut self, ask: Request) {
+        let plans = matches!(ask, Request::Plan(..) | Request::Apply { .. });
         // A driver that waits has only just listed its providers.
         let Controller { mode, backends, cluster, .. } = &self.state;
         if plans && *mode == Mode::Driving && backends.can_refresh(cluster) {
             let (backends, wake) = (backends.clone(), self.wake.clone());
             return Self::spawn_bounded(async move {
                 backends.refresh().await;
-                drop(wake.send(Wake::Refreshed(ask)));
+                drop(wake.send(Message::Refreshed(ask)));
             });
         }
         self.answer_refreshed(ask);
     }
 
     /// Continues with an ask once it is known where the providers point.
-    pub(crate) fn answer_refreshed(&mut self, ask: Ask) {
+    pub(crate) fn answer_refreshed(&mut self, ask: Request) {
         let looks = match &ask {
-            Ask::Plan(edit, _) | Ask::Apply { edit, .. } => self.state.recovery_looks(edit),
-            Ask::Release { .. } | Ask::Output(..) | Ask::Ping(_) => return self.answer_now(ask),
+            Request::Plan(edit, _) | Request::Apply { edit, .. } => self.state.recovery_looks(edit),
+            Request::Release { .. } | Request::Output(..) | Request::Ping(_) => {
+                return self.answer_now(ask);
+            }
         };
         for (slot, attempt) in &looks {
             self.look(slot, *attempt);
@@ -49,11 +51,11 @@ impl EventLoop {
             PendingPlan { waiting: looks.into_iter().collect(), listings: BTreeSet::new(), ask };
         match self.state.mode {
             // A plan that was made without a driver has seen what the listings left open, and so must its hash (P3).
-            Mode::Waiting => {
+            Mode::ObserveOnly => {
                 self.fold_waiting();
                 pending.waiting.extend(self.looking.keys().cloned());
             }
-            Mode::Driving if matches!(pending.ask, Ask::Plan(..)) => {
+            Mode::Driving if matches!(pending.ask, Request::Plan(..)) => {
                 pending.listings = self.list_for_orphans();
             }
             Mode::Driving => {}
@@ -64,22 +66,26 @@ impl EventLoop {
         self.answers.plans.push(pending);
     }
 
-    fn answer_now(&mut self, ask: Ask) {
+    fn answer_now(&mut self, ask: Request) {
         match ask {
-            Ask::Plan(edit, answer) => self.plan(&edit, answer),
-            Ask::Output(slot, answer) => drop(answer.send(self.output(&slot))),
+            Request::Plan(edit, answer) => self.plan(&edit, answer),
+            Request::Output(slot, answer) => drop(answer.send(self.output(&slot))),
             // A journal that hangs is a loop that does not turn; each turn asks again.
-            Ask::Ping(answer) if self.barrier.is_some() => self.early.push(Ask::Ping(answer)),
-            Ask::Ping(answer) => drop(answer.send(Ok(()))),
-            Ask::Apply { edit, consent, source, answer } => {
+            Request::Ping(answer) if self.barrier.is_some() => {
+                self.early.push(Request::Ping(answer))
+            }
+            Request::Ping(answer) => drop(answer.send(Ok(()))),
+            Request::Apply { edit, consent, source, answer } => {
                 self.apply(edit, consent, source, answer, Checks::default());
             }
-            Ask::Release { subject, confirm, answer } => self.release(&subject, confirm, answer),
+            Request::Release { subject, confirm, answer } => {
+                self.release(&subject, confirm, answer)
+            }
         }
     }
 
     /// Plans beside the loop: a large plan takes its time, and a pass must not.
-    fn plan(&mut self, edit: &Edit, answer: Answer<PlanView>) {
+    fn plan(&mut self, edit: &Edit, answer: Responder<PlanView>) {
         self.fold_waiting();
         let checked = self.state.backends.check(&self.state.cluster);
         match checked.and_then(|()| self.state.planner(edit, self.now())) {
@@ -108,7 +114,7 @@ impl EventLoop {
         edit: Edit,
         consent: Consent,
         source: Requester,
-        answer: Answer<AcceptedView>,
+        answer: Responder<AcceptedView>,
         checks: Checks,
     ) {
         self.fold_waiting();
@@ -117,7 +123,7 @@ impl EventLoop {
         match self.state.confirm(&edit, consent, &source, (used, checks), now) {
             Err(refusal) => drop(answer.send(Err(refusal))),
             Ok(Confirming::Needs(needs)) => {
-                self.ask_for(needs, Then::Apply { edit, consent, source, answer });
+                self.ask_for(needs, DeferredApply::Apply { edit, consent, source, answer });
             }
             Ok(Confirming::Done(confirmed)) => {
                 let Confirmed { generation, commit, instead } = *confirmed;
@@ -133,15 +139,18 @@ impl EventLoop {
     }
 
     /// Asks for images and secrets beside the loop: an engine or a medium that hangs must not hold it up.
-    pub(crate) fn ask_for(&self, lacking: Lacking, then: Then) {
+    pub(crate) fn ask_for(&self, lacking: MissingPrerequisite, then: DeferredApply) {
         let (secrets, wake) = (self.state.secrets.clone(), self.wake.clone());
         // A driver that stopped meanwhile confirms nothing.
-        let tell = move |result| drop(wake.send(Wake::Checked(Box::new(Checked { then, result }))));
+        let tell =
+            move |result| drop(wake.send(Message::Checked(Box::new(Checked { then, result }))));
         match lacking {
-            Lacking::Look(mut images) => self.dispatcher.images(images.looks(), move |found| {
-                tell(images.found(found).map(|()| Checks { images, is_at_hand: false }));
-            }),
-            Lacking::Supply(images, needs) => {
+            MissingPrerequisite::Look(mut images) => {
+                self.dispatcher.images(images.looks(), move |found| {
+                    tell(images.found(found).map(|()| Checks { images, is_at_hand: false }));
+                })
+            }
+            MissingPrerequisite::Supply(images, needs) => {
                 self.dispatcher.images(images.locks(), move |locked| {
                     drop(tokio::task::spawn_blocking(move || {
                         let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
@@ -155,13 +164,13 @@ impl EventLoop {
     /// Goes on with what waited for them; what it was planned from may have moved, and then it is stale.
     pub(crate) fn take_checked(&mut self, Checked { then, result }: Checked) {
         match (then, result) {
-            (Then::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
+            (DeferredApply::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
             // Who gave up during a long pull does not expect the change any more.
-            (Then::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {}
-            (Then::Apply { edit, consent, source, answer }, Ok(checks)) => {
+            (DeferredApply::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {}
+            (DeferredApply::Apply { edit, consent, source, answer }, Ok(checks)) => {
                 self.apply(edit, consent, source, answer, checks);
             }
-            (Then::File(edit), result) => self.take_file_checked(&edit, result),
+            (DeferredApply::File(edit), result) => self.take_file_checked(&edit, result),
         }
     }
 
@@ -170,7 +179,7 @@ impl EventLoop {
         if self.facts.is_empty() || self.barrier.is_some() {
             return;
         }
-        let mode = std::mem::replace(&mut self.state.mode, Mode::Waiting);
+        let mode = std::mem::replace(&mut self.state.mode, Mode::ObserveOnly);
         self.pass_all();
         self.state.mode = mode;
         // What was folded here is still to be decided: the next pass follows at once.
@@ -186,7 +195,7 @@ impl EventLoop {
         }
     }
 
-    fn release(&mut self, text: &str, confirm: Option<PlanHash>, answer: Answer<ReleaseView>) {
+    fn release(&mut self, text: &str, confirm: Option<PlanHash>, answer: Responder<ReleaseView>) {
         let subject = match self.state.release_subject(text) {
             Ok(subject) => subject,
             Err(refusal) => return drop(answer.send(Err(refusal))),

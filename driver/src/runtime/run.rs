@@ -23,7 +23,7 @@ use crate::{
     controller::{pass::PassInput, state::Mode},
     mailbox::{
         handle::Handle,
-        message::{StopReason, Wake},
+        message::{Message, StopReason},
     },
     snapshot::published::Snapshot,
     util::watch_file::watch_file,
@@ -66,7 +66,7 @@ impl EventLoop {
         paths: StatePaths,
         listen: Option<api::Listen>,
         handle: Handle,
-        inbox: mpsc::UnboundedSender<Wake>,
+        inbox: mpsc::UnboundedSender<Message>,
     ) -> Result<Ended, DriveError> {
         let mut beside = tokio::task::JoinSet::new();
         let mut serving = tokio::task::JoinSet::new();
@@ -84,14 +84,14 @@ impl EventLoop {
             }
         });
         let warned = inbox.clone();
-        let warn = move |name, warnings| drop(warned.send(Wake::Warnings(name, warnings)));
+        let warn = move |name, warnings| drop(warned.send(Message::Warnings(name, warnings)));
         for follower in self.dispatcher.follow_warnings(warn) {
             beside.spawn(follower);
         }
         if let Some(file) = self.follow.as_ref().map(|follow| follow.path.clone()) {
-            drop(inbox.send(Wake::FileChanged));
+            drop(inbox.send(Message::FileChanged));
             beside.spawn(async move {
-                let changed = || inbox.send(Wake::FileChanged).is_ok();
+                let changed = || inbox.send(Message::FileChanged).is_ok();
                 if let Err(error) = watch_file(&file, changed).await {
                     tracing::error!(%error, file = %file.display(), "the file is not watched");
                 }
@@ -149,12 +149,12 @@ impl EventLoop {
     ///
     /// # Cancel safety
     /// Dropping the future loses no event.
-    pub(crate) async fn woken(&mut self) -> Option<Wake> {
+    pub(crate) async fn woken(&mut self) -> Option<Message> {
         let until = self.wake_at();
         self.last_run.sleeps_until(until);
         tokio::select! {
             biased;
-            wake = self.inbox.recv() => Some(wake.unwrap_or(Wake::Stop(StopReason::Done))),
+            wake = self.inbox.recv() => Some(wake.unwrap_or(Message::Stop(StopReason::Done))),
             () = tokio::time::sleep_until(until) => None,
         }
     }
@@ -163,7 +163,7 @@ impl EventLoop {
     ///
     /// # Errors
     /// Fails when the journal does.
-    pub(crate) fn step(&mut self, wake: Option<Wake>) -> Result<(), DriveError> {
+    pub(crate) fn step(&mut self, wake: Option<Message>) -> Result<(), DriveError> {
         self.now_after_gap();
         if let Some(wake) = wake {
             self.take(wake);
@@ -185,21 +185,21 @@ impl EventLoop {
         Ok(())
     }
 
-    fn take(&mut self, wake: Wake) {
+    fn take(&mut self, wake: Message) {
         match wake {
-            Wake::Report(report) => self.take_report(report),
-            Wake::Agent(heard) => self.hear(heard),
-            Wake::Committed => {}
-            Wake::FileChanged => self.news.file = true,
-            Wake::Ask(ask) if self.listings.first_round_over() => self.answer(ask),
-            Wake::Ask(ask) => self.early.push(ask),
-            Wake::Refreshed(ask) => self.answer_refreshed(ask),
-            Wake::Checked(checked) => self.take_checked(*checked),
-            Wake::Warnings(provider, warnings) => {
+            Message::Report(report) => self.take_report(report),
+            Message::Agent(heard) => self.hear(heard),
+            Message::Committed => {}
+            Message::FileChanged => self.news.file = true,
+            Message::Request(ask) if self.listings.first_round_over() => self.answer(ask),
+            Message::Request(ask) => self.early.push(ask),
+            Message::Refreshed(ask) => self.answer_refreshed(ask),
+            Message::Checked(checked) => self.take_checked(*checked),
+            Message::Warnings(provider, warnings) => {
                 Arc::make_mut(&mut self.warnings).insert(provider, warnings);
                 self.unpublished = true;
             }
-            Wake::Stop(reason) => self.stop = Some(reason),
+            Message::Stop(reason) => self.stop = Some(reason),
         }
     }
 
@@ -289,7 +289,7 @@ impl EventLoop {
 
     /// Decides every slot anew now and then: the worklist is an optimisation, and this is its check.
     fn audit(&mut self) {
-        if Instant::now() < self.audit_at || self.state.mode == Mode::Waiting {
+        if Instant::now() < self.audit_at || self.state.mode == Mode::ObserveOnly {
             return;
         }
         self.audit_at = Instant::now() + AUDIT_IDLE;
@@ -320,7 +320,7 @@ impl EventLoop {
     /// Stops at a safe point: what is under way gets a moment, and everything known is journaled.
     pub(crate) async fn finish(&mut self, reason: StopReason) -> Result<Ended, DriveError> {
         let unfinished = self.dispatcher.shutdown(STOP_BOUND).await;
-        self.state.mode = Mode::Waiting;
+        self.state.mode = Mode::ObserveOnly;
         let patience = Instant::now() + STOP_BOUND;
         loop {
             // What became durable only now is handed over, and comes back as not begun.

@@ -2,7 +2,7 @@
 
 use super::{event_loop::EventLoop, pending_replies::journal_refusal, run::DriveError};
 use crate::{
-    mailbox::message::{Ask, Then, Wake},
+    mailbox::message::{DeferredApply, Message, Request},
     view::{RefusalKind, refusal::refuse},
 };
 
@@ -29,7 +29,7 @@ impl EventLoop {
         self.inbox.close();
         let mut asks = std::mem::take(&mut self.early);
         while let Ok(wake) = self.inbox.try_recv() {
-            if let Wake::Ask(ask) | Wake::Refreshed(ask) = wake {
+            if let Message::Request(ask) | Message::Refreshed(ask) = wake {
                 asks.push(ask);
             }
         }
@@ -39,22 +39,22 @@ impl EventLoop {
     }
 
     /// Takes what comes in while the driver stops: reports still count, and who asks is told.
-    pub(crate) fn take_last(&mut self, wake: Wake) {
+    pub(crate) fn take_last(&mut self, wake: Message) {
         match wake {
-            Wake::Report(report) => self.take_report(report),
-            Wake::Ask(ask) | Wake::Refreshed(ask) => self.early.push(ask),
+            Message::Report(report) => self.take_report(report),
+            Message::Request(ask) | Message::Refreshed(ask) => self.early.push(ask),
             // Whoever waits for an answer is told with the others.
-            Wake::Checked(checked) => {
-                if let Then::Apply { edit, consent, source, answer } = checked.then {
-                    self.early.push(Ask::Apply { edit, consent, source, answer });
+            Message::Checked(checked) => {
+                if let DeferredApply::Apply { edit, consent, source, answer } = checked.then {
+                    self.early.push(Request::Apply { edit, consent, source, answer });
                 }
             }
             // An agent says anew to the next driver what this one has no time to write down.
-            Wake::Agent(_)
-            | Wake::Committed
-            | Wake::FileChanged
-            | Wake::Warnings(..)
-            | Wake::Stop(_) => {}
+            Message::Agent(_)
+            | Message::Committed
+            | Message::FileChanged
+            | Message::Warnings(..)
+            | Message::Stop(_) => {}
         }
     }
 }

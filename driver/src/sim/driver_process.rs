@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     Backends, ConfigWatch, Content, Options, StartMode, config::ProviderRegistry,
-    mailbox::message::Wake, runtime::event_loop::EventLoop, snapshot::published::Snapshot,
+    mailbox::message::Message, runtime::event_loop::EventLoop, snapshot::published::Snapshot,
     start_on,
 };
 
@@ -27,7 +27,7 @@ const QUIET_MS: u64 = 70_000;
 /// A driver that was started.
 pub(crate) struct Life {
     pub(crate) number: usize,
-    pub(crate) inbox: UnboundedSender<Wake>,
+    pub(crate) inbox: UnboundedSender<Message>,
 }
 
 /// Takes the run, and drives until the driver ends; the scene is told of it then.
@@ -47,7 +47,7 @@ pub(crate) fn begin(stage: &Stage) -> Life {
         let fence = scene.disk.fence();
         scene.tell(&format!("driver {number} takes the run with fence {fence}"));
     });
-    drop(inbox.send(Wake::FileChanged));
+    drop(inbox.send(Message::FileChanged));
     let stage = stage.clone();
     let operator = Operator::new(stage.clone(), inbox.clone());
     tokio::spawn(async move {

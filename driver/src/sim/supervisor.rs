@@ -15,7 +15,7 @@ use super::{
     simulation::{Scene, Stage},
     world::faults,
 };
-use crate::mailbox::message::{StopReason, Wake};
+use crate::mailbox::message::{Message, StopReason};
 
 /// How soon a driver that ended by itself is started again, in milliseconds.
 const RESTART_MS: u64 = 1_000;
@@ -112,7 +112,7 @@ impl Cast {
             Input::Takeover(length) => self.stage.with(|scene| scene.usurped = Some(*length)),
             Input::Quit(pause) => {
                 self.pause = *pause;
-                drop(self.life.inbox.send(Wake::Stop(StopReason::Terminated)));
+                drop(self.life.inbox.send(Message::Stop(StopReason::Terminated)));
             }
             Input::Stall(length) => self.stage.with(|scene| {
                 let until = scene.now() + length;
@@ -122,7 +122,7 @@ impl Cast {
             }),
             Input::File(..) | Input::BadFile => {
                 self.stage.with(|scene| file(scene, input));
-                drop(self.life.inbox.send(Wake::FileChanged));
+                drop(self.life.inbox.send(Message::FileChanged));
             }
             Input::Scale(..)
             | Input::Revise(..)

@@ -9,13 +9,13 @@ use tokio::time::Instant;
 
 /// Values by key, each with the time until which it waits.
 #[derive(Debug)]
-pub(crate) struct Timed<K, V> {
+pub(crate) struct DeadlineMap<K, V> {
     values: BTreeMap<K, (Instant, V)>,
     /// The same keys by time.
     times: BTreeSet<(Instant, K)>,
 }
 
-impl<K: Ord + Clone, V> Timed<K, V> {
+impl<K: Ord + Clone, V> DeadlineMap<K, V> {
     /// Nothing.
     pub(crate) const fn new() -> Self {
         Self { values: BTreeMap::new(), times: BTreeSet::new() }
@@ -75,7 +75,7 @@ mod tests {
     fn what_is_due_comes_once_and_in_its_order() {
         let begun = Instant::now();
         let at = |seconds| begun + Duration::from_secs(seconds);
-        let mut timed = Timed::new();
+        let mut timed = DeadlineMap::new();
         for (key, seconds) in [(1, 3), (2, 1), (3, 2), (4, 9)] {
             timed.insert(key, at(seconds), key);
         }

@@ -4,9 +4,9 @@ use std::{io, time::Duration};
 
 use executor::agent::{
     Grants,
-    protocol::{Frames, FromAgent, Greeting, Hello, ProbeRequest, ToAgent, VERSION, Welcome, send},
+    protocol::{Frames, FromAgent, Greeting, Hello, ToAgent, VERSION, Welcome, send},
 };
-use reconciler_core::id::{AgentSeal, LogicalNodeId, SessionId, Uuid};
+use reconciler_core::id::Uuid;
 use tokio::{
     net::TcpStream,
     sync::{mpsc, oneshot},
@@ -14,83 +14,20 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use super::listen_request::{DoorError, Opened};
 use crate::{
     api::server::limits::{HANDSHAKE_TIME, HEAD_TIME},
-    mailbox::message::Wake,
-    runtime::agents::registry::SILENCE,
-    view::Refusal,
+    mailbox::{
+        agent::{AgentCommand, AgentEvent, JoinRejection, JoinRequest},
+        message::Message,
+    },
 };
 
-/// What comes of an agent.
-#[derive(Debug)]
-pub(crate) enum Heard {
-    /// What came of opening the door.
-    Opened(Result<Opened, DoorError>),
-    /// One with a good token wants to be let in.
-    Knock(Knock),
-    /// One that was let in says something.
-    Said {
-        /// Its attempt.
-        attempt: Uuid,
-        /// Its connection.
-        connection: u64,
-        /// What.
-        said: FromAgent,
-    },
-    /// The connection of one that was let in is over.
-    Gone {
-        /// Its attempt.
-        attempt: Uuid,
-        /// Its connection.
-        connection: u64,
-    },
-}
-
-/// An agent that wants to be let in.
-#[derive(Debug)]
-pub(crate) struct Knock {
-    /// Its slot, as it says.
-    pub(crate) slot: LogicalNodeId,
-    /// Its attempt: the token is of that.
-    pub(crate) attempt: Uuid,
-    /// What tells it from others with the same token.
-    pub(crate) seal: AgentSeal,
-    /// The session that it joined before, as it says.
-    pub(crate) session: Option<SessionId>,
-    /// The number of its connection.
-    pub(crate) connection: u64,
-    /// True if it runs probes with options.
-    pub(crate) probe_options: bool,
-    /// The way to it.
-    pub(crate) to: mpsc::UnboundedSender<Said>,
-    /// Whether it is let in.
-    pub(crate) answer: oneshot::Sender<Result<Welcome, Turned>>,
-}
-
-/// Why an agent is turned away.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Turned {
-    /// Why.
-    pub(crate) why: &'static str,
-    /// True if it may be let in when it asks again.
-    pub(crate) again: bool,
-}
-
-/// What is said to an agent.
-#[derive(Debug)]
-pub(crate) enum Said {
-    /// This.
-    Now(ToAgent),
-    /// A request for a probe with options.
-    Probe(ProbeRequest),
-    /// That its end is taken, once it is written down.
-    Taken(oneshot::Receiver<Result<(), Refusal>>),
-}
+/// A connection is closed after this long without a frame: three heartbeats.
+const SILENCE: Duration = Duration::from_secs(15);
 
 /// Tells the driver that a connection is over, however it ends.
 struct Ends {
-    inbox: mpsc::UnboundedSender<Wake>,
+    inbox: mpsc::UnboundedSender<Message>,
     attempt: Uuid,
     connection: u64,
 }
@@ -99,7 +36,7 @@ impl Drop for Ends {
     fn drop(&mut self) {
         let Self { attempt, connection, .. } = *self;
         // A driver that is gone does not want to know.
-        drop(self.inbox.send(Wake::Agent(Heard::Gone { attempt, connection })));
+        drop(self.inbox.send(Message::Agent(AgentEvent::Disconnected { attempt, connection })));
     }
 }
 
@@ -108,7 +45,7 @@ pub(super) async fn talk(
     stream: TcpStream,
     acceptor: &TlsAcceptor,
     grants: &Grants,
-    (inbox, connection): (mpsc::UnboundedSender<Wake>, u64),
+    (inbox, connection): (mpsc::UnboundedSender<Message>, u64),
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let stream = timeout(HANDSHAKE_TIME, acceptor.accept(stream)).await??;
@@ -125,7 +62,7 @@ pub(super) async fn talk(
         }
         Err(turned) => turned,
     };
-    let Turned { why, again } = turned;
+    let JoinRejection { why, again } = turned;
     send(&mut write, &ToAgent::Refused { why: why.to_owned(), again }).await
 }
 
@@ -133,11 +70,11 @@ pub(super) async fn talk(
 async fn asked(
     greeting: Greeting,
     grants: &Grants,
-    inbox: &mpsc::UnboundedSender<Wake>,
-    (connection, to): (u64, mpsc::UnboundedSender<Said>),
-) -> Result<Welcome, Turned> {
+    inbox: &mpsc::UnboundedSender<Message>,
+    (connection, to): (u64, mpsc::UnboundedSender<AgentCommand>),
+) -> Result<Welcome, JoinRejection> {
     let Greeting { hello, probe_options, .. } = greeting;
-    let never = |why| Turned { why, again: false };
+    let never = |why| JoinRejection { why, again: false };
     if hello.version != VERSION {
         return Err(never("it speaks another version of the protocol"));
     }
@@ -148,9 +85,9 @@ async fn asked(
     let (answer, reply) = oneshot::channel();
     let seal = hello.seal();
     let Hello { slot, attempt, session, .. } = hello;
-    let knock = Knock { slot, attempt, seal, session, connection, probe_options, to, answer };
-    let stops = || Turned { why: "the driver stops", again: true };
-    inbox.send(Wake::Agent(Heard::Knock(knock))).map_err(|_gone| stops())?;
+    let knock = JoinRequest { slot, attempt, seal, session, connection, probe_options, to, answer };
+    let stops = || JoinRejection { why: "the driver stops", again: true };
+    inbox.send(Message::Agent(AgentEvent::Join(knock))).map_err(|_gone| stops())?;
     reply.await.unwrap_or_else(|_gone| Err(stops()))
 }
 
@@ -158,7 +95,7 @@ async fn asked(
 async fn go_on<R, W>(
     frames: &mut Frames<R>,
     write: &mut W,
-    mut said: mpsc::UnboundedReceiver<Said>,
+    mut said: mpsc::UnboundedReceiver<AgentCommand>,
     ends: &Ends,
 ) -> io::Result<()>
 where
@@ -176,20 +113,20 @@ where
                 if heard == FromAgent::Beat {
                     ToAgent::Beat
                 } else {
-                    let heard = Heard::Said { attempt, connection, said: heard };
-                    if inbox.send(Wake::Agent(heard)).is_err() {
+                    let heard = AgentEvent::Frame { attempt, connection, frame: heard };
+                    if inbox.send(Message::Agent(heard)).is_err() {
                         return Ok(());
                     }
                     continue;
                 }
             }
             said = said.recv() => match said {
-                Some(Said::Now(frame)) => frame,
-                Some(Said::Probe(request)) => {
+                Some(AgentCommand::Send(frame)) => frame,
+                Some(AgentCommand::Probe(request)) => {
                     timeout(SILENCE, send(write, &request)).await??;
                     continue;
                 }
-                Some(Said::Taken(written)) => match written.await {
+                Some(AgentCommand::AckExit(written)) => match written.await {
                     Ok(Ok(())) => ToAgent::Taken,
                     Ok(Err(_)) | Err(_) => return Ok(()),
                 },

@@ -16,17 +16,16 @@ use tokio_rustls::{
     },
 };
 
-use super::{
-    connection::{Heard, talk},
-    identity::Identity,
-    listen_request::{DoorError, Opened, Opening},
-};
+use super::{connection::talk, identity::Identity};
 use crate::{
     api::{
         security::certificates::provider,
         server::{accept::told, limits::AGENTS},
     },
-    mailbox::message::Wake,
+    mailbox::{
+        agent::{AgentEvent, ListenError, ListenRequest, Listening},
+        message::Message,
+    },
 };
 
 /// Wait after an accept that failed, as where no descriptor is left.
@@ -36,15 +35,15 @@ const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
 struct Door {
     listener: std::net::TcpListener,
     tls: Arc<ServerConfig>,
-    opened: Opened,
+    opened: Listening,
 }
 
 /// Opens a door. It makes keys and syncs files, so it may take a while.
 ///
 /// A port that the system chose once is asked for again: agents that were told of it come there.
-fn open(opening: &Opening) -> Result<Door, DoorError> {
-    let Opening { run, place, identity: path } = opening;
-    let failed = |source| DoorError::Identity { path: path.clone(), source };
+fn open(opening: &ListenRequest) -> Result<Door, ListenError> {
+    let ListenRequest { run, place, identity: path } = opening;
+    let failed = |source| ListenError::Identity { path: path.clone(), source };
     let mut identity = Identity::of(path).map_err(failed)?;
     let mut address = place.listen;
     if let (0, Some(port)) = (address.port(), identity.port) {
@@ -56,7 +55,7 @@ fn open(opening: &Opening) -> Result<Door, DoorError> {
         let bound = listener.local_addr()?;
         Ok((listener, bound))
     };
-    let (listener, bound) = bind().map_err(|source| DoorError::Bind { address, source })?;
+    let (listener, bound) = bind().map_err(|source| ListenError::Bind { address, source })?;
     if place.listen.port() == 0 {
         identity.came_to(bound, path).map_err(failed)?;
     }
@@ -69,14 +68,14 @@ fn open(opening: &Opening) -> Result<Door, DoorError> {
             vec![CertificateDer::from(identity.certificate)],
             PrivatePkcs8KeyDer::from(identity.key).into(),
         )?;
-    let opened = Opened { grants: Arc::new(grants), address: bound };
+    let opened = Listening { grants: Arc::new(grants), address: bound };
     Ok(Door { listener, tls: Arc::new(tls), opened })
 }
 
 /// Opens and serves doors until `closed` is told; an agent whose driver goes away comes back by itself.
 pub(in super::super) async fn serve(
-    mut doors: mpsc::UnboundedReceiver<Opening>,
-    inbox: mpsc::UnboundedSender<Wake>,
+    mut doors: mpsc::UnboundedReceiver<ListenRequest>,
+    inbox: mpsc::UnboundedSender<Message>,
     mut closed: watch::Receiver<bool>,
 ) {
     let mut served = JoinSet::new();
@@ -92,9 +91,9 @@ pub(in super::super) async fn serve(
 }
 
 /// Opens a door, says what came of it, and serves it.
-async fn keep(opening: Opening, inbox: mpsc::UnboundedSender<Wake>) {
+async fn keep(opening: ListenRequest, inbox: mpsc::UnboundedSender<Message>) {
     let opened = tokio::task::spawn_blocking(move || open(&opening)).await;
-    let opened = opened.unwrap_or_else(|error| Err(DoorError::Broken(io::Error::other(error))));
+    let opened = opened.unwrap_or_else(|error| Err(ListenError::Broken(io::Error::other(error))));
     let (told, door) = match opened {
         Ok(Door { listener, tls, opened }) => {
             let grants = Arc::clone(&opened.grants);
@@ -103,7 +102,7 @@ async fn keep(opening: Opening, inbox: mpsc::UnboundedSender<Wake>) {
         Err(error) => (Err(error), None),
     };
     // A driver that is gone has no use for it.
-    let wanted = inbox.send(Wake::Agent(Heard::Opened(told))).is_ok();
+    let wanted = inbox.send(Message::Agent(AgentEvent::Listening(told))).is_ok();
     if let (true, Some((listener, tls, grants))) = (wanted, door) {
         stand(listener, tls, grants, inbox).await;
     }
@@ -113,7 +112,7 @@ async fn stand(
     listener: std::net::TcpListener,
     tls: Arc<ServerConfig>,
     grants: Arc<Grants>,
-    inbox: mpsc::UnboundedSender<Wake>,
+    inbox: mpsc::UnboundedSender<Message>,
 ) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,

@@ -2,9 +2,6 @@
 
 mod connection;
 mod identity;
-mod listen_request;
 mod listener;
 
-pub(crate) use connection::{Heard, Knock, Said, Turned};
-pub(crate) use listen_request::{DoorError, Opened, Opening};
 pub(super) use listener::serve;

@@ -22,7 +22,7 @@ use crate::{
         agents,
         security::{auth::Guard, tls_listener::Listen},
     },
-    mailbox::{handle::Handle, message::Wake},
+    mailbox::{agent::ListenRequest, handle::Handle, message::Message},
     util::{clock::Clock, watch_file::watch_file},
 };
 
@@ -37,9 +37,9 @@ pub(crate) struct Serving {
     /// The network, if it is served there too.
     pub(crate) listen: Option<Listen>,
     /// The doors to agents that are to be opened.
-    pub(crate) doors: mpsc::UnboundedReceiver<agents::Opening>,
+    pub(crate) doors: mpsc::UnboundedReceiver<ListenRequest>,
     /// Where what agents say goes.
-    pub(crate) inbox: mpsc::UnboundedSender<Wake>,
+    pub(crate) inbox: mpsc::UnboundedSender<Message>,
 }
 
 /// Serves until `closed` is told or its other end is gone; then what was asked before is answered still.

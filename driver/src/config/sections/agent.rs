@@ -1,13 +1,27 @@
 //! Reads where the driver listens to agents, and what agents are told of it.
 
+use std::net::{Ipv4Addr, SocketAddr};
+
 use super::keys;
-use crate::{
-    config::{
-        diagnostics::diagnostic::{Diagnostic, Report},
-        parse::reader::{At, Section},
-    },
-    runtime::agents::registry::AgentListenConfig,
+use crate::config::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::reader::{At, Section},
 };
+
+/// The address on which a driver accepts connections from agents.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AgentListenConfig {
+    /// The address to bind. With port 0 the system chooses a port, and later drivers reuse it.
+    pub listen: SocketAddr,
+    /// The `HOST:PORT` that agents connect to, if it differs from `listen`.
+    pub address: Option<String>,
+}
+
+impl Default for AgentListenConfig {
+    fn default() -> Self {
+        Self { listen: (Ipv4Addr::LOCALHOST, 0).into(), address: None }
+    }
+}
 
 /// Reads `agent`.
 pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> AgentListenConfig {

@@ -4,13 +4,13 @@ use reconciler_core::desired::RunNodeGroupSpec;
 
 use super::provider_support::Fit;
 use crate::{
+    config::sections::agent::AgentListenConfig,
     config::{
         diagnostics::diagnostic::{Diagnostic, Report},
         parse::reader::Section,
         registry::ProviderRegistry,
         sections::provider::Providers,
     },
-    runtime::agents::registry::AgentListenConfig,
 };
 
 /// Asks the factory of each group's provider.

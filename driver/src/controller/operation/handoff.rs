@@ -98,7 +98,7 @@ impl Controller {
 impl EventLoop {
     /// Goes on with everything that was handed over to be taken back, as far as can be done at this moment.
     pub(crate) fn take_over(&mut self) {
-        if self.state.mode == Mode::Waiting {
+        if self.state.mode == Mode::ObserveOnly {
             return;
         }
         let groups: Vec<GroupId> = self.state.operations.handed_over().cloned().collect();

@@ -161,7 +161,7 @@ impl Controller {
                     Mode::Driving => {
                         format!("wait for it; `levelhead recovery show {id}` says how far it is")
                     }
-                    Mode::Waiting => format!("levelhead recovery resume {id}"),
+                    Mode::ObserveOnly => format!("levelhead recovery resume {id}"),
                 };
                 (format!("`{group}` is being taken back by operation {id}"), hint)
             } else {

@@ -32,7 +32,7 @@ use reconciler_core::{
 use super::{
     guardrails,
     images::Images,
-    prerequisites::{Checks, Lacking},
+    prerequisites::{Checks, MissingPrerequisite},
     secrets::Needs,
     to_view::{note_surge_data, plan_view},
 };
@@ -68,7 +68,7 @@ pub(crate) enum Confirming {
     /// It is confirmed.
     Done(Box<Confirmed>),
     /// This is to be asked for first, away from the loop; then it is confirmed again.
-    Needs(Lacking),
+    Needs(MissingPrerequisite),
 }
 
 impl Confirming {
@@ -247,7 +247,7 @@ impl Controller {
         self.backends.check(&self.cluster)?;
         let mut planner = self.planner(edit, now)?;
         if !planner.takes(&checked) {
-            return Ok(Confirming::Needs(Lacking::Look(planner.images)));
+            return Ok(Confirming::Needs(MissingPrerequisite::Look(planner.images)));
         }
         let plan = planner.plan()?;
         if !consent.covers(&plan) {
@@ -273,7 +273,7 @@ impl Controller {
         if checked.is_at_hand || (needs.is_empty() && checked.images.locks().is_empty()) {
             return self.take(edit, plan, source, now).map(|done| Confirming::Done(Box::new(done)));
         }
-        Ok(Confirming::Needs(Lacking::Supply(checked.images, needs)))
+        Ok(Confirming::Needs(MissingPrerequisite::Supply(checked.images, needs)))
     }
 
     /// Plans `edit` and confirms that very plan, once what it needs is at hand: for a file that applies itself.
@@ -287,7 +287,7 @@ impl Controller {
         self.backends.check_reload(&self.cluster)?;
         let mut planner = self.planner(edit, now)?;
         if !planner.takes(&checked) {
-            return Ok(Confirming::Needs(Lacking::Look(planner.images)));
+            return Ok(Confirming::Needs(MissingPrerequisite::Look(planner.images)));
         }
         let plan = planner.plan()?;
         guardrails::check(planner.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
@@ -318,7 +318,7 @@ impl Controller {
         let target = self.target(edit)?.with_origin(self.origin_after(edit));
         let target = Arc::new(self.keeping_failed_updates(edit, target));
         let mut commit = Commit { at: now, ..Commit::default() };
-        let was_waiting = self.mode == Mode::Waiting;
+        let was_waiting = self.mode == Mode::ObserveOnly;
         if !closes_only(edit) {
             self.mode = Mode::Driving;
         }

@@ -13,7 +13,7 @@ pub(crate) struct Checks {
 
 /// What a confirmation waits for.
 #[derive(Debug)]
-pub(crate) enum Lacking {
+pub(crate) enum MissingPrerequisite {
     /// A look at these images, without which its hash is not known.
     Look(Images),
     /// It is consented to: these images are to be locked, and these secrets asked for.

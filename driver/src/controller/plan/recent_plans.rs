@@ -17,11 +17,11 @@ const NEWS_MAX: usize = 5;
 
 /// The last plans that were shown; shared with those who make plans beside the loop.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Shown {
+pub(crate) struct RecentPlans {
     plans: Arc<Mutex<VecDeque<(PlanHash, Basis)>>>,
 }
 
-impl Shown {
+impl RecentPlans {
     /// Keeps what `plan` is bound to.
     pub(crate) fn keep(&self, plan: &PlanView) {
         let mut plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);

@@ -14,19 +14,19 @@ use tokio::time::Instant;
 
 use super::registry::{HEARTBEAT, Seat};
 use crate::{
-    api::agents::{Knock, Turned},
     controller::state::millis,
+    mailbox::agent::{JoinRejection, JoinRequest},
     runtime::event_loop::EventLoop,
 };
 
 /// Why one waits whose token another shows at this moment.
-const OCCUPIED: Turned = Turned { why: "another agent is being let in", again: true };
+const OCCUPIED: JoinRejection = JoinRejection { why: "another agent is being let in", again: true };
 /// Why one is to come back whose seal was not written down.
-const UNWRITTEN: Turned = Turned { why: "it could not be written down", again: true };
+const UNWRITTEN: JoinRejection = JoinRejection { why: "it could not be written down", again: true };
 
 impl EventLoop {
     /// Lets an agent in or turns it away; has it wait where that cannot be said yet, until `until` at most.
-    pub(crate) fn judge(&mut self, knock: Knock, until: Instant) {
+    pub(crate) fn judge(&mut self, knock: JoinRequest, until: Instant) {
         let occupied = self.agents.entering.contains_key(&knock.attempt);
         match if occupied { Err(OCCUPIED) } else { self.admission(&knock) } {
             Ok(welcome) if self.is_sealed(&knock, welcome.session) => {
@@ -35,7 +35,7 @@ impl EventLoop {
                 self.seat(knock, welcome);
             }
             Ok(welcome) => self.enter(knock, welcome.session),
-            Err(Turned { again: true, .. }) if Instant::now() < until => {
+            Err(JoinRejection { again: true, .. }) if Instant::now() < until => {
                 self.agents.waiting.insert((knock.slot.clone(), knock.connection), until, knock);
             }
             Err(turned) => turn_away(knock, turned),
@@ -101,8 +101,8 @@ impl EventLoop {
         self.judge_waiting(&slot);
     }
 
-    fn admission(&self, knock: &Knock) -> Result<Welcome, Turned> {
-        let gone = Turned { why: "there is no such attempt", again: false };
+    fn admission(&self, knock: &JoinRequest) -> Result<Welcome, JoinRejection> {
+        let gone = JoinRejection { why: "there is no such attempt", again: false };
         let record = self.attempt_of(knock).ok_or(gone)?;
         let seated = self.agents.seats.get(&knock.attempt).map(|seat| (seat.session, seat.seal));
         match record.admits(knock.seal, knock.session, seated) {
@@ -113,25 +113,27 @@ impl EventLoop {
                 // Its provider ends it by force after the whole grace: its end is told before that.
                 grace_ms: record.policy.stop_grace.get().saturating_mul(9) / 10,
             }),
-            Admission::Later => Err(Turned { why: "its start is still under way", again: true }),
-            Admission::Refused(why) => Err(Turned { why, again: false }),
+            Admission::Later => {
+                Err(JoinRejection { why: "its start is still under way", again: true })
+            }
+            Admission::Refused(why) => Err(JoinRejection { why, again: false }),
         }
     }
 
-    fn attempt_of(&self, knock: &Knock) -> Option<&NodeRecord> {
+    fn attempt_of(&self, knock: &JoinRequest) -> Option<&NodeRecord> {
         let record = self.state.cluster.record(&knock.slot)?;
         record.attempts().find(|one| one.attempt.uuid == knock.attempt)
     }
 
     /// True if the journal has its seal: nobody enters for its attempt, and what is folded is written.
-    fn is_sealed(&self, knock: &Knock, session: SessionId) -> bool {
+    fn is_sealed(&self, knock: &JoinRequest, session: SessionId) -> bool {
         let agent = self.attempt_of(knock).and_then(|record| record.agent.as_ref());
         let is_known = agent.is_some_and(|one| one.session == session && one.seal == knock.seal);
         is_known && !self.state.unwritten.contains(&knock.slot)
     }
 
     /// Has its seal written down first.
-    fn enter(&mut self, knock: Knock, session: SessionId) {
+    fn enter(&mut self, knock: JoinRequest, session: SessionId) {
         if self.tell_joined(&knock, session) {
             self.agents.unfolded.push(knock.attempt);
             self.agents.entering.insert(knock.attempt, knock);
@@ -139,7 +141,7 @@ impl EventLoop {
     }
 
     /// Folds that it joined, with the next pass.
-    fn tell_joined(&mut self, knock: &Knock, session: SessionId) -> bool {
+    fn tell_joined(&mut self, knock: &JoinRequest, session: SessionId) -> bool {
         let Some(attempt) = self.attempt_of(knock).map(|record| record.attempt) else {
             return false;
         };
@@ -149,10 +151,10 @@ impl EventLoop {
         true
     }
 
-    fn seat(&mut self, knock: Knock, welcome: Welcome) {
+    fn seat(&mut self, knock: JoinRequest, welcome: Welcome) {
         let Some(attempt) = self.attempt_of(&knock).map(|record| record.attempt) else { return };
         let session = welcome.session;
-        let Knock { slot, seal, connection, probe_options, to, answer, .. } = knock;
+        let JoinRequest { slot, seal, connection, probe_options, to, answer, .. } = knock;
         if answer.send(Ok(welcome)).is_err() {
             return;
         }
@@ -171,7 +173,7 @@ impl EventLoop {
     }
 }
 
-fn turn_away(knock: Knock, turned: Turned) {
+fn turn_away(knock: JoinRequest, turned: JoinRejection) {
     tracing::info!(slot = %knock.slot, attempt = %knock.attempt, why = turned.why, "an agent was turned away");
     // One that went away meanwhile needs no answer.
     drop(knock.answer.send(Err(turned)));

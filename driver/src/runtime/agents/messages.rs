@@ -16,7 +16,7 @@ use super::registry::{
     DOOR_TIME, Entrance, KNOCK_TIME, MISSED_AFTER, Missed, OPEN_AGAIN, SEQ_BASE, Seat,
 };
 use crate::{
-    api::agents::{DoorError, Heard, Opened, Opening, Said},
+    mailbox::agent::{AgentCommand, AgentEvent, ListenError, ListenRequest, Listening},
     runtime::event_loop::EventLoop,
     view::{OutputView, Refusal, RefusalKind, refusal::refuse},
 };
@@ -37,16 +37,17 @@ impl EventLoop {
             return;
         }
         let (place, identity) = (place.clone(), self.agents.identity.clone());
-        self.agents.entrance = match doors.send(Opening { run: shape.uuid, place, identity }) {
+        self.agents.entrance = match doors.send(ListenRequest { run: shape.uuid, place, identity })
+        {
             Ok(()) => Entrance::Opening(now + DOOR_TIME),
             // Nothing is served any more: the driver stops.
             Err(_gone) => Entrance::Shut(now + OPEN_AGAIN),
         };
     }
 
-    fn opened(&mut self, opened: Result<Opened, DoorError>) {
+    fn opened(&mut self, opened: Result<Listening, ListenError>) {
         match opened {
-            Ok(Opened { grants, address }) => {
+            Ok(Listening { grants, address }) => {
                 tracing::info!(%address, "agents are listened to");
                 self.state.secrets.open_to_agents(Arc::clone(&grants));
                 self.agents.entrance = Entrance::Open;
@@ -60,12 +61,14 @@ impl EventLoop {
     }
 
     /// Takes what comes of an agent.
-    pub(crate) fn hear(&mut self, heard: Heard) {
+    pub(crate) fn hear(&mut self, heard: AgentEvent) {
         match heard {
-            Heard::Opened(opened) => self.opened(opened),
-            Heard::Knock(knock) => self.judge(knock, Instant::now() + KNOCK_TIME),
-            Heard::Said { attempt, connection, said } => self.said(attempt, connection, said),
-            Heard::Gone { attempt, connection } => {
+            AgentEvent::Listening(opened) => self.opened(opened),
+            AgentEvent::Join(knock) => self.judge(knock, Instant::now() + KNOCK_TIME),
+            AgentEvent::Frame { attempt, connection, frame } => {
+                self.said(attempt, connection, frame)
+            }
+            AgentEvent::Disconnected { attempt, connection } => {
                 if self.agents.seat(attempt, connection).is_some()
                     && let Some(seat) = self.agents.seats.remove(&attempt)
                 {
@@ -128,7 +131,9 @@ impl EventLoop {
                 let record = self.state.cluster.record(&slot);
                 let record = record.and_then(|record| record.of_attempt(attempt));
                 let workload = record.and_then(|one| one.end_told_in(session)).cloned();
-                let Some(workload) = workload else { return seat.say(Said::Now(ToAgent::Taken)) };
+                let Some(workload) = workload else {
+                    return seat.say(AgentCommand::Send(ToAgent::Taken));
+                };
                 self.agents.leaving.insert(attempt.uuid);
                 self.facts.push(Fact::Exited { slot, attempt, workload, status, tail });
                 self.trigger = "exit";
@@ -164,7 +169,7 @@ impl EventLoop {
             }
             let (answer, written) = oneshot::channel();
             self.answers.defer(ticket, (), answer);
-            seat.say(Said::Taken(written));
+            seat.say(AgentCommand::AckExit(written));
             false
         });
     }

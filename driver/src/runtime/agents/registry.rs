@@ -5,7 +5,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    net::{Ipv4Addr, SocketAddr},
     path::PathBuf,
     sync::Arc,
     time::Duration,
@@ -20,14 +19,13 @@ use reconciler_core::{
 use tokio::{sync::mpsc, time::Instant};
 
 use crate::{
-    api::agents::{Knock, Opening, Said},
-    util::deadline_map::Timed,
+    config::sections::agent::AgentListenConfig,
+    mailbox::agent::{AgentCommand, JoinRequest, ListenRequest},
+    util::deadline_map::DeadlineMap,
 };
 
 /// How far apart heartbeats are.
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
-/// How long nothing may be heard of the other side: three heartbeats.
-pub(crate) const SILENCE: Duration = Duration::from_secs(15);
 /// How long an agent may be away before that is noted: as long as its longest pause between two tries, and a little.
 pub(crate) const MISSED_AFTER: Duration = Duration::from_secs(15);
 /// How long an agent whose start is still under way waits at the door.
@@ -42,21 +40,6 @@ pub(crate) const ANSWER_MARGIN: Duration = Duration::from_secs(10);
 /// anew with each agent.
 pub(crate) const SEQ_BASE: u64 = 1 << 32;
 
-/// Where a driver listens to agents.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AgentListenConfig {
-    /// The address; with port 0 the system chooses one, which is asked for again by every later driver.
-    pub listen: SocketAddr,
-    /// What agents are told, as `HOST:PORT`, where that is another.
-    pub address: Option<String>,
-}
-
-impl Default for AgentListenConfig {
-    fn default() -> Self {
-        Self { listen: (Ipv4Addr::LOCALHOST, 0).into(), address: None }
-    }
-}
-
 /// An agent that is there.
 #[derive(Debug)]
 pub(crate) struct Seat {
@@ -68,7 +51,7 @@ pub(crate) struct Seat {
     pub(crate) connection: u64,
     /// True if it runs probes with options.
     pub(crate) probe_options: bool,
-    pub(crate) to: mpsc::UnboundedSender<Said>,
+    pub(crate) to: mpsc::UnboundedSender<AgentCommand>,
     /// What its workload wrote last.
     pub(crate) output: Vec<Redacted>,
 }
@@ -110,7 +93,7 @@ pub(crate) struct Agents {
     /// Where the identity is kept.
     pub(crate) identity: PathBuf,
     /// Where doors are opened and served.
-    pub(crate) doors: Option<mpsc::UnboundedSender<Opening>>,
+    pub(crate) doors: Option<mpsc::UnboundedSender<ListenRequest>>,
     pub(crate) entrance: Entrance,
     /// The generation of which no group joins by agents.
     pub(crate) unasked: Option<Generation>,
@@ -119,17 +102,17 @@ pub(crate) struct Agents {
     /// By attempt: who said that its workload ended, until that is written down.
     pub(crate) leaving: BTreeSet<Uuid>,
     /// Who waits at the door, by slot and connection.
-    pub(crate) waiting: Timed<(LogicalNodeId, u64), Knock>,
+    pub(crate) waiting: DeadlineMap<(LogicalNodeId, u64), JoinRequest>,
     /// By attempt: who is let in once its seal is written down.
-    pub(crate) entering: BTreeMap<Uuid, Knock>,
+    pub(crate) entering: BTreeMap<Uuid, JoinRequest>,
     /// The attempts of those whose seal is not folded yet.
     pub(crate) unfolded: Vec<Uuid>,
     /// The attempts of those whose seal is in a commit that was not answered yet.
     pub(crate) unanswered: VecDeque<(Ticket, Uuid)>,
     /// By attempt, until they count as lost.
-    pub(crate) missed: Timed<Uuid, Missed>,
+    pub(crate) missed: DeadlineMap<Uuid, Missed>,
     /// By attempt and the number that the answer carries, until it is not waited for any more.
-    pub(crate) asked: Timed<(Uuid, u64), Asked>,
+    pub(crate) asked: DeadlineMap<(Uuid, u64), Asked>,
     /// The number of the next question.
     pub(crate) next_question: u64,
 }
@@ -145,12 +128,12 @@ impl Agents {
             unasked: None,
             seats: BTreeMap::new(),
             leaving: BTreeSet::new(),
-            waiting: Timed::new(),
+            waiting: DeadlineMap::new(),
             entering: BTreeMap::new(),
             unfolded: Vec::new(),
             unanswered: VecDeque::new(),
-            missed: Timed::new(),
-            asked: Timed::new(),
+            missed: DeadlineMap::new(),
+            asked: DeadlineMap::new(),
             next_question: 1,
         }
     }
@@ -177,7 +160,7 @@ impl Agents {
 
 impl Seat {
     /// Says something to it; one that is gone comes back.
-    pub(crate) fn say(&self, said: Said) {
+    pub(crate) fn say(&self, said: AgentCommand) {
         drop(self.to.send(said));
     }
 }

@@ -104,7 +104,7 @@ impl EventLoop {
 
     /// Watches the workloads of a slot's attempts, of those that have one, and has them asked by their probes.
     pub(crate) fn watch(&mut self, slot: &LogicalNodeId, now: Timestamp) {
-        if self.state.mode == Mode::Waiting {
+        if self.state.mode == Mode::ObserveOnly {
             return;
         }
         let record = self.state.cluster.record(slot);

@@ -17,12 +17,12 @@ const FACTS_MAX: usize = 1_000;
 
 /// What waits to be folded, in the order in which it came.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct FactQueue {
     facts: Vec<Fact>,
     due: Option<Instant>,
 }
 
-impl Waiting {
+impl FactQueue {
     /// Takes a fact that wants a pass now, and is worth one.
     pub(crate) fn push(&mut self, fact: Fact) {
         self.add(fact, Instant::now());
@@ -85,7 +85,7 @@ mod tests {
     /// ST3: however much comes in at once, a pass folds a bounded part of it, in order, and the rest stays due.
     #[test]
     fn a_burst_is_folded_in_parts_and_in_order() {
-        let mut waiting = Waiting::default();
+        let mut waiting = FactQueue::default();
         (0..2_500).for_each(|seq| waiting.push(fact(seq)));
         let mut parts: Vec<Vec<u64>> = Vec::new();
         while waiting.due().is_some() {

@@ -5,8 +5,8 @@ use reconciler_core::{
     observed::AttemptSide,
 };
 
-use crate::util::deadline_map::Timed;
+use crate::util::deadline_map::DeadlineMap;
 
 /// Who is to join, by the time to ask.
 pub(crate) type Joining =
-    Timed<(LogicalNodeId, AttemptSide), (LogicalNodeId, AttemptId, SessionId)>;
+    DeadlineMap<(LogicalNodeId, AttemptSide), (LogicalNodeId, AttemptId, SessionId)>;

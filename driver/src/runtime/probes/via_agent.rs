@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::schedule::Place;
 use crate::{
-    api::agents::Said,
+    mailbox::agent::AgentCommand,
     runtime::{
         agents::registry::{ANSWER_MARGIN, Asked},
         event_loop::EventLoop,
@@ -35,8 +35,8 @@ impl EventLoop {
         self.agents.next_question = id.wrapping_add(1);
         let (check, timeout_ms) = (asked.probe.check.clone(), asked.probe.timeout.get());
         seat.say(match options.map(Arc::unwrap_or_clone) {
-            Some(options) => Said::Probe(ProbeRequest::new(id, check, options, timeout_ms)),
-            None => Said::Now(ToAgent::Ask { id, check, timeout_ms }),
+            Some(options) => AgentCommand::Probe(ProbeRequest::new(id, check, options, timeout_ms)),
+            None => AgentCommand::Send(ToAgent::Ask { id, check, timeout_ms }),
         });
         self.agents.asked.insert((uuid, id), until, asked);
     }

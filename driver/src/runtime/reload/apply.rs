@@ -3,10 +3,10 @@
 use checkpoint::{model::event::Subject, store::Commit};
 use tokio::time::Instant;
 
-use super::watched_file::{Content, Follow};
+use super::watched_file::{Content, WatchedConfig};
 use crate::{
     controller::plan::{planner::Confirming, prerequisites::Checks},
-    mailbox::message::Then,
+    mailbox::message::DeferredApply,
     runtime::event_loop::EventLoop,
     view::{
         Edit, Refusal,
@@ -36,7 +36,7 @@ impl EventLoop {
         let problem = match content {
             Ok(content) => self.take_content(content),
             Err(problem) => {
-                self.follow.iter_mut().for_each(Follow::note_invalid);
+                self.follow.iter_mut().for_each(WatchedConfig::note_invalid);
                 Some(problem)
             }
         };
@@ -94,7 +94,7 @@ impl EventLoop {
             Confirming::Done(confirmed) => confirmed,
             Confirming::Needs(needs) => {
                 self.state.file_checks += 1;
-                self.ask_for(needs, Then::File(edit.clone()));
+                self.ask_for(needs, DeferredApply::File(edit.clone()));
                 return Ok(());
             }
         };

@@ -62,7 +62,7 @@ impl Pending {
 }
 
 /// A followed file and what was last seen of it.
-pub(crate) struct Follow {
+pub(crate) struct WatchedConfig {
     pub(crate) path: PathBuf,
     pub(crate) load: Load,
     /// The providers that the driver was started with.
@@ -84,7 +84,7 @@ pub(crate) struct Follow {
     quiet_at: Option<Instant>,
 }
 
-impl Follow {
+impl WatchedConfig {
     /// Follows `path`.
     pub(crate) fn new(
         path: PathBuf,

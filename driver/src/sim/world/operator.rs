@@ -8,7 +8,7 @@ use tokio::sync::{mpsc::UnboundedSender, oneshot};
 use crate::{
     Consent, Frontend, Requester,
     controller::state::Controller,
-    mailbox::message::{Ask, Wake},
+    mailbox::message::{Message, Request},
     runtime::event_loop::EventLoop,
     sim::{
         scenario::{
@@ -35,14 +35,14 @@ enum Open {
 /// Who asks one driver.
 pub(crate) struct Operator {
     stage: Stage,
-    inbox: UnboundedSender<Wake>,
+    inbox: UnboundedSender<Message>,
     open: Option<Open>,
     tries: u32,
 }
 
 impl Operator {
     /// Nobody has asked yet.
-    pub(crate) fn new(stage: Stage, inbox: UnboundedSender<Wake>) -> Self {
+    pub(crate) fn new(stage: Stage, inbox: UnboundedSender<Message>) -> Self {
         Self { stage, inbox, open: None, tries: 0 }
     }
 
@@ -115,7 +115,7 @@ impl Operator {
     fn release(&self, subject: &str, confirm: Option<PlanHash>) -> Reply<ReleaseView> {
         let (answer, reply) = oneshot::channel();
         let subject = subject.to_owned();
-        drop(self.inbox.send(Wake::Ask(Ask::Release { subject, confirm, answer })));
+        drop(self.inbox.send(Message::Request(Request::Release { subject, confirm, answer })));
         reply
     }
 
@@ -135,8 +135,8 @@ impl Operator {
                 let (answer, reply) = oneshot::channel();
                 let source =
                     Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
-                let ask = Ask::Apply { edit, consent: Consent::to(plan.hash), source, answer };
-                drop(self.inbox.send(Wake::Ask(ask)));
+                let ask = Request::Apply { edit, consent: Consent::to(plan.hash), source, answer };
+                drop(self.inbox.send(Message::Request(ask)));
                 Some(Open::Change(reply))
             }
         }

@@ -67,7 +67,7 @@ impl Controller {
     }
 
     fn hold_if_unhealthy(&mut self, group: &GroupId, degraded: bool, now: Timestamp) {
-        if self.mode == Mode::Waiting || self.held_for(group).is_some() {
+        if self.mode == Mode::ObserveOnly || self.held_for(group).is_some() {
             return;
         }
         let Some(open) = self.operations.get_mut(group) else { return };
