@@ -9,8 +9,9 @@ use reconciler_core::{
 };
 
 use super::{
+    capabilities::Capabilities,
     data::DataStore,
-    provider::{BoxFuture, Capabilities, Provider},
+    provider::{BoxFuture, Provider},
 };
 use crate::secret::Secrets;
 
@@ -94,8 +95,20 @@ pub trait ProviderFactory: Send + Sync {
         false
     }
 
-    /// Why `group` cannot work under `options`, each at a key of the group; `loopback` if agents are sent to that
-    /// address of the driver's machine.
+    /// Returns the reasons why `group` cannot run with `options`, each at a key of the group.
+    ///
+    /// `loopback` is true if agents are told to connect to the driver at a loopback address.
+    fn validate_group(
+        &self,
+        options: &ProviderOptions,
+        group: &RunNodeGroupSpec,
+        loopback: bool,
+    ) -> Vec<OptionProblem> {
+        self.misfits(options, group, loopback)
+    }
+
+    /// The name of [`validate_group`](Self::validate_group) in release 0.1.
+    #[doc(hidden)]
     fn misfits(
         &self,
         _options: &ProviderOptions,
@@ -115,7 +128,14 @@ pub trait ProviderFactory: Send + Sync {
         None
     }
 
-    /// Fits `options` to the nodes of the battery, and its command `once`, which succeeds once as a hook of a node.
+    /// Adapts `options` to the nodes of the conformance suite, and may replace `once`: a hook
+    /// command that succeeds only the first time that it runs on a node.
+    fn configure_for_conformance(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {
+        self.fit_to_battery(options, once);
+    }
+
+    /// The name of [`configure_for_conformance`](Self::configure_for_conformance) in release 0.1.
+    #[doc(hidden)]
     fn fit_to_battery(&self, _options: &mut ProviderOptions, _once: &mut Vec<String>) {}
 
     /// Where the output of a slot's attempts stands on this machine, the oldest first; nothing where the provider

@@ -1,11 +1,15 @@
 //! What a provider must do, and the values that go in and out.
 
 mod backend;
+mod bootstrap;
+mod capabilities;
+mod composite;
 mod context;
 mod data;
 mod factory;
 mod fence_file;
 mod image;
+mod lease;
 mod preflight;
 mod probe;
 mod provider;
@@ -13,6 +17,9 @@ mod session;
 mod warning;
 
 pub use backend::Backend;
+pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};
+pub use capabilities::{Capabilities, Fencing, Rate};
+pub use composite::CompositeProvider;
 pub use context::EffectContext;
 pub use data::{DataStore, SlotData};
 pub use factory::{
@@ -21,9 +28,10 @@ pub use factory::{
 };
 pub use fence_file::{FENCE_FILE, highest_fence};
 pub use image::{ImageRequest, ImageResponse, ImageWant};
+pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
 pub use probe::ProbeCall;
-pub use provider::{BoxFuture, Capabilities, Exit, Fencing, Leased, Provider, Rate, Stopped};
+pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};
 pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;
 

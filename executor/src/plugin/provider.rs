@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 
 use super::{
     backend::Backend,
+    capabilities::Capabilities,
     context::EffectContext,
     image::{ImageRequest, ImageResponse},
     probe::ProbeCall,
@@ -25,81 +26,6 @@ use super::{
 
 /// Work under way; dropping it cancels the waiting, never the effect.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
-/// Whether a provider itself refuses a stale controller (D11).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fencing {
-    /// It refuses a fence lower than the highest that it has seen.
-    Enforced,
-    /// It only records the fence.
-    Advisory,
-}
-
-/// How often a provider may be called (C7).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rate {
-    /// Calls per second over time.
-    pub per_second: u32,
-    /// Calls at once after a quiet time.
-    pub burst: u32,
-}
-
-/// What a provider can do; bound into plan hashes through [`Capabilities::digest_text`].
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each is a thing of its own that is there or not"
-)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Capabilities {
-    /// The kind of provider.
-    pub kind: &'static str,
-    /// The version of its behaviour.
-    pub version: u32,
-    /// Whether it refuses a stale controller.
-    pub fencing: Fencing,
-    /// How long after its creation a thing may still lack in a listing (C3); zero if listings are exact.
-    pub visibility: Duration,
-    /// How often it is listed without any other reason.
-    pub listing_period: Duration,
-    /// How often it may be called; `None` where nothing limits it. Changes no plan, so no part of the digest.
-    pub rate: Option<Rate>,
-    /// True if it can run images; others refuse a spec that names one.
-    pub images: bool,
-    /// True if it honours requests for processors, memory, disk or graphics processors.
-    pub resources: bool,
-    /// True if it runs hooks; others refuse a group that declares one.
-    pub hooks: bool,
-    /// True if it asks workloads by commands; others refuse a group that declares such a probe. Changes no plan, so no
-    /// part of the digest.
-    pub probes: bool,
-    /// True if its nodes can be run by agents; others refuse a group that joins by them. Changes no plan, so no part of the
-    /// digest.
-    pub agents: bool,
-    /// True if it hands secrets to nodes; others refuse a group that declares one.
-    pub secrets: bool,
-    /// What it mounts into a node that is made now, a line each. Follows from its options, so no part of the digest.
-    pub mounts: Vec<String>,
-}
-
-impl Capabilities {
-    /// The capabilities as one line, equal for equal capabilities.
-    pub fn digest_text(&self) -> String {
-        format!(
-            "{} v{} fencing={} visibility={}ms images={} resources={}{}{}",
-            self.kind,
-            self.version,
-            match self.fencing {
-                Fencing::Enforced => "enforced",
-                Fencing::Advisory => "advisory",
-            },
-            self.visibility.as_millis(),
-            self.images,
-            self.resources,
-            if self.hooks { " hooks=true" } else { "" },
-            if self.secrets { " secrets=true" } else { "" },
-        )
-    }
-}
 
 /// A new lease, and its endpoint where it is known at once.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -259,19 +185,14 @@ pub trait Provider: Send + Sync {
         _ctx: &'a EffectContext,
         _run: &'a HookRun,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(std::future::ready(Err(EffectFailure {
-            certainty: Certainty::Definite,
-            class: FailureClass::Invalid,
-            message: Redacted::new("this provider runs no hooks"),
-        })))
+        hooks_unsupported()
     }
 
     /// Asks a workload by a command in its own ground; passes if that ends with status 0 in time.
     ///
     /// A command that is not there, fails or takes too long is a failure; what the provider itself cannot do is unknown.
     fn probe<'a>(&'a self, _ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
-        let why = Redacted::new("this provider asks by no command");
-        Box::pin(std::future::ready(ProbeAnswer::Unknown(why)))
+        probes_unsupported()
     }
 
     /// Where a relay accepts connections in a node's place: how long it may take to hang up if nothing listens there.
@@ -319,4 +240,17 @@ pub trait Provider: Send + Sync {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }
+}
+
+pub(super) fn hooks_unsupported<'a>() -> BoxFuture<'a, Result<(), EffectFailure>> {
+    Box::pin(std::future::ready(Err(EffectFailure {
+        certainty: Certainty::Definite,
+        class: FailureClass::Invalid,
+        message: Redacted::new("this provider does not support hooks"),
+    })))
+}
+
+pub(super) fn probes_unsupported<'a>() -> BoxFuture<'a, ProbeAnswer> {
+    let why = Redacted::new("this provider does not support command probes");
+    Box::pin(std::future::ready(ProbeAnswer::Unknown(why)))
 }

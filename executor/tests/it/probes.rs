@@ -157,7 +157,7 @@ async fn a_connection_passes_once_it_stands() {
 async fn a_command_that_nobody_can_run_is_no_failure() {
     let check = ProbeCheck::Exec { argv: vec!["true".to_owned()] };
     let ProbeAnswer::Unknown(why) = asked(1, check).await else { panic!("nobody's fault") };
-    assert_eq!(why.as_str(), "this provider asks by no command");
+    assert_eq!(why.as_str(), "this provider does not support command probes");
 }
 
 /// What is asked of a node by a command that has so many milliseconds.

@@ -59,7 +59,7 @@ impl Fit {
         for group in groups {
             let Some(decl) = self.providers.get(&group.spec.provider) else { continue };
             let Some(factory) = self.catalogue.get(&decl.kind) else { continue };
-            let alone = factory.misfits(&decl.options, group, loopback);
+            let alone = factory.validate_group(&decl.options, group, loopback);
             let claims = factory.claims(&decl.options, group).into_iter();
             let shared = claims.filter(|_| group.count > 0).filter_map(|claim| {
                 let other = claimed.insert(claim.clone(), &group.group)?;

@@ -46,6 +46,15 @@ impl ProviderFactory for DockerFactory {
         group: &RunNodeGroupSpec,
         loopback: bool,
     ) -> Vec<OptionProblem> {
+        self.validate_group(options, group, loopback)
+    }
+
+    fn validate_group(
+        &self,
+        options: &ProviderOptions,
+        group: &RunNodeGroupSpec,
+        loopback: bool,
+    ) -> Vec<OptionProblem> {
         let (options, _told_before) = options::read(options);
         let problems = [
             validate::agent(&options, group, loopback),
@@ -67,6 +76,10 @@ impl ProviderFactory for DockerFactory {
     }
 
     fn fit_to_battery(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {
+        self.configure_for_conformance(options, once);
+    }
+
+    fn configure_for_conformance(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {
         options.remove("entrypoint");
         // A hook shares the node's processes and not its files; through them it reaches a place that anybody may write.
         *once = ["mkdir", "/proc/1/root/dev/shm/conformance-once"].map(String::from).to_vec();

@@ -141,7 +141,7 @@ async fn battery(context: &Context, name: &str) -> Outcome {
         options.shape.labels.insert("trial".to_owned(), run.to_string());
     }
     options.shape.image = image;
-    factory.fit_to_battery(&mut declared, &mut options.once);
+    factory.configure_for_conformance(&mut declared, &mut options.once);
     let provider = factory.build(&declared, &place).map_err(|error| {
         Failure::new(Exit::Unavailable, crate::cli::output::exit::chain(&error))
     })?;
