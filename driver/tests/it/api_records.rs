@@ -220,6 +220,9 @@ fn metrics_keep_to_the_form_and_count_what_happened() {
     let buckets: Vec<f64> =
         read[name].1.iter().filter(|(s, _)| s.contains("le=\"")).map(|(_, n)| *n).collect();
     assert_eq!(buckets.len(), 9);
+    for bound in ["0.000100", "0.025000", "2.500000"] {
+        assert!(sample(name, &format!("{name}_bucket{{le=\"{bound}\"}}")).is_some(), "{bound}");
+    }
     assert!(buckets[1..].is_sorted(), "each holds what is in those before it: {buckets:?}");
     assert!(all.unwrap() >= 4.0 && buckets.iter().all(|n| *n <= all.unwrap()), "{buckets:?}");
     assert_eq!(

@@ -130,9 +130,5 @@ impl Tokens {
 
 /// What is kept of a token. It is long and random, so one round is enough.
 fn hash(secret: &str) -> String {
-    use std::fmt::Write as _;
-    Sha256::digest(secret).iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes all that is written");
-        text
-    })
+    hex::encode(Sha256::digest(secret))
 }

@@ -23,7 +23,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::{
     connection_limit::{Seat, Seats},
-    counters::Tally,
+    counters::ApiCounters,
     limits::{CONNECTIONS, HANDSHAKE_TIME, HEAD_BYTES, HEAD_TIME, HEADERS, STALL_TIME},
 };
 use crate::api::security::{auth::Peer, server_tls::ServerTls};
@@ -90,7 +90,7 @@ impl Knock {
 pub(crate) async fn serve(
     door: Door,
     router: Router,
-    tally: Arc<Tally>,
+    counters: Arc<ApiCounters>,
     mut closed: watch::Receiver<bool>,
 ) {
     let seats = Seats::new(CONNECTIONS);
@@ -111,21 +111,21 @@ pub(crate) async fn serve(
             }
         };
         let offer = seats.find();
-        let (router, tally, closed) = (router.clone(), Arc::clone(&tally), closing.clone());
+        let (router, counters, closed) = (router.clone(), Arc::clone(&counters), closing.clone());
         let taken = offer.map(|offer| Arc::clone(&seats).take(offer));
         let Some(taken) = taken else {
-            tally.turned_away.up();
+            counters.rejected.inc();
             knock.turn_away();
             continue;
         };
         served.spawn(async move {
             let Some(seat) = taken.await else {
-                tally.turned_away.up();
+                counters.rejected.inc();
                 return knock.turn_away();
             };
-            tally.connections.up();
+            counters.connections.inc();
             knock.serve(router, seat, closed).await;
-            tally.connections.down();
+            counters.connections.dec();
         });
     }
     while served.join_next().await.is_some() {}

@@ -1,86 +1,109 @@
-//! `GET /metrics`: the run and its driver in Prometheus' text form.
+//! `GET /metrics`: run and driver metrics in the Prometheus text format.
 //!
-//! The series are bounded: no label names a node, and beyond the first groups the rest is one series. Names end in
-//! their unit, counters in `_total`. What costs the number of nodes is made beside the loop.
+//! Cardinality is bounded: no label names a node, and groups beyond [`GROUPS_MAX`] share one
+//! series. Rendering can take time proportional to the fleet, so call it on a blocking thread.
 
-use std::{
-    collections::BTreeMap,
-    fmt::{Display, Write as _},
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+
+use prometheus_client::{
+    collector::Collector,
+    encoding::{DescriptorEncoder, EncodeGaugeValue, NoLabelSet, prometheus_text},
+    metrics::MetricType,
+    registry::Registry,
 };
-
 use reconciler_core::{observed::StageName, time::Timestamp};
 
-use super::counters::Tally;
+use super::counters::ApiCounters;
 use crate::{
     controller::metrics::{PASS_BOUNDS, Totals},
     snapshot::published::Snapshot,
     view::RunState,
 };
 
-/// The form's content type.
-pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
 
-/// Groups with series of their own.
+/// Maximum number of groups that get their own series.
 const GROUPS_MAX: usize = 100;
-/// The label of the others; no group can be called so.
+/// Label value for the sum of all other groups. It is not a valid group name.
 const OTHERS: &str = "_others";
 
-/// The metrics of `published`, as of `now`.
-pub(crate) fn render(published: &Snapshot, tally: &Tally, now: Timestamp) -> String {
-    let mut text = Text(String::with_capacity(8 * 1_024));
-    about_driver(&mut text, published);
-    about_run(&mut text, published);
-    about_groups(&mut text, published);
-    about_providers(&mut text, published, now);
-    about_passes(&mut text, &published.totals);
-    about_api(&mut text, tally);
-    text.0
+/// Renders all metrics as of `now`.
+pub(crate) fn render(snapshot: Arc<Snapshot>, api: Arc<ApiCounters>, now: Timestamp) -> String {
+    let mut registry = Registry::default();
+    registry.register_collector(Box::new(Scrape { snapshot, api, now }));
+    let mut text = String::new();
+    prometheus_text::encode(&mut text, &registry).expect("writing to a string cannot fail");
+    // Release 0.1 wrote bucket bounds with six decimals. The label text identifies a series, so
+    // the shorter form that the library writes would break existing queries.
+    PASS_BOUNDS.into_iter().map(seconds).fold(text, |text, bound| {
+        text.replace(&format!("{{le=\"{bound}\"}}"), &format!("{{le=\"{bound:.6}\"}}"))
+    })
 }
 
-fn about_driver(text: &mut Text, published: &Snapshot) {
-    let Some(driver) = &published.driver else { return };
-    text.family("levelhead_build_info", "gauge", "The version of the driver.");
-    text.sample("levelhead_build_info", &[("version", &driver.version)], &1);
-    text.family("levelhead_start_time_seconds", "gauge", "When the driver took the run.");
-    text.sample("levelhead_start_time_seconds", &[], &seconds(driver.since.as_millis()));
-    text.one("levelhead_fence", "The fence of the driver.", &driver.fence.get());
-    let observed = "True once every provider was looked at.";
-    text.one("levelhead_observed", observed, &u64::from(published.observed));
+fn seconds(micros: u64) -> f64 {
+    Duration::from_micros(micros).as_secs_f64()
 }
 
-fn about_run(text: &mut Text, published: &Snapshot) {
-    let standing = published.standing();
-    let state = published.state();
-    text.family("levelhead_run_state", "gauge", "How the run stands: one of these is 1.");
-    for (word, is) in [
+/// The inputs of one scrape.
+#[derive(Debug)]
+struct Scrape {
+    snapshot: Arc<Snapshot>,
+    api: Arc<ApiCounters>,
+    now: Timestamp,
+}
+
+impl Collector for Scrape {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let out = &mut Encoder(encoder);
+        driver(out, &self.snapshot)?;
+        run(out, &self.snapshot)?;
+        groups(out, &self.snapshot)?;
+        providers(out, &self.snapshot, self.now)?;
+        passes(out, &self.snapshot.totals)?;
+        api(out, &self.api)
+    }
+}
+
+fn driver(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
+    let Some(driver) = &snapshot.driver else { return Ok(()) };
+    let version = [(driver.version.as_str(), 1_u64)];
+    out.gauges("levelhead_build_info", "Version of the driver.", "version", version)?;
+    let since = Duration::from_millis(driver.since.as_millis()).as_secs_f64();
+    out.gauge("levelhead_start_time_seconds", "Unix time at which the driver started.", &since)?;
+    out.gauge("levelhead_fence", "Fencing token of the driver.", &driver.fence.get())?;
+    let help = "1 once every provider has been listed.";
+    out.gauge("levelhead_observed", help, &u64::from(snapshot.observed))
+}
+
+fn run(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
+    let (status, current) = (snapshot.standing(), snapshot.state());
+    let states = [
         ("converged", RunState::Converged),
         ("converging", RunState::Converging),
         ("held", RunState::Held),
-    ] {
-        text.sample("levelhead_run_state", &[("state", word)], &u64::from(state == is));
-    }
-    let generation = published.generation().get();
-    text.one("levelhead_generation", "The generation of the live shape.", &generation);
+    ];
+    let states = states.map(|(name, state)| (name, u64::from(state == current)));
+    out.gauges("levelhead_run_state", "1 for the current state of the run.", "state", states)?;
+    let generation = snapshot.generation().get();
+    out.gauge("levelhead_generation", "Generation of the desired state.", &generation)?;
     for (name, help, n) in [
-        ("levelhead_nodes_wanted", "Nodes that are to run.", standing.want),
-        ("levelhead_nodes_ready", "Of the wanted nodes, those that are ready.", standing.ready),
-        ("levelhead_held", "Slots and groups that are held.", standing.held),
-        ("levelhead_nodes_failing", "Slots that failed and recover.", standing.failing),
-        ("levelhead_groups_gated", "Groups that wait for other groups.", standing.gated),
+        ("levelhead_nodes_wanted", "Nodes that should be running.", status.want),
+        ("levelhead_nodes_ready", "Wanted nodes that are ready.", status.ready),
+        ("levelhead_held", "Slots and groups on hold.", status.held),
+        ("levelhead_nodes_failing", "Slots that are recovering from a failure.", status.failing),
+        ("levelhead_groups_gated", "Groups that are waiting for a dependency.", status.gated),
     ] {
-        text.one(name, help, &n);
+        out.gauge(name, help, &n)?;
     }
-    text.family("levelhead_nodes", "gauge", "Slots by stage.");
-    for stage in StageName::ALL {
-        let groups = published.cluster.groups();
-        let n: u64 = groups.map(|(_, group)| u64::from(group.in_stage(stage))).sum();
-        text.sample("levelhead_nodes", &[("stage", stage.as_str())], &n);
-    }
+    let stages = StageName::ALL.map(|stage| {
+        let groups = snapshot.cluster.groups();
+        (stage.as_str(), groups.map(|(_, group)| u64::from(group.in_stage(stage))).sum::<u64>())
+    });
+    out.gauges("levelhead_nodes", "Slots by stage.", "stage", stages)
 }
 
-/// The numbers of one group.
 #[derive(Default)]
-struct Numbers {
+struct GroupCounts {
     wanted: u64,
     ready: u64,
     held: u64,
@@ -88,161 +111,122 @@ struct Numbers {
     orphans: u64,
 }
 
-/// One number of a group.
-type Number = fn(&Numbers) -> u64;
+type GetCount = fn(&GroupCounts) -> u64;
 
-fn about_groups(text: &mut Text, published: &Snapshot) {
-    let mut groups: BTreeMap<String, Numbers> = BTreeMap::new();
-    for spec in published.shape.groups() {
-        groups.entry(spec.group.to_string()).or_default().wanted = spec.count.into();
+fn groups(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
+    let mut groups: BTreeMap<&str, GroupCounts> = BTreeMap::new();
+    for spec in snapshot.shape.groups() {
+        groups.entry(spec.group.as_str()).or_default().wanted = spec.count.into();
     }
-    for (name, group) in published.cluster.groups() {
-        let numbers = groups.entry(name.to_string()).or_default();
-        numbers.ready = group.ready().into();
-        numbers.held = u64::from(group.held()) + u64::from(group.hold().is_some());
-        numbers.deleting = group.deleting().into();
-        numbers.orphans = u64::try_from(group.orphans().count()).unwrap_or(u64::MAX);
+    for (name, group) in snapshot.cluster.groups() {
+        let counts = groups.entry(name.as_str()).or_default();
+        counts.ready = group.ready().into();
+        counts.held = u64::from(group.held()) + u64::from(group.hold().is_some());
+        counts.deleting = group.deleting().into();
+        counts.orphans = u64::try_from(group.orphans().count()).unwrap_or(u64::MAX);
     }
-    let mut shown: Vec<(String, Numbers)> = Vec::new();
-    for (name, numbers) in groups {
-        if shown.len() < GROUPS_MAX {
-            shown.push((name, numbers));
-            continue;
-        }
-        if shown.last().is_none_or(|(name, _)| name != OTHERS) {
-            shown.push((OTHERS.to_owned(), Numbers::default()));
-        }
-        if let Some((_, others)) = shown.last_mut() {
-            others.wanted += numbers.wanted;
-            others.ready += numbers.ready;
-            others.held += numbers.held;
-            others.deleting += numbers.deleting;
-            others.orphans += numbers.orphans;
-        }
-    }
-    let families: [(&str, &str, Number); 5] = [
-        ("levelhead_group_nodes_wanted", "Nodes declared for a group.", |n| n.wanted),
-        ("levelhead_group_nodes_ready", "Nodes of a group that are ready.", |n| n.ready),
-        ("levelhead_group_held", "Holds of a group.", |n| n.held),
-        ("levelhead_group_nodes_deleting", "Nodes that are being deleted.", |n| n.deleting),
-        ("levelhead_group_orphans", "Resources without a record.", |n| n.orphans),
+    let families: [(&str, &str, GetCount); 5] = [
+        ("levelhead_group_nodes_wanted", "Desired nodes per group.", |n| n.wanted),
+        ("levelhead_group_nodes_ready", "Ready nodes per group.", |n| n.ready),
+        ("levelhead_group_held", "Holds per group.", |n| n.held),
+        ("levelhead_group_nodes_deleting", "Nodes being deleted per group.", |n| n.deleting),
+        ("levelhead_group_orphans", "Provider resources that have no record.", |n| n.orphans),
     ];
-    for (name, help, number) in families {
-        text.family(name, "gauge", help);
-        for (group, numbers) in &shown {
-            text.sample(name, &[("group", group)], &number(numbers));
-        }
+    for (name, help, count) in families {
+        let samples = groups.iter().map(|(group, counts)| (*group, count(counts)));
+        let others = samples.clone().skip(GROUPS_MAX).map(|(_, n)| n).reduce(u64::saturating_add);
+        let samples = samples.take(GROUPS_MAX).chain(others.map(|sum| (OTHERS, sum)));
+        out.gauges(name, help, "group", samples)?;
     }
+    Ok(())
 }
 
-fn about_providers(text: &mut Text, published: &Snapshot, now: Timestamp) {
-    let providers = published.cluster.providers();
-    let up = "levelhead_provider_up";
-    text.family(up, "gauge", "1 if the last listing of the provider was complete.");
-    for (name, provider) in providers {
-        let is_up = provider.trouble.is_none() && provider.listed_at.is_some();
-        text.sample(up, &[("provider", &name.to_string())], &u64::from(is_up));
-    }
-    let age = "levelhead_provider_listing_age_seconds";
-    text.family(age, "gauge", "Time since the last complete listing.");
-    for (name, provider) in providers {
-        if let Some(at) = provider.listed_at {
-            let age_ms = now.since(at).get();
-            text.sample(age, &[("provider", &name.to_string())], &seconds(age_ms));
-        }
-    }
+fn providers(out: &mut Encoder<'_>, snapshot: &Snapshot, now: Timestamp) -> fmt::Result {
+    let providers = snapshot.cluster.providers();
+    let up = providers.iter().map(|(name, provider)| {
+        (name.as_str(), u64::from(provider.trouble.is_none() && provider.listed_at.is_some()))
+    });
+    let help = "1 if the provider's last listing was complete.";
+    out.gauges("levelhead_provider_up", help, "provider", up)?;
+    let ages = providers.iter().filter_map(|(name, provider)| {
+        let age = Duration::from_millis(now.since(provider.listed_at?).get());
+        Some((name.as_str(), age.as_secs_f64()))
+    });
+    let help = "Time since the provider's last complete listing.";
+    out.gauges("levelhead_provider_listing_age_seconds", help, "provider", ages)
 }
 
-fn about_passes(text: &mut Text, totals: &Totals) {
+fn passes(out: &mut Encoder<'_>, totals: &Totals) -> fmt::Result {
     let name = "levelhead_pass_duration_seconds";
-    text.family(name, "histogram", "How long passes took that did something.");
-    let bucket = format!("{name}_bucket");
-    let mut below = 0;
-    for (bound, n) in PASS_BOUNDS.iter().zip(totals.took) {
-        below += n;
-        text.sample(&bucket, &[("le", &micros(*bound))], &below);
-    }
-    text.sample(&bucket, &[("le", "+Inf")], &totals.passes);
-    text.sample(&format!("{name}_sum"), &[], &micros(totals.micros));
-    text.sample(&format!("{name}_count"), &[], &totals.passes);
+    let help = "Duration of reconcile passes that did any work.";
+    let buckets: Vec<_> = PASS_BOUNDS.into_iter().map(seconds).zip(totals.took).collect();
+    let mut histogram = out.0.encode_descriptor(name, help, None, MetricType::Histogram)?;
+    let sum = seconds(totals.micros);
+    histogram.encode_histogram::<NoLabelSet>(sum, totals.passes, &buckets, None)?;
     for (name, help, n) in [
-        ("levelhead_facts_total", "Observations that were folded.", totals.facts),
-        ("levelhead_transitions_total", "Transitions that were decided.", totals.transitions),
-        ("levelhead_failures_total", "Failures among what was observed.", totals.failures),
+        ("levelhead_facts", "Observations applied.", totals.facts),
+        ("levelhead_transitions", "State transitions decided.", totals.transitions),
+        ("levelhead_failures", "Failures observed.", totals.failures),
+        ("levelhead_journal_commits", "Journal commits written.", totals.store.commits),
+        ("levelhead_journal_rows", "Journal rows changed.", totals.store.rows),
+        ("levelhead_journal_syncs", "Journal syncs to disk.", totals.store.syncs),
     ] {
-        text.counter(name, help, &n);
+        out.counter(name, help, n)?;
     }
-    for (name, help, n) in [
-        ("levelhead_journal_commits_total", "Commits that were kept.", totals.store.commits),
-        ("levelhead_journal_rows_total", "Rows that they touched.", totals.store.rows),
-        ("levelhead_journal_syncs_total", "Syncs of the log and the file.", totals.store.syncs),
-    ] {
-        text.counter(name, help, &n);
-    }
-    text.family("levelhead_effects_total", "counter", "Effects that were sent.");
-    for (action, n) in totals.effects.iter() {
-        text.sample("levelhead_effects_total", &[("action", action)], &n);
-    }
+    let effects = totals.effects.iter().map(|(action, n)| (*action, *n));
+    out.counters("levelhead_effects", "Effects sent to providers.", "action", effects)
 }
 
-fn about_api(text: &mut Text, tally: &Tally) {
-    let name = "levelhead_api_requests_total";
-    text.family(name, "counter", "Answers of the control API by class of status.");
-    for (code, n) in [("2xx", &tally.done), ("4xx", &tally.refused), ("5xx", &tally.failed)] {
-        text.sample(name, &[("code", code)], &n.get());
-    }
-    let open = tally.connections.get();
-    text.one("levelhead_api_connections", "Connections that are open.", &open);
-    let away = tally.turned_away.get();
-    text.counter("levelhead_api_turned_away_total", "Connections that found no place.", &away);
-    text.one("levelhead_api_watchers", "Watches under way.", &tally.watchers.get());
-    text.counter("levelhead_api_gaps_total", "Gaps that watchers were told of.", &tally.gaps.get());
+fn api(out: &mut Encoder<'_>, api: &ApiCounters) -> fmt::Result {
+    let codes = [("2xx", &api.success), ("4xx", &api.client_error), ("5xx", &api.server_error)];
+    let codes = codes.map(|(code, n)| (code, n.get()));
+    out.counters("levelhead_api_requests", "API responses by status class.", "code", codes)?;
+    out.gauge("levelhead_api_connections", "Open API connections.", &api.connections.get())?;
+    let help = "Connections rejected at the connection limit.";
+    out.counter("levelhead_api_turned_away", help, api.rejected.get())?;
+    out.gauge("levelhead_api_watchers", "Open watch streams.", &api.watchers.get())?;
+    out.counter("levelhead_api_gaps", "Gaps reported to watch clients.", api.gaps.get())
 }
 
-/// The text as it grows.
-struct Text(String);
+/// Encodes one metric family per call. The library appends `_total` to counter names.
+struct Encoder<'a>(DescriptorEncoder<'a>);
 
-impl Text {
-    fn family(&mut self, name: &str, kind: &str, help: &str) {
-        self.write(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
+impl Encoder<'_> {
+    fn gauge(&mut self, name: &str, help: &str, value: &impl EncodeGaugeValue) -> fmt::Result {
+        self.0.encode_descriptor(name, help, None, MetricType::Gauge)?.encode_gauge(value)
     }
 
-    fn one(&mut self, name: &str, help: &str, value: &dyn Display) {
-        self.family(name, "gauge", help);
-        self.sample(name, &[], value);
-    }
-
-    fn counter(&mut self, name: &str, help: &str, value: &dyn Display) {
-        self.family(name, "counter", help);
-        self.sample(name, &[], value);
-    }
-
-    fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: &dyn Display) {
-        let pairs: Vec<String> =
-            labels.iter().map(|(key, value)| format!("{key}=\"{}\"", escaped(value))).collect();
-        if pairs.is_empty() {
-            self.write(format_args!("{name} {value}\n"));
-        } else {
-            self.write(format_args!("{name}{{{}}} {value}\n", pairs.join(",")));
+    fn gauges<'v>(
+        &mut self,
+        name: &str,
+        help: &str,
+        label: &str,
+        samples: impl IntoIterator<Item = (&'v str, impl EncodeGaugeValue)>,
+    ) -> fmt::Result {
+        let mut family = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        for (value, n) in samples {
+            family.encode_family(&[(label, value)])?.encode_gauge(&n)?;
         }
+        Ok(())
     }
 
-    fn write(&mut self, text: std::fmt::Arguments<'_>) {
-        self.0.write_fmt(text).expect("a string takes all that is written");
+    fn counter(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
+        let mut metric = self.0.encode_descriptor(name, help, None, MetricType::Counter)?;
+        metric.encode_counter::<NoLabelSet, _, u64>(&value, None)
     }
-}
 
-/// A label's value: the form gives three characters a meaning.
-fn escaped(value: &str) -> String {
-    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
-}
-
-/// Milliseconds as seconds.
-fn seconds(millis: u64) -> String {
-    format!("{}.{:03}", millis / 1_000, millis % 1_000)
-}
-
-/// Microseconds as seconds.
-fn micros(micros: u64) -> String {
-    format!("{}.{:06}", micros / 1_000_000, micros % 1_000_000)
+    fn counters<'v>(
+        &mut self,
+        name: &str,
+        help: &str,
+        label: &str,
+        samples: impl IntoIterator<Item = (&'v str, u64)>,
+    ) -> fmt::Result {
+        let mut family = self.0.encode_descriptor(name, help, None, MetricType::Counter)?;
+        for (value, n) in samples {
+            let labels = [(label, value)];
+            family.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&n, None)?;
+        }
+        Ok(())
+    }
 }

@@ -13,7 +13,7 @@ use axum::{
 use tokio::time::timeout;
 
 use super::{
-    counters::Tally,
+    counters::ApiCounters,
     history,
     limits::{BODY_BYTES, HEAD_BYTES, NEWS_WAIT, REQUEST_TIME, Rate, WORK_COST},
     metrics,
@@ -34,13 +34,13 @@ use crate::{
 struct Door {
     guard: Guard,
     rate: Arc<Rate>,
-    tally: Arc<Tally>,
+    counters: Arc<ApiCounters>,
 }
 
 /// The calls, for one listener and those whom it lets in.
 pub(crate) fn router(api: Api, guard: Guard) -> Router {
     let rate = Arc::new(Rate::new(Instant::now()));
-    let door = Door { guard, rate, tally: Arc::clone(&api.tally) };
+    let door = Door { guard, rate, counters: Arc::clone(&api.counters) };
     Router::new()
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
@@ -81,7 +81,7 @@ async fn enter(State(door): State<Door>, mut request: Request, next: Next) -> Re
                 .into_response()
         })
     };
-    door.tally.answered(answer.status());
+    door.counters.record_response(answer.status());
     answer
 }
 
@@ -128,9 +128,9 @@ async fn ready(State(api): State<Api>) -> Response {
 
 async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
     let published = api.handle.published().borrow().clone();
-    let (tally, now) = (Arc::clone(&api.tally), (api.clock)());
+    let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
-    beside(move || (kind, metrics::render(&published, &tally, now)).into_response()).await
+    beside(move || (kind, metrics::render(published, counters, now)).into_response()).await
 }
 
 async fn snapshot(

@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    accept, accept::Door, counters::Tally, routes::router, state::Api, unix_socket,
+    accept, accept::Door, counters::ApiCounters, routes::router, state::Api, unix_socket,
     watch::broadcast::Feed,
 };
 use crate::{
@@ -49,15 +49,15 @@ pub(crate) struct Serving {
 pub(crate) async fn serve(serving: Serving, closed: oneshot::Receiver<()>) -> io::Result<()> {
     let Serving { handle, paths, clock, listen, doors, inbox } = serving;
     let listener = unix_socket::listen(&paths.socket())?;
-    let tally = Arc::new(Tally::default());
+    let counters = Arc::new(ApiCounters::default());
     let feed = Feed::new(epoch(&handle));
     let making = feed.clone().run(handle.clone());
-    let api = Api { handle, paths, clock, feed, tally: Arc::clone(&tally) };
+    let api = Api { handle, paths, clock, feed, counters: Arc::clone(&counters) };
     let (close, closing) = watch::channel(false);
     let network = network(listen, &api, closing.clone())?;
     let agents = agents::serve(doors, inbox, closing.clone());
     let path = api.paths.socket();
-    let served = on_socket(path, listener, router(api, Guard::Owner), tally, closing);
+    let served = on_socket(path, listener, router(api, Guard::Owner), counters, closing);
     let ended = async move {
         // The sender tells by going away.
         drop(closed.await);
@@ -72,13 +72,13 @@ async fn on_socket(
     path: PathBuf,
     listener: UnixListener,
     router: Router,
-    tally: Arc<Tally>,
+    counters: Arc<ApiCounters>,
     mut closing: watch::Receiver<bool>,
 ) {
     let (closed, mut serving) = (closing.clone(), JoinSet::new());
     let serve = |listener| {
-        let (router, tally, closed) = (router.clone(), Arc::clone(&tally), closed.clone());
-        accept::serve(Door::Unix(listener), router, tally, closed)
+        let (router, counters, closed) = (router.clone(), Arc::clone(&counters), closed.clone());
+        accept::serve(Door::Unix(listener), router, counters, closed)
     };
     serving.spawn(serve(listener));
     let (notice, mut noticed) = mpsc::channel(1);
@@ -119,7 +119,7 @@ fn network(
         Some(Listen { listener, tls, tokens }) => {
             let door = Door::Tls(TcpListener::from_std(listener)?, tls);
             let router = router(api.clone(), Guard::Tokens(tokens));
-            Some(accept::serve(door, router, Arc::clone(&api.tally), closing))
+            Some(accept::serve(door, router, Arc::clone(&api.counters), closing))
         }
     };
     Ok(async move {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use checkpoint::local::paths::StatePaths;
 
-use super::{counters::Tally, watch::broadcast::Feed};
+use super::{counters::ApiCounters, watch::broadcast::Feed};
 use crate::{mailbox::handle::Handle, util::clock::Clock};
 
 /// The driver behind the calls, and what is counted of them.
@@ -14,5 +14,5 @@ pub(crate) struct Api {
     pub(crate) paths: StatePaths,
     pub(crate) clock: Clock,
     pub(crate) feed: Feed,
-    pub(crate) tally: Arc<Tally>,
+    pub(crate) counters: Arc<ApiCounters>,
 }

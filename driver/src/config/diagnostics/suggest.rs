@@ -10,9 +10,10 @@ pub(crate) fn nearest<'a>(
         return None;
     }
     let allowed = (word.chars().count() / 3).max(1);
+    let word = word.to_lowercase();
     candidates
         .into_iter()
-        .map(|candidate| (distance(word, candidate), candidate))
+        .map(|candidate| (strsim::osa_distance(&word, &candidate.to_lowercase()), candidate))
         .filter(|(steps, _)| *steps <= allowed)
         .min()
         .map(|(_, candidate)| candidate)
@@ -24,37 +25,13 @@ pub(crate) fn listed<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     if quoted.is_empty() { "none".to_owned() } else { quoted.join(", ") }
 }
 
-/// How many single edits (insert, remove, replace, swap of neighbours) turn one word into the other.
-fn distance(from: &str, to: &str) -> usize {
-    let from: Vec<char> = from.to_lowercase().chars().collect();
-    let to: Vec<char> = to.to_lowercase().chars().collect();
-    let mut older: Vec<usize> = Vec::new();
-    let mut previous: Vec<usize> = (0..=to.len()).collect();
-    for (row, a) in from.iter().enumerate() {
-        let mut current = vec![row + 1];
-        for (column, b) in to.iter().enumerate() {
-            let replaced = previous[column] + usize::from(a != b);
-            let mut best = replaced.min(previous[column + 1] + 1).min(current[column] + 1);
-            let swapped = row > 0 && column > 0 && from[row - 1] == *b && to[column - 1] == *a;
-            if swapped {
-                best = best.min(older[column - 1] + 1);
-            }
-            current.push(best);
-        }
-        older = std::mem::replace(&mut previous, current);
-    }
-    previous[to.len()]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_swap_counts_as_one_edit() {
-        assert_eq!(distance("cuont", "count"), 1);
-        assert_eq!(distance("kitten", "sitting"), 3);
-        assert_eq!(distance("", "abc"), 3);
+        assert_eq!(nearest("CUONT", ["role", "count"]), Some("count"));
     }
 
     #[test]

@@ -31,7 +31,7 @@ impl Source {
     /// A text that is already at hand, as if it had been read from `path`.
     pub fn new(path: impl Into<PathBuf>, text: impl Into<String>) -> Self {
         let text = text.into();
-        Self { path: path.into(), digest: digest(text.as_bytes()), text }
+        Self { path: path.into(), digest: hex::encode(Sha256::digest(&text)), text }
     }
 }
 
@@ -173,13 +173,4 @@ fn not_utf8(path: &Path, error: &std::string::FromUtf8Error) -> ReadError {
         column: good.get(line_start..).unwrap_or_default().chars().count() + 1,
         offset,
     }
-}
-
-fn digest(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    Sha256::digest(bytes).iter().fold(String::with_capacity(64), |mut text, byte| {
-        // Writing to a string cannot fail.
-        let _written = write!(text, "{byte:02x}");
-        text
-    })
 }

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::broadcast::{Feed, Next, Seat, text};
 use crate::{
     api::{
-        server::{counters::Tally, response::Refused, state::Api},
+        server::{counters::ApiCounters, response::Refused, state::Api},
         wire::WatchQuery,
     },
     util::clock::Clock,
@@ -46,7 +46,8 @@ pub(crate) async fn watch(
         Some(Some(seen)) => Begins::After(seen),
         Some(None) => Begins::Nowhere,
     };
-    let watcher = Watcher { sender, feed: api.feed, tally: api.tally, clock: api.clock, seat };
+    let watcher =
+        Watcher { sender, feed: api.feed, counters: api.counters, clock: api.clock, seat };
     #[expect(clippy::disallowed_methods, reason = "it ends with its connection, or with the feed")]
     tokio::spawn(watcher.tell(begins));
     let kind = [(header::CONTENT_TYPE, "application/x-ndjson")];
@@ -67,7 +68,7 @@ enum Begins {
 struct Watcher {
     sender: Sender<Bytes, Infallible>,
     feed: Feed,
-    tally: Arc<Tally>,
+    counters: Arc<ApiCounters>,
     clock: Clock,
     seat: Seat,
 }
@@ -75,10 +76,10 @@ struct Watcher {
 impl Watcher {
     /// Tells until the client is gone or the driver is.
     async fn tell(mut self, begins: Begins) {
-        self.tally.watchers.up();
+        self.counters.watchers.inc();
         // That the client went away is how most watches end.
         let (None | Some(())) = self.told(begins).await;
-        self.tally.watchers.down();
+        self.counters.watchers.dec();
         drop(self.seat);
     }
 
@@ -124,7 +125,7 @@ impl Watcher {
     }
 
     async fn gap(&mut self, why: &str) -> Option<()> {
-        self.tally.gaps.up();
+        self.counters.gaps.inc();
         self.line(&WatchLine::Gap { why: why.to_owned() }).await
     }
 
