@@ -20,13 +20,13 @@ const ALONE: [&str; 5] = ["init", "completions", "config", "man", "--help"];
 
 /// Where the caller said that the run is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct CommandHints {
     file: PathBuf,
     state_dir: Option<PathBuf>,
     driver: Vec<(&'static str, String)>,
 }
 
-impl Place {
+impl CommandHints {
     /// The run of `file`, with its state in `state_dir` where the caller named one.
     pub fn new(file: &Path, state_dir: Option<&Path>) -> Self {
         let state_dir = state_dir.map(Path::to_owned);
@@ -162,16 +162,16 @@ mod tests {
     /// P6: a command that is printed works when it is pasted, whatever its verb and wherever the run is.
     #[test]
     fn a_command_names_its_file_and_its_state() {
-        let plain = Place::new(Path::new("cluster.toml"), None);
+        let plain = CommandHints::new(Path::new("cluster.toml"), None);
         assert_eq!(plain.command("status"), "levelhead status cluster.toml");
         assert_eq!(
             plain.command("levelhead release web-0 --confirm 5f"),
             "levelhead release web-0 --confirm 5f --file cluster.toml"
         );
-        let far = Place::new(Path::new("my run.toml"), Some(Path::new("/var/it's")));
+        let far = CommandHints::new(Path::new("my run.toml"), Some(Path::new("/var/it's")));
         assert_eq!(far.command("up"), "levelhead up 'my run.toml' --state-dir '/var/it'\\''s'");
         assert_eq!(far.command("levelhead init --uuid"), "levelhead init --uuid");
-        let odd = Place::new(Path::new("a\u{1b}[2J'\u{202e}.toml"), None);
+        let odd = CommandHints::new(Path::new("a\u{1b}[2J'\u{202e}.toml"), None);
         let shown = "levelhead up $'a\\033[2J\\'\\342\\200\\256.toml'";
         assert_eq!(odd.command("up"), shown);
     }
@@ -185,7 +185,7 @@ mod tests {
             ("--ca", "my ca.pem".to_owned()),
             ("--token-file", "token".to_owned()),
         ];
-        let place = Place::new(Path::new("a.toml"), None).attached(driver);
+        let place = CommandHints::new(Path::new("a.toml"), None).attached(driver);
         assert_eq!(
             place.command("release web-0"),
             "levelhead release web-0 --file a.toml --attach https://far:7700 --ca 'my ca.pem' \
@@ -202,7 +202,7 @@ mod tests {
     /// P6: what a hold tells in its text is run from here as well as its way out is.
     #[test]
     fn a_hold_names_the_file_in_every_command_of_its_text() {
-        let place = Place::new(Path::new("a.toml"), None);
+        let place = CommandHints::new(Path::new("a.toml"), None);
         let mut text = "handed over; see `levelhead recovery show 2`".to_owned();
         place.rewrite(&mut text);
         assert_eq!(text, "handed over; see `levelhead recovery show 2 --file a.toml`");
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn commands_within_a_text_are_placed_as_well() {
-        let place = Place::new(Path::new("a.toml"), None);
+        let place = CommandHints::new(Path::new("a.toml"), None);
         assert_eq!(place.text("levelhead explain web-0"), "levelhead explain web-0 --file a.toml");
         assert_eq!(
             place.text("`levelhead status` lists them; `web` does not"),

@@ -4,7 +4,10 @@
 //! that programs written against the release still compile. New code uses the new names.
 
 pub(crate) mod root {
-    pub use crate::command_hint as place;
+    /// The former path of `command_hint`.
+    pub mod place {
+        pub use crate::command_hint::CommandHints as Place;
+    }
 }
 
 pub(crate) mod console {

@@ -10,7 +10,7 @@ use driver::view::{Difference, WatchLine, diff};
 use ratatui::{Terminal, TerminalOptions, Viewport, backend::CrosstermBackend, layout::Rect};
 use reconciler_core::time::{Millis, Timestamp};
 use tui::{
-    command_hint::Place,
+    command_hint::CommandHints,
     console::{
         keymap::Keymap,
         message::{Key, Moment, Msg},
@@ -70,7 +70,7 @@ impl Bench {
             embedded: false,
             offset: 0,
             who: "op:bench".to_owned(),
-            place: Place::new("cluster.toml".as_ref(), None),
+            place: CommandHints::new("cluster.toml".as_ref(), None),
             keys: Keymap::default(),
             sync: true,
         };

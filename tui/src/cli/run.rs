@@ -13,17 +13,17 @@ use reconciler_core::redact::excerpt;
 
 use super::{
     args::{
-        commands::{AloneVerb, Cli, RunVerb, Verb},
-        flags::{Powering, Updating},
+        commands::{Cli, RunVerb, StandaloneVerb, Verb},
+        flags::{ChangeFlags, UpdateArgs},
         global::Global,
         recovery::RecoveryCommand,
-        values::{LogFormat, Screen, UpdateWhat},
+        values::{ConsoleFlags, LogFormat, UpdateAction},
     },
     commands::{
         daemon::{agent, supervise},
         default,
         deploy::{
-            apply, down, init, node, plan, scale, start_stop, start_stop::Ask, up, update,
+            apply, down, init, node, plan, scale, start_stop, start_stop::Action, up, update,
             validate, wait,
         },
         inspect::{console, doctor, events, explain, export, status, status_all, watch},
@@ -38,7 +38,7 @@ use super::{
     },
     session::context::Context,
 };
-use crate::command_hint::Place;
+use crate::command_hint::CommandHints;
 
 /// Runs the command line with the providers of `catalogue`.
 pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
@@ -46,14 +46,14 @@ pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
     };
-    style::decide(cli.global.color);
+    style::set_color(cli.global.color);
     let Some(verb) = cli.verb else {
         return ended(default::run(&cli.global, catalogue).map(print::code), cli.global.json);
     };
     let as_json = cli.global.json || logs_json(&verb);
     // Where a person may be asked, what is asked about is shown all the same.
     if as_json && !std::io::stdin().is_terminal() {
-        print::be_quiet();
+        print::set_quiet();
     }
     ended(run(verb, &cli.global, catalogue), as_json)
 }
@@ -76,7 +76,7 @@ fn ended(outcome: Result<ExitCode, Failure>, as_json: bool) -> ExitCode {
         }
         Ok(code) => code,
         Err(failure) => {
-            let failure = failure.helped();
+            let failure = failure.with_default_hint();
             print::failure(&failure, as_json);
             print::code(failure.exit)
         }
@@ -90,7 +90,7 @@ const fn logs_json(verb: &Verb) -> bool {
 
 fn usage(error: &clap::Error) -> ExitCode {
     if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
-        print::wrote(error.print().and_then(|()| std::io::stdout().flush()));
+        print::record_write(error.print().and_then(|()| std::io::stdout().flush()));
         return ended(Ok(print::code(Exit::Done)), false);
     }
     // It quotes what was typed, which may be anything: it is made anew of words that can be told.
@@ -104,7 +104,7 @@ fn usage(error: &clap::Error) -> ExitCode {
         // Where stderr is gone there is nobody to tell.
         drop(error.print());
     } else {
-        print::told(plain.trim_end());
+        print::notes(plain.trim_end());
     }
     print::code(Exit::Usage)
 }
@@ -114,7 +114,7 @@ fn run(verb: Verb, global: &Global, catalogue: &ProviderRegistry) -> Result<Exit
         // It ends as its workload does.
         Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),
         Verb::Agent { below: None, command } => agent::run(&command),
-        Verb::Alone(verb) => alone(verb, global, catalogue).map(print::code),
+        Verb::Standalone(verb) => standalone(verb, global, catalogue).map(print::code),
         Verb::Run(_) if super::commands::daemon::pid1::is_init() => {
             super::commands::daemon::pid1::run()
                 .map_err(|error| Failure::internal("cannot run as process 1", &error))
@@ -123,35 +123,36 @@ fn run(verb: Verb, global: &Global, catalogue: &ProviderRegistry) -> Result<Exit
     }
 }
 
-fn alone(verb: AloneVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
+fn standalone(verb: StandaloneVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     match verb {
-        AloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
-        AloneVerb::Validate { file } => {
-            let place = Place::new(&file.file, None);
-            validate::run(&file.file, global, catalogue).map_err(|failure| failure.placed(&place))
+        StandaloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
+        StandaloneVerb::Validate { file } => {
+            let place = CommandHints::new(&file.file, None);
+            validate::run(&file.file, global, catalogue)
+                .map_err(|failure| failure.with_run_flags(&place))
         }
-        AloneVerb::Journal(verb) => {
-            refuse_place("journal", global)?;
+        StandaloneVerb::Journal(verb) => {
+            require_local("journal", global)?;
             journal::run(verb, global)
         }
-        AloneVerb::Config(verb) => config::run(&verb, global.json),
-        AloneVerb::Completions { shell } => {
+        StandaloneVerb::Config(verb) => config::run(&verb, global.json),
+        StandaloneVerb::Completions { shell } => {
             completions::run(shell);
             Ok(Exit::Done)
         }
-        AloneVerb::Man { dir } => man::run(dir.as_deref()),
-        AloneVerb::Node { port } => node::run(port),
+        StandaloneVerb::Man { dir } => man::run(dir.as_deref()),
+        StandaloneVerb::Node { port } => node::run(port),
     }
 }
 
 fn on_run(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
-    refuse_far(&verb, global)?;
+    require_local_verb(&verb, global)?;
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
-    let place =
-        Place::new(file_of(&verb), global.state_dir.as_deref()).attached(global.driver.flags());
+    let place = CommandHints::new(file_of(&verb), global.state_dir.as_deref())
+        .attached(global.driver.flags());
     let outcome = runtime.block_on(run_async(verb, global, catalogue));
-    let outcome = outcome.map_err(|failure| failure.placed(&place));
+    let outcome = outcome.map_err(|failure| failure.with_run_flags(&place));
     // Blocking reads of a terminal or a pipe may never end; the process does.
     runtime.shutdown_background();
     outcome
@@ -191,32 +192,32 @@ fn file_of(verb: &RunVerb) -> &Path {
         | RunVerb::Release { file, .. }
         | RunVerb::Doctor { file, .. } => &file.file,
         RunVerb::Recovery { file, verb } => &verb.as_ref().map_or(file, RecoveryCommand::file).file,
-        RunVerb::Scale { rest, .. }
-        | RunVerb::Stop { rest, .. }
-        | RunVerb::Start { rest, .. }
-        | RunVerb::Restart { rest, .. }
-        | RunVerb::Run { rest, .. }
-        | RunVerb::Rm { rest, .. } => &rest.file.file,
-        RunVerb::Update { of, .. } | RunVerb::Resume(of) | RunVerb::Rollback(of) => {
-            &of.rest.file.file
+        RunVerb::Scale { change, .. }
+        | RunVerb::Stop { change, .. }
+        | RunVerb::Start { change, .. }
+        | RunVerb::Restart { change, .. }
+        | RunVerb::Run { change, .. }
+        | RunVerb::Rm { change, .. } => &change.file.file,
+        RunVerb::Update { args, .. } | RunVerb::Resume(args) | RunVerb::Rollback(args) => {
+            &args.change.file.file
         }
     }
 }
 
 /// Refuses a verb that works on what is on this machine, where another driver was named.
-fn refuse_far(verb: &RunVerb, global: &Global) -> Result<(), Failure> {
-    here_alone(verb).map_or(Ok(()), |name| refuse_place(name, global))
+fn require_local_verb(verb: &RunVerb, global: &Global) -> Result<(), Failure> {
+    local_only_name(verb).map_or(Ok(()), |name| require_local(name, global))
 }
 
 /// Refuses the verb `name` where another driver was named.
-fn refuse_place(name: &str, global: &Global) -> Result<(), Failure> {
+fn require_local(name: &str, global: &Global) -> Result<(), Failure> {
     let Some(place) = &global.driver.attach else { return Ok(()) };
     let text = format!("`{name}` works on what is on this machine, and not through {place}");
     Err(Failure::new(Exit::Usage, text).hint("run it where the driver is, without --attach"))
 }
 
 /// The name of a verb that needs the run's own state directory.
-const fn here_alone(verb: &RunVerb) -> Option<&'static str> {
+const fn local_only_name(verb: &RunVerb) -> Option<&'static str> {
     match verb {
         RunVerb::Driver { .. } => Some("driver"),
         RunVerb::Doctor { .. } => Some("doctor"),
@@ -257,13 +258,13 @@ const fn here_alone(verb: &RunVerb) -> Option<&'static str> {
 }
 
 /// What the console works with: a driver that was named is looked at whatever the file here says.
-fn to_watch(
+fn console_context(
     global: &Global,
     catalogue: &ProviderRegistry,
     file: &Path,
 ) -> Result<Context, Failure> {
     if global.driver.attach.is_some() {
-        Context::open_to_look(global, catalogue, file)
+        Context::open_lenient(global, catalogue, file)
     } else {
         Context::open(global, catalogue, file)
     }
@@ -274,58 +275,62 @@ async fn screen(
     global: &Global,
     catalogue: &ProviderRegistry,
     file: &Path,
-    how: &Screen,
+    how: &ConsoleFlags,
 ) -> Outcome {
     match &how.replay {
         Some(record) => console::replay(global, file, how, record).await,
-        None => console::run(&to_watch(global, catalogue, file)?, how).await,
+        None => console::run(&console_context(global, catalogue, file)?, how).await,
     }
 }
 
 async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let context = |file: &Path| Context::open(global, catalogue, file);
-    let look = |file: &Path| Context::open_to_look(global, catalogue, file);
-    let asked =
-        async |ask, rest: Powering| start_stop::run(&context(&rest.file.file)?, ask, &rest).await;
-    let updated =
-        async |what, of: Updating| update::run(&context(&of.rest.file.file)?, what, of).await;
+    let lenient = |file: &Path| Context::open_lenient(global, catalogue, file);
+    let act = async |action, change: ChangeFlags| {
+        start_stop::run(&context(&change.file.file)?, action, &change).await
+    };
+    let updated = async |what, args: UpdateArgs| {
+        update::run(&context(&args.change.file.file)?, what, args).await
+    };
     match verb {
-        RunVerb::Plan { file, offline, detailed_exitcode: tells } => {
-            plan::run(&context(&file.file)?, offline, tells).await
+        RunVerb::Plan { file, offline, detailed_exitcode: detailed } => {
+            plan::run(&context(&file.file)?, offline, detailed).await
         }
-        RunVerb::Apply { file, confirm, plan, going } => {
-            apply::run(&context(&file.file)?, apply::Confirm { hash: confirm, plan }, &going).await
+        RunVerb::Apply { file, confirm, plan, flags } => {
+            apply::run(&context(&file.file)?, apply::Confirm { hash: confirm, plan }, &flags).await
         }
-        RunVerb::Up { file, how, going } => up::run(&context(&file.file)?, &how, &going).await,
+        RunVerb::Up { file, how, flags } => up::run(&context(&file.file)?, &how, &flags).await,
         RunVerb::Down(args) => down::run(&context(&args.file.file)?, &args).await,
-        RunVerb::Scale { counts, data, rest } => {
-            scale::run(&context(&rest.file.file)?, counts, data, &rest).await
+        RunVerb::Scale { counts, data, change } => {
+            scale::run(&context(&change.file.file)?, counts, data, &change).await
         }
-        RunVerb::Stop { subjects, rest } => asked(Ask::Stop(subjects), rest).await,
-        RunVerb::Start { subjects, rest } => asked(Ask::Start(subjects), rest).await,
-        RunVerb::Restart { subjects, rest } => asked(Ask::Restart(subjects), rest).await,
-        RunVerb::Run { groups, rest } => asked(Ask::Run(groups), rest).await,
-        RunVerb::Rm { groups, data, rest } => asked(Ask::Remove(groups, data), rest).await,
+        RunVerb::Stop { subjects, change } => act(Action::Stop(subjects), change).await,
+        RunVerb::Start { subjects, change } => act(Action::Start(subjects), change).await,
+        RunVerb::Restart { subjects, change } => act(Action::Restart(subjects), change).await,
+        RunVerb::Run { groups, change } => act(Action::Run(groups), change).await,
+        RunVerb::Rm { groups, data, change } => act(Action::Remove(groups, data), change).await,
         RunVerb::Status { all: true, .. } => status_all::run(global).await,
-        RunVerb::Ownership(verb) => ownership::run(&look(verb.file())?, &verb),
+        RunVerb::Ownership(verb) => ownership::run(&lenient(verb.file())?, &verb),
         RunVerb::Status { file, fixture, problems, watch, .. } => {
-            status::run(&look(&file.file)?, fixture, problems, watch).await
+            status::run(&lenient(&file.file)?, fixture, problems, watch).await
         }
-        RunVerb::Update { what, of } => updated(what, of).await,
-        RunVerb::Resume(of) => updated(UpdateWhat::RESUME, of).await,
-        RunVerb::Rollback(of) => updated(UpdateWhat::ROLLBACK, of).await,
-        RunVerb::Watch { file } => watch::run(&look(&file.file)?).await,
-        RunVerb::Wait { file, what, timeout: by } => wait::run(&look(&file.file)?, &what, by).await,
+        RunVerb::Update { what, args } => updated(what, args).await,
+        RunVerb::Resume(args) => updated(UpdateAction::RESUME, args).await,
+        RunVerb::Rollback(args) => updated(UpdateAction::ROLLBACK, args).await,
+        RunVerb::Watch { file } => watch::run(&lenient(&file.file)?).await,
+        RunVerb::Wait { file, what, timeout: limit } => {
+            wait::run(&lenient(&file.file)?, &what, limit).await
+        }
         RunVerb::Provider(verb) => provider::run(&context(verb.file())?, &verb).await,
-        RunVerb::Token(verb) => token::run(&look(verb.file())?, &verb),
+        RunVerb::Token(verb) => token::run(&lenient(verb.file())?, &verb),
         RunVerb::Events { file, after, limit, follow } => {
-            events::run(&look(&file.file)?, after, limit, follow).await
+            events::run(&lenient(&file.file)?, after, limit, follow).await
         }
         RunVerb::Explain { subject, short, file } => {
-            explain::run(&look(&file.file)?, &subject, short).await
+            explain::run(&lenient(&file.file)?, &subject, short).await
         }
         RunVerb::Logs { slot, file, follow, previous, lines } => {
-            command::run(&look(&file.file)?, &slot, follow, previous, lines).await
+            command::run(&lenient(&file.file)?, &slot, follow, previous, lines).await
         }
         RunVerb::Release { subjects, file, confirm, yes } => {
             release::run(&context(&file.file)?, &subjects, confirm, yes).await
@@ -336,7 +341,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
             supervise::run(&context(&file.file)?, pace, log_format, &listening).await
         }
         RunVerb::Console { file, how } => screen(global, catalogue, &file.file, &how).await,
-        RunVerb::Names { what, file } => names::run(&look(&file.file)?, what).await,
+        RunVerb::Names { what, file } => names::run(&lenient(&file.file)?, what).await,
         RunVerb::Doctor { file, provider } => {
             doctor::run(&context(&file.file)?, provider.as_deref()).await
         }
@@ -353,7 +358,7 @@ async fn recover(
     let file = verb.as_ref().map_or(file, |verb| &verb.file().file);
     let context = match &verb {
         None | Some(RecoveryCommand::Show { .. }) => {
-            Context::open_to_look(global, catalogue, file)?
+            Context::open_lenient(global, catalogue, file)?
         }
         Some(_) => Context::open(global, catalogue, file)?,
     };

@@ -1,7 +1,7 @@
 //! What the console is told once, at its start, and how the environment decides colours and glyphs.
 
 use super::keymap::Keymap;
-use crate::command_hint::Place;
+use crate::command_hint::CommandHints;
 
 /// How the console was started.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub struct Options {
     /// Who acts, such as `op:alice`.
     pub who: String,
     /// Where the run is, for the commands that are shown.
-    pub place: Place,
+    pub place: CommandHints,
     /// Which key means what.
     pub keys: Keymap,
     /// Wrap frames so that a terminal shows each at once.

@@ -15,7 +15,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 use tui::{
-    command_hint::Place,
+    command_hint::CommandHints,
     console::{
         keymap::Keymap,
         message::{Cmd, Key, Moment, Msg},
@@ -41,7 +41,7 @@ pub(crate) fn options() -> Options {
         embedded: false,
         offset: 0,
         who: "op:alice".to_owned(),
-        place: Place::new("cluster.toml".as_ref(), None),
+        place: CommandHints::new("cluster.toml".as_ref(), None),
         keys: Keymap::default(),
         sync: true,
     }

@@ -6,10 +6,13 @@ use clap::{Parser, Subcommand};
 use reconciler_core::id::{GroupId, PlanHash};
 
 use super::{
-    flags::{Confirming, FileArg, FileFlag, Going, Powering, Updating, Volumes},
+    flags::{ApplyFlags, ChangeFlags, ConfirmFlags, FileArg, FileFlag, UpdateArgs, Volumes},
     global::Global,
     recovery::RecoveryCommand,
-    values::{Awaited, Listening, LogFormat, Named, Screen, UpdateWhat, awaited, count, duration},
+    values::{
+        ConsoleFlags, ListenFlags, LogFormat, NameKind, UpdateAction, WaitCondition, count,
+        duration, wait_condition,
+    },
 };
 use crate::cli::commands::{
     repair::{journal::JournalVerb, ownership::OwnershipVerb},
@@ -33,7 +36,7 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     #[command(flatten)]
-    Alone(AloneVerb),
+    Standalone(StandaloneVerb),
     #[command(flatten)]
     Run(RunVerb),
     /// Run a workload on its node and speak for it to the driver, which says in the environment how it is let in.
@@ -49,7 +52,7 @@ pub(crate) enum Verb {
 
 /// A verb that needs no run.
 #[derive(Debug, Subcommand)]
-pub(crate) enum AloneVerb {
+pub(crate) enum StandaloneVerb {
     /// Write a commented starter file.
     Init {
         #[command(flatten)]
@@ -122,16 +125,16 @@ pub(crate) enum RunVerb {
         #[arg(long, value_name = "JSON")]
         plan: Option<PathBuf>,
         #[command(flatten)]
-        going: Going,
+        flags: ApplyFlags,
     },
     /// Bring everything up: plan, ask, and wait until it is as the file says.
     Up {
         #[command(flatten)]
         file: FileArg,
         #[command(flatten)]
-        how: Confirming,
+        how: ConfirmFlags,
         #[command(flatten)]
-        going: Going,
+        flags: ApplyFlags,
     },
     /// Stop and remove every node. Data is kept unless --volumes is given.
     Down(crate::cli::commands::deploy::down::Down),
@@ -143,7 +146,7 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         data: Volumes,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// End workloads; their nodes keep their leases and rest.
     Stop {
@@ -151,7 +154,7 @@ pub(crate) enum RunVerb {
         #[arg(value_name = "GROUP|SLOT", required = true)]
         subjects: Vec<String>,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// Start workloads that were stopped.
     Start {
@@ -159,7 +162,7 @@ pub(crate) enum RunVerb {
         #[arg(value_name = "GROUP|SLOT", required = true)]
         subjects: Vec<String>,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// Let workloads begin anew on their leases, one of each service at a time; a job runs anew as by `run`.
     Restart {
@@ -167,7 +170,7 @@ pub(crate) enum RunVerb {
         #[arg(value_name = "GROUP|SLOT", required = true)]
         subjects: Vec<String>,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// Run jobs again, each of their nodes as a fresh attempt.
     Run {
@@ -175,7 +178,7 @@ pub(crate) enum RunVerb {
         #[arg(value_name = "GROUP", required = true)]
         groups: Vec<GroupId>,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// Take groups away with all of their nodes, without touching the file.
     Rm {
@@ -185,19 +188,19 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         data: Volumes,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// Pause an update that is under way, let it go on, or take it back.
     Update {
         #[command(flatten)]
-        what: UpdateWhat,
+        what: UpdateAction,
         #[command(flatten)]
-        of: Updating,
+        args: UpdateArgs,
     },
     /// Let a paused update go on, as `update --resume` does.
-    Resume(Updating),
+    Resume(UpdateArgs),
     /// Take an update back to what served before it, as `update --rollback` does.
-    Rollback(Updating),
+    Rollback(UpdateArgs),
     /// Show how the run stands.
     Status {
         #[command(flatten)]
@@ -228,8 +231,8 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         file: FileArg,
         /// What to wait for: `converged`, `generation=N`, `ready=GROUP`, or `driver`.
-        #[arg(long = "for", value_name = "WHAT", default_value = "converged", value_parser = awaited)]
-        what: Awaited,
+        #[arg(long = "for", value_name = "WHAT", default_value = "converged", value_parser = wait_condition)]
+        what: WaitCondition,
         /// Give up after this long.
         #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
         timeout: Duration,
@@ -321,20 +324,20 @@ pub(crate) enum RunVerb {
         #[arg(long, default_value = "text")]
         log_format: LogFormat,
         #[command(flatten)]
-        listening: Listening,
+        listening: ListenFlags,
     },
     /// Watch and edit on a full screen.
     Console {
         #[command(flatten)]
         file: FileArg,
         #[command(flatten)]
-        how: Screen,
+        how: ConsoleFlags,
     },
     /// Print the names of groups or nodes, a line each: what a shell completes with.
     #[command(hide = true)]
     Names {
         /// Which names.
-        what: Named,
+        what: NameKind,
         #[command(flatten)]
         file: FileFlag,
     },
@@ -354,14 +357,22 @@ mod tests {
 
     use super::Cli;
 
-    fn changing(command: &Command, name: &str, found: &mut Vec<(String, Vec<String>)>) {
+    fn collect_changing_verbs(
+        command: &Command,
+        name: &str,
+        found: &mut Vec<(String, Vec<String>)>,
+    ) {
         let named = |arg: &clap::Arg| arg.get_long().map(str::to_owned);
         let flags: Vec<String> = command.get_arguments().filter_map(named).collect();
         if flags.iter().any(|flag| flag == "detach") {
             found.push((name.to_owned(), flags));
         }
         for below in command.get_subcommands() {
-            changing(below, format!("{name} {}", below.get_name()).trim_start(), found);
+            collect_changing_verbs(
+                below,
+                format!("{name} {}", below.get_name()).trim_start(),
+                found,
+            );
         }
     }
 
@@ -369,7 +380,7 @@ mod tests {
     #[test]
     fn every_change_is_shown_by_a_dry_run_and_confirmed_by_a_hash() {
         let mut found = Vec::new();
-        changing(&Cli::command(), "", &mut found);
+        collect_changing_verbs(&Cli::command(), "", &mut found);
         let names: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).collect();
         for verb in "up down start stop restart rm update run scale resume rollback".split(' ') {
             assert!(names.contains(&verb), "{verb} changes a run: {names:?}");

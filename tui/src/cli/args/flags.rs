@@ -31,7 +31,7 @@ pub(crate) struct FileFlag {
 
 /// How a change is confirmed and followed.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Going {
+pub(crate) struct ApplyFlags {
     /// Do not ask: the plan is confirmed as it is shown.
     #[arg(short, long)]
     pub(crate) yes: bool,
@@ -49,16 +49,16 @@ pub(crate) struct Going {
     pub(crate) pace: Duration,
 }
 
-impl Going {
+impl ApplyFlags {
     /// What was said to confirm the plan, as the driver is told.
-    pub(crate) fn said(&self) -> Option<String> {
+    pub(crate) fn confirmation(&self) -> Option<String> {
         self.typed.clone().or_else(|| self.yes.then(|| "yes".to_owned()))
     }
 }
 
 /// How a change is shown, or confirmed without being asked for.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Confirming {
+pub(crate) struct ConfirmFlags {
     /// Show the plan and its hash, and change nothing.
     #[arg(long, conflicts_with_all = ["confirm", "yes"])]
     pub(crate) dry_run: bool,
@@ -77,21 +77,21 @@ pub(crate) struct Volumes {
 
 /// What a verb of power needs beside its names.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Powering {
+pub(crate) struct ChangeFlags {
     #[command(flatten)]
     pub(crate) file: FileFlag,
     #[command(flatten)]
-    pub(crate) how: Confirming,
+    pub(crate) how: ConfirmFlags,
     #[command(flatten)]
-    pub(crate) going: Going,
+    pub(crate) flags: ApplyFlags,
 }
 
 /// Whose update is meant, and how what is done to it is confirmed and followed.
 #[derive(Debug, Args)]
-pub(crate) struct Updating {
+pub(crate) struct UpdateArgs {
     /// The groups whose update it is.
     #[arg(value_name = "GROUP", required = true)]
     pub(crate) groups: Vec<GroupId>,
     #[command(flatten)]
-    pub(crate) rest: Powering,
+    pub(crate) change: ChangeFlags,
 }

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use reconciler_core::id::OperationId;
 
-use super::flags::{FileFlag, Powering};
+use super::flags::{ChangeFlags, FileFlag};
 
 /// What is done with an operation.
 #[derive(Debug, Subcommand)]
@@ -22,7 +22,7 @@ pub(crate) enum RecoveryCommand {
         #[arg(value_name = "ID", value_parser = operation)]
         id: OperationId,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// Take its group back to what it was before it.
     Rollback {
@@ -30,7 +30,7 @@ pub(crate) enum RecoveryCommand {
         #[arg(value_name = "ID", value_parser = operation)]
         id: OperationId,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
     /// End the holds of its group and close it where it stands; what is missing is planned anew.
     Release {
@@ -38,7 +38,7 @@ pub(crate) enum RecoveryCommand {
         #[arg(value_name = "ID", value_parser = operation)]
         id: OperationId,
         #[command(flatten)]
-        rest: Powering,
+        change: ChangeFlags,
     },
 }
 
@@ -47,9 +47,9 @@ impl RecoveryCommand {
     pub(crate) const fn file(&self) -> &FileFlag {
         match self {
             Self::Show { file, .. } => file,
-            Self::Resume { rest, .. }
-            | Self::Rollback { rest, .. }
-            | Self::Release { rest, .. } => &rest.file,
+            Self::Resume { change, .. }
+            | Self::Rollback { change, .. }
+            | Self::Release { change, .. } => &change.file,
         }
     }
 }

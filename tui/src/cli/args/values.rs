@@ -49,7 +49,7 @@ impl Attach {
 /// Where a driver serves its API beside its socket.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Over the network")]
-pub(crate) struct Listening {
+pub(crate) struct ListenFlags {
     /// Serve the API on this address as well, over TLS, for those who show a token or a certificate.
     #[arg(long, value_name = "ADDR:PORT", requires = "tls_cert", requires = "tls_key")]
     pub(crate) listen: Option<SocketAddr>,
@@ -67,7 +67,7 @@ pub(crate) struct Listening {
 /// How the console is opened.
 #[derive(Clone, Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
-pub(crate) struct Screen {
+pub(crate) struct ConsoleFlags {
     /// Least time between two passes, to watch the steps.
     #[arg(long, value_name = "TIME", default_value = "0ms", value_parser = duration)]
     pub(crate) pace: Duration,
@@ -115,7 +115,7 @@ pub(crate) enum Palette {
 
 /// What is named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Named {
+pub(crate) enum NameKind {
     /// Groups.
     Groups,
     /// Nodes.
@@ -130,7 +130,7 @@ pub(crate) enum Named {
 
 /// What is waited for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Awaited {
+pub(crate) enum WaitCondition {
     /// Everything is as declared.
     Converged,
     /// Everything is as this generation declares.
@@ -142,16 +142,16 @@ pub(crate) enum Awaited {
 }
 
 /// Reads what is waited for.
-pub(crate) fn awaited(text: &str) -> Result<Awaited, String> {
+pub(crate) fn wait_condition(text: &str) -> Result<WaitCondition, String> {
     match text.split_once('=') {
-        None if text == "converged" => Ok(Awaited::Converged),
-        None if text == "driver" => Ok(Awaited::Driver),
+        None if text == "converged" => Ok(WaitCondition::Converged),
+        None if text == "driver" => Ok(WaitCondition::Driver),
         Some(("generation", n)) => {
             let n: u64 = n.parse().map_err(|_bad| format!("`{n}` is no generation"))?;
-            Ok(Awaited::Generation(Generation::new(n)))
+            Ok(WaitCondition::Generation(Generation::new(n)))
         }
         Some(("ready", group)) => {
-            group.parse().map(Awaited::Ready).map_err(|error: IdError| error.to_string())
+            group.parse().map(WaitCondition::Ready).map_err(|error: IdError| error.to_string())
         }
         _ => Err("it is one of: converged, generation=N, ready=GROUP, driver".to_owned()),
     }
@@ -160,7 +160,7 @@ pub(crate) fn awaited(text: &str) -> Result<Awaited, String> {
 /// What happens to an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
 #[group(required = true, multiple = false)]
-pub(crate) struct UpdateWhat {
+pub(crate) struct UpdateAction {
     /// Let no further node that serves give way.
     #[arg(long)]
     pub(crate) pause: bool,
@@ -172,7 +172,7 @@ pub(crate) struct UpdateWhat {
     pub(crate) rollback: bool,
 }
 
-impl UpdateWhat {
+impl UpdateAction {
     /// What `resume` asks for.
     pub(crate) const RESUME: Self = Self { pause: false, resume: true, rollback: false };
     /// What `rollback` asks for.

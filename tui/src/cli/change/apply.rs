@@ -10,20 +10,20 @@ use driver::{
 use reconciler_core::id::{Generation, PlanHash};
 use tokio::time::Instant;
 
-use super::{kills::Kills, prompt::ask, request::Way, wait};
+use super::{kills::Kills, prompt::ask, request::ChangeRequest, wait};
 use crate::cli::{
-    args::flags::Going,
+    args::flags::ApplyFlags,
     commands::deploy::{plan, volumes::Deletion},
     output::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
-    session::{attach::Session, context::who, driver_gone, logging, signals::Stops},
+    session::{attach::Session, context::who, driver_gone, logging, signals::StopSignals},
 };
 
 /// The plan that was shown; with a generation, what it became since is confirmed as well.
 #[derive(Clone, Copy)]
-struct Shown {
+struct ConfirmedPlan {
     hash: PlanHash,
     since: Option<Generation>,
 }
@@ -34,131 +34,136 @@ struct Shown {
 /// The plan is made before the run is taken: a change that is not confirmed leaves no trace, and the hash that was
 /// shown stays good. Who said yes beforehand said it to whatever it takes, so that is planned anew while there is time.
 pub(crate) async fn change(
-    mut way: Way<'_>,
+    mut request: ChangeRequest<'_>,
     edit: Edit,
     words: &str,
     volumes: Option<&Edit>,
 ) -> Outcome {
     let mut log = None;
     loop {
-        let plan = match way.planned(&edit).await {
-            Err(failure) if failure.exit == Exit::Journal && way.context.bring_up()? => continue,
+        let plan = match request.planned(&edit).await {
+            Err(failure)
+                if failure.exit == Exit::Journal && request.context.migrate_journal()? =>
+            {
+                continue;
+            }
             plan => plan?,
         };
-        if let Some(path) = plan::applied_elsewhere(way.context) {
-            print::note(plan::path_note(way.context, &path));
+        if let Some(path) = plan::applied_elsewhere(request.context) {
+            print::note(plan::path_note(request.context, &path));
         }
         let deletion = match volumes {
-            Some(removal) => Deletion::of(way.context, removal).await?,
+            Some(removal) => Deletion::of(request.context, removal).await?,
             None => Deletion::default(),
         };
         let (hash, plan) = (plan.hash, deletion.bind(plan));
         for line in deletion.lines(&plan) {
             print::note(line);
         }
-        let mut said = way.going.said();
-        if !way.going.yes && !plan.empty {
-            let begun = Instant::now();
-            said = ask(&plan, !deletion.is_empty()).await?;
-            way.patience = way.patience.without(begun);
-            if said.is_none() {
+        let mut confirmation = request.flags.confirmation();
+        if !request.flags.yes && !plan.empty {
+            let started = Instant::now();
+            confirmation = ask(&plan, !deletion.is_empty()).await?;
+            request.deadline = request.deadline.extended_by_time_since(started);
+            if confirmation.is_none() {
                 let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
                 let again = format!("levelhead {words} {}", plan_text::confirmation(&plan));
                 return Err(failure.hint(again));
             }
         }
-        let going = &Going { typed: said, ..way.going.clone() };
-        let told = Way { going, ..way };
-        let since = going.yes.then_some(plan.base);
+        let flags = &ApplyFlags { typed: confirmation, ..request.flags.clone() };
+        let confirmed_request = ChangeRequest { flags, ..request };
+        let since = flags.yes.then_some(plan.base);
         if since.is_some()
             && let Some(demand) = &plan.demand
         {
-            demand.check(going.said().as_deref())?;
+            demand.check(flags.confirmation().as_deref())?;
         }
-        let shown = Shown { hash, since };
-        match carry_out(&told, edit.clone(), shown, &mut log).await {
-            Err(failure) if failure.exit == Exit::Stale && way.going.yes => {
-                if way.patience.is_over() {
-                    let over = way.patience.over("what is wanted did not hold still");
+        let shown = ConfirmedPlan { hash, since };
+        match execute(&confirmed_request, edit.clone(), shown, &mut log).await {
+            Err(failure) if failure.exit == Exit::Stale && request.flags.yes => {
+                if request.deadline.is_over() {
+                    let over = request.deadline.over("what is wanted did not hold still");
                     return Err(Failure { details: failure.details, ..over });
                 }
                 print::note("what is wanted moved meanwhile; planning anew");
             }
-            outcome => return deletion.finish(way.context, &edit, outcome?).await,
+            outcome => return deletion.finish(request.context, &edit, outcome?).await,
         }
     }
 }
 
 /// Carries out `edit` under a plan that was shown before.
-pub(crate) async fn confirmed(way: &Way<'_>, edit: Edit, hash: PlanHash) -> Outcome {
-    way.context.bring_up()?;
-    crate::cli::commands::repair::provider::check(way.context).await?;
-    let done = plan::is_done(way.context, &edit, hash);
-    if way.patience.wait(&way.context.first_look("a plan"), done).await?? {
+pub(crate) async fn confirmed(request: &ChangeRequest<'_>, edit: Edit, hash: PlanHash) -> Outcome {
+    request.context.migrate_journal()?;
+    crate::cli::commands::repair::provider::check(request.context).await?;
+    let done = plan::is_done(request.context, &edit, hash);
+    if request.deadline.wait(&request.context.waiting_for("a plan"), done).await?? {
         print::note("already succeeded: this plan was carried out before; nothing was changed");
         return Ok(Exit::Done);
     }
-    confirmed_deleting(way, edit, hash, &Deletion::default()).await
+    confirmed_deleting(request, edit, hash, &Deletion::default()).await
 }
 
 /// Carries out the plan `hash`, and then deletes the data that was confirmed with it.
 pub(crate) async fn confirmed_deleting(
-    way: &Way<'_>,
+    request: &ChangeRequest<'_>,
     edit: Edit,
     hash: PlanHash,
     deletion: &Deletion,
 ) -> Outcome {
-    let outcome = carry_out(way, edit.clone(), Shown { hash, since: None }, &mut None).await?;
-    deletion.finish(way.context, &edit, outcome).await
+    let outcome =
+        execute(request, edit.clone(), ConfirmedPlan { hash, since: None }, &mut None).await?;
+    deletion.finish(request.context, &edit, outcome).await
 }
 
 /// The same, with the log that was begun by an earlier try: a process has one.
-async fn carry_out(
-    way: &Way<'_>,
+async fn execute(
+    request: &ChangeRequest<'_>,
     edit: Edit,
-    shown: Shown,
+    shown: ConfirmedPlan,
     log: &mut Option<logging::Guard>,
 ) -> Outcome {
-    let Way { context, going, patience } = way;
+    let ChangeRequest { context, flags, deadline } = request;
     if shown.since.is_none() && !context.is_driven()? {
         // Asked without the lock, so that a wrong hash leaves no trace, nor one for which too little was said: taking
         // the run raises the fence, and that makes the hash stale.
-        let holds = plan::still_holds(context, &edit, shown.hash);
-        let present = patience.wait(&context.first_look("a plan"), holds).await??;
+        let holds = plan::check_current(context, &edit, shown.hash);
+        let present = deadline.wait(&context.waiting_for("a plan"), holds).await??;
         if let Some(demand) = &present.demand {
-            demand.check(going.said().as_deref())?;
+            demand.check(flags.confirmation().as_deref())?;
         }
     }
     if log.is_none() {
         *log = context.log()?;
     }
-    let opening = Session::open(context, StartMode::Waiting, going.pace);
-    let mut session = patience.wait("the driver's answer", opening).await??;
-    let mut stops = Stops::listen()?;
-    let outcome = go(way, &mut session, edit, shown, &mut stops).await;
+    let opening = Session::open(context, StartMode::Waiting, flags.pace);
+    let mut session = deadline.wait("the driver's answer", opening).await??;
+    let mut stops = StopSignals::listen()?;
+    let outcome = apply_and_wait(request, &mut session, edit, shown, &mut stops).await;
     finish(session, outcome).await
 }
 
-async fn go(
-    way: &Way<'_>,
+async fn apply_and_wait(
+    request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: Edit,
-    shown: Shown,
-    stops: &mut Stops,
+    shown: ConfirmedPlan,
+    stops: &mut StopSignals,
 ) -> Outcome {
-    let Way { context, going, patience } = way;
-    if going.detach && session.is_own() {
+    let ChangeRequest { context, flags, deadline } = request;
+    if flags.detach && session.is_own() {
         let failure = Failure::new(Exit::Usage, "--detach needs a driver that goes on");
         return Err(failure.hint("levelhead driver"));
     }
     let kills = Kills::new();
-    let accepted = apply(way, session, &edit, shown);
-    let generation = patience.wait(&context.first_look("its acceptance"), accepted).await??;
+    let accepted = apply(request, session, &edit, shown);
+    let generation = deadline.wait(&context.waiting_for("its acceptance"), accepted).await??;
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
         print::note("closed where it stands; what is missing is planned anew by the driver");
         return Ok(Exit::Done);
     }
-    if going.detach {
+    if flags.detach {
         print::note(if matches!(edit, Edit::Resume { .. }) {
             format!("accepted; the update goes on, at generation {generation} as before")
         } else {
@@ -170,7 +175,7 @@ async fn go(
         print::note("paused; an update that is under way goes on when it is resumed");
         return Ok(Exit::Done);
     }
-    wait::run(way, session, &edit, generation, stops, kills).await
+    wait::run(request, session, &edit, generation, stops, kills).await
 }
 
 /// Applies the plan that was shown; where the driver that was asked ends meanwhile, asks whoever has the run then.
@@ -178,24 +183,26 @@ async fn go(
 /// Whether the change was taken up is not guessed: the journal knows the plans that were used, and where it does not
 /// know this one, nothing was changed.
 async fn apply(
-    way: &Way<'_>,
+    request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
-    shown: Shown,
+    shown: ConfirmedPlan,
 ) -> Result<Generation, Failure> {
-    let Way { context, going, .. } = way;
+    let ChangeRequest { context, flags, .. } = request;
     for _ in 1..driver_gone::DRIVERS_TRIED {
-        let answer = accept(way, session, edit, Consent::to(shown.hash)).await?;
+        let answer = accept(request, session, edit, Consent::to(shown.hash)).await?;
         match (answer, shown.since) {
             (Ok(accepted), _) => return Ok(accepted.generation),
             (Err(CallError::Refused(refusal)), Some(since))
                 if refusal.kind == RefusalKind::Stale =>
             {
                 let consent = Consent::since(shown.hash, since);
-                return apply_what_it_became(way, session, edit, consent).await;
+                return apply_current_plan(request, session, edit, consent).await;
             }
             (Err(error), _)
-                if session.is_own() || context.named.is_some() || !driver_gone::is_gone(&error) =>
+                if session.is_own()
+                    || context.remote.is_some()
+                    || !driver_gone::is_gone(&error) =>
             {
                 return Err(error.into());
             }
@@ -204,22 +211,22 @@ async fn apply(
         // Only once the lock has passed on nothing more comes from who had it.
         drop(context.attached().await?);
         if Offline::was_used(&context.paths, shown.hash)? {
-            *session = Session::open(context, StartMode::Driving, going.pace).await?;
+            *session = Session::open(context, StartMode::Driving, flags.pace).await?;
             return Ok(session.link.view(None).await?.generation);
         }
-        *session = Session::open(context, StartMode::Waiting, going.pace).await?;
+        *session = Session::open(context, StartMode::Waiting, flags.pace).await?;
     }
-    Ok(accept(way, session, edit, Consent::to(shown.hash)).await??.generation)
+    Ok(accept(request, session, edit, Consent::to(shown.hash)).await??.generation)
 }
 
 /// Has the driver plan and confirm in one, so that no pass comes between; what it confirmed is shown.
-async fn apply_what_it_became(
-    way: &Way<'_>,
+async fn apply_current_plan(
+    request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
     consent: Consent,
 ) -> Result<Generation, Failure> {
-    let accepted = match accept(way, session, edit, consent).await? {
+    let accepted = match accept(request, session, edit, consent).await? {
         Ok(accepted) => accepted,
         Err(error) if driver_gone::is_gone(&error) => {
             // The hash of what it confirmed is not known here, so nobody can be asked whether it did.
@@ -231,7 +238,7 @@ async fn apply_what_it_became(
     };
     if let Some(plan) = accepted.plan {
         print::note("the nodes moved meanwhile; this is done instead:");
-        let plan = way.context.place.plan(*plan);
+        let plan = request.context.hints.plan(*plan);
         plan_text::lines(&plan).iter().for_each(print::note);
     }
     Ok(accepted.generation)
@@ -239,12 +246,12 @@ async fn apply_what_it_became(
 
 /// Asks the driver once; the outer failure is that of a driver of our own.
 async fn accept(
-    way: &Way<'_>,
+    request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
     consent: Consent,
 ) -> Result<Result<AcceptedView, CallError>, Failure> {
-    let source = Requester { face: Frontend::Cli, who: who(), typed: way.going.said() };
+    let source = Requester { face: Frontend::Cli, who: who(), typed: request.flags.confirmation() };
     tokio::select! {
         answer = session.link.accept(edit.clone(), consent, source) => Ok(answer),
         failure = session.own.failed() => Err(failure),

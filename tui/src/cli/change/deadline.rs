@@ -11,21 +11,21 @@ use crate::cli::output::{
 };
 
 /// How long something may take before somebody is told what is waited for.
-const TOLD_AFTER: Duration = Duration::from_secs(1);
+const NOTICE_AFTER: Duration = Duration::from_secs(1);
 /// Stands for a time that no clock reaches.
-const FOR_EVER: Duration = Duration::from_hours(24 * 365 * 10);
+const FOREVER: Duration = Duration::from_hours(24 * 365 * 10);
 
 /// The time that is left of a `--timeout`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Patience {
-    whole: Duration,
+pub(crate) struct Deadline {
+    timeout: Duration,
     until: Instant,
 }
 
-impl Patience {
-    /// The whole of `whole`, from now on.
-    pub(crate) fn of(whole: Duration) -> Self {
-        Self { whole, until: later(Instant::now(), whole) }
+impl Deadline {
+    /// The whole of `timeout`, from now on.
+    pub(crate) fn of(timeout: Duration) -> Self {
+        Self { timeout, until: later(Instant::now(), timeout) }
     }
 
     /// When it is over.
@@ -38,9 +38,9 @@ impl Patience {
         self.until <= Instant::now()
     }
 
-    /// The same without what passed since `begun`, in which a person was asked.
-    pub(crate) fn without(self, begun: Instant) -> Self {
-        Self { until: later(self.until, begun.elapsed()), ..self }
+    /// The same without what passed since `started`, in which a person was asked.
+    pub(crate) fn extended_by_time_since(self, started: Instant) -> Self {
+        Self { until: later(self.until, started.elapsed()), ..self }
     }
 
     /// Waits for `found`; while that takes long, says that `what` is waited for.
@@ -53,11 +53,11 @@ impl Patience {
         found: impl Future<Output = T>,
     ) -> Result<T, Failure> {
         let mut found = pin!(found);
-        let told = later(Instant::now(), TOLD_AFTER).min(self.until);
+        let notice_at = later(Instant::now(), NOTICE_AFTER).min(self.until);
         tokio::select! {
             biased;
             found = &mut found => return Ok(found),
-            () = sleep_until(told) => {}
+            () = sleep_until(notice_at) => {}
         }
         if !self.is_over() {
             print::note(format!("waiting for {what}"));
@@ -68,13 +68,13 @@ impl Patience {
     }
 
     /// That time is up, and what did not come in it.
-    pub(crate) fn over(&self, lack: &str) -> Failure {
-        let whole = u64::try_from(self.whole.as_millis()).unwrap_or(u64::MAX);
-        let text = format!("{lack} within --timeout {}", style::length(whole));
+    pub(crate) fn over(&self, problem: &str) -> Failure {
+        let timeout = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
+        let text = format!("{problem} within --timeout {}", style::length(timeout));
         Failure::new(Exit::TimedOut, text).hint("levelhead status")
     }
 }
 
 fn later(from: Instant, length: Duration) -> Instant {
-    from.checked_add(length).unwrap_or_else(|| from + FOR_EVER)
+    from.checked_add(length).unwrap_or_else(|| from + FOREVER)
 }

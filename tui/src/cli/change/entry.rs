@@ -2,9 +2,9 @@
 
 use driver::view::Edit;
 
-use super::{apply, request::Way};
+use super::{apply, request::ChangeRequest};
 use crate::cli::{
-    args::flags::{Confirming, Going, Volumes},
+    args::flags::{ApplyFlags, ConfirmFlags, Volumes},
     commands::deploy::{plan, volumes::Deletion},
     output::{
         exit::{Exit, Failure, Outcome},
@@ -18,19 +18,19 @@ pub(crate) async fn run(
     context: &Context,
     edit: Edit,
     words: &str,
-    how: &Confirming,
-    going: &Going,
+    how: &ConfirmFlags,
+    flags: &ApplyFlags,
 ) -> Outcome {
-    let way = Way::new(context, going);
+    let request = ChangeRequest::new(context, flags);
     if how.dry_run {
-        let found = way.planned(&edit).await?;
+        let found = request.planned(&edit).await?;
         let next = context.command(&format!("{words} {}", plan_text::confirmation(&found)));
         plan::show(context, &found, &next)?;
         return Ok(Exit::Done);
     }
     match how.confirm {
-        Some(hash) => apply::confirmed(&way, edit, hash).await,
-        None => apply::change(way, edit, words, None).await,
+        Some(hash) => apply::confirmed(&request, edit, hash).await,
+        None => apply::change(request, edit, words, None).await,
     }
 }
 
@@ -40,19 +40,19 @@ pub(crate) async fn removing(
     edit: Edit,
     words: &str,
     data: Volumes,
-    how: &Confirming,
-    going: &Going,
+    how: &ConfirmFlags,
+    flags: &ApplyFlags,
 ) -> Outcome {
     if !data.volumes {
-        return run(context, edit, words, how, going).await;
+        return run(context, edit, words, how, flags).await;
     }
-    let (way, words) = (Way::new(context, going), format!("{words} --volumes"));
-    let (removal, edit) = (edit.clone(), without_former_groups(&way, edit).await?);
+    let (request, words) = (ChangeRequest::new(context, flags), format!("{words} --volumes"));
+    let (removal, edit) = (edit.clone(), without_former_groups(&request, edit).await?);
     if !how.dry_run && how.confirm.is_none() {
-        return apply::change(way, edit, &words, Some(&removal)).await;
+        return apply::change(request, edit, &words, Some(&removal)).await;
     }
     let deletion = Deletion::of(context, &removal).await?;
-    let plan = way.planned(&edit).await?;
+    let plan = request.planned(&edit).await?;
     let (of_nodes, plan) = (plan.hash, deletion.bind(plan));
     match how.confirm {
         None => {
@@ -60,7 +60,7 @@ pub(crate) async fn removing(
             deletion.show(context, &plan, &next)
         }
         Some(hash) if hash == plan.hash => {
-            apply::confirmed_deleting(&way, edit, of_nodes, &deletion).await
+            apply::confirmed_deleting(&request, edit, of_nodes, &deletion).await
         }
         Some(_) if plan.empty => {
             print::note("nothing to do: the nodes and their data are gone already");
@@ -75,15 +75,15 @@ pub(crate) async fn removing(
 }
 
 /// Leaves out of `rm` the groups that were removed earlier and only have data left. The driver no longer knows them.
-async fn without_former_groups(way: &Way<'_>, edit: Edit) -> Result<Edit, Failure> {
+async fn without_former_groups(request: &ChangeRequest<'_>, edit: Edit) -> Result<Edit, Failure> {
     let Edit::Remove { groups } = &edit else { return Ok(edit) };
-    way.context.bring_up()?;
-    let deletion = Deletion::of(way.context, &edit).await?;
+    request.context.migrate_journal()?;
+    let deletion = Deletion::of(request.context, &edit).await?;
     let mut left = Vec::new();
     for group in groups {
         let alone = Edit::Counts { counts: [(group.clone(), 0)].into() };
         let is_former = deletion.has_only_unused_data_of(group)
-            && way.planned(&alone).await.is_err_and(|failure| failure.exit == Exit::Invalid);
+            && request.planned(&alone).await.is_err_and(|failure| failure.exit == Exit::Invalid);
         left.extend((!is_former).then(|| group.clone()));
     }
     Ok(Edit::Remove { groups: left })

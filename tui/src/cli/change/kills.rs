@@ -33,7 +33,7 @@ impl Kills {
         // A view holds only the last events. In a large fleet, those between two views are read from the journal.
         let oldest = view.events.last().map_or(0, |event| event.seq);
         let skipped = self.newest.map_or(0, |newest| oldest.saturating_sub(newest + 1));
-        if skipped > 0 && context.named.is_none() {
+        if skipped > 0 && context.remote.is_none() {
             let limit = u32::try_from(skipped).unwrap_or(u32::MAX);
             let events = driver::events(&context.paths, self.newest, limit);
             events.iter().flatten().for_each(|event| self.warn(event));

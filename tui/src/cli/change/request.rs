@@ -2,27 +2,28 @@
 
 use driver::view::{Edit, PlanView};
 
-use super::deadline::Patience;
+use super::deadline::Deadline;
 use crate::cli::{
-    args::flags::Going, commands::deploy::plan, output::exit::Failure, session::context::Context,
+    args::flags::ApplyFlags, commands::deploy::plan, output::exit::Failure,
+    session::context::Context,
 };
 
 /// A change on its way, with the time that it has.
-pub(crate) struct Way<'c> {
+pub(crate) struct ChangeRequest<'c> {
     pub(crate) context: &'c Context,
-    pub(crate) going: &'c Going,
-    pub(crate) patience: Patience,
+    pub(crate) flags: &'c ApplyFlags,
+    pub(crate) deadline: Deadline,
 }
 
-impl<'c> Way<'c> {
+impl<'c> ChangeRequest<'c> {
     /// Begins now.
-    pub(crate) fn new(context: &'c Context, going: &'c Going) -> Self {
-        Self { context, going, patience: Patience::of(going.timeout) }
+    pub(crate) fn new(context: &'c Context, flags: &'c ApplyFlags) -> Self {
+        Self { context, flags, deadline: Deadline::of(flags.timeout) }
     }
 
     /// Plans `edit` in the time that there is.
     pub(crate) async fn planned(&self, edit: &Edit) -> Result<PlanView, Failure> {
         let planned = plan::dry_run(self.context, edit);
-        self.patience.wait(&self.context.first_look("a plan"), planned).await?
+        self.deadline.wait(&self.context.waiting_for("a plan"), planned).await?
     }
 }

@@ -9,9 +9,9 @@ use driver::{
 };
 use reconciler_core::{id::Generation, reconcile::Rule};
 
-use super::{kills::Kills, request::Way};
+use super::{kills::Kills, request::ChangeRequest};
 use crate::cli::{
-    args::flags::Going,
+    args::flags::ApplyFlags,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -21,29 +21,30 @@ use crate::cli::{
         attach::Session,
         context::Context,
         driver_gone,
-        signals::{Stops, exit_of},
+        signals::{StopSignals, exit_of},
     },
 };
 
 /// Between two looks at a run that is followed lies ten times what a view of each node costs its driver, within these
 /// bounds: the end of a small change is told at once, and a large fleet is not looked at all the time.
-const LOOK_PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(100));
-const LOOK_PAUSE_PER_NODE: Duration = Duration::from_micros(10);
+const POLL_INTERVAL_RANGE: (Duration, Duration) =
+    (Duration::from_millis(10), Duration::from_millis(100));
+const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(10);
 
 /// Follows the run until it converged, cannot go on, or time is up.
 pub(crate) async fn run(
-    way: &Way<'_>,
+    request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
     mut generation: Generation,
-    stops: &mut Stops,
+    stops: &mut StopSignals,
     mut kills: Kills,
 ) -> Outcome {
-    let Way { context, going, patience } = way;
-    let mut taken_back = false;
+    let ChangeRequest { context, flags, deadline } = request;
+    let mut rolled_back = false;
     let mut progress = Progress::new();
     let mut seen = None;
-    let mut lacks: Vec<String> = Vec::new();
+    let mut problems: Vec<String> = Vec::new();
     loop {
         let view = tokio::select! {
             view = session.link.view(seen) => view,
@@ -52,14 +53,14 @@ pub(crate) async fn run(
                 print::note("stopping at a safe point; the next start goes on from here");
                 return Ok(exit_of(reason));
             }
-            () = tokio::time::sleep_until(patience.until()) => {
-                return Err(Failure { details: lacks, ..patience.over("not converged") });
+            () = tokio::time::sleep_until(deadline.until()) => {
+                return Err(Failure { details: problems, ..deadline.over("not converged") });
             }
         };
         let view = match view {
             Ok(view) => view,
             Err(error) => {
-                go_on_without(context, session, going, error).await?;
+                reconnect(context, session, flags, error).await?;
                 continue;
             }
         };
@@ -67,13 +68,13 @@ pub(crate) async fn run(
             progress = Progress::new();
         }
         progress.show(&view);
-        let doubted = view.drift.iter().filter(|drift| drift.needs_a_person());
-        let doubts = doubted.map(|drift| format!("drift: {}", drift.line()));
-        lacks = not_there(context, &view).into_iter().chain(doubts).collect();
-        if view.generation > generation && is_taken_back(&view) {
+        let manual_drift = view.drift.iter().filter(|drift| drift.needs_a_person());
+        let drift_lines = manual_drift.map(|drift| format!("drift: {}", drift.line()));
+        problems = problem_lines(context, &view).into_iter().chain(drift_lines).collect();
+        if view.generation > generation && is_rolled_back(&view) {
             let why = view.changed_who.as_deref().unwrap_or("the driver");
             print::note(format!("what served before comes back, by {why}"));
-            (generation, taken_back) = (view.generation, true);
+            (generation, rolled_back) = (view.generation, true);
         }
         if view.generation > generation {
             let text = format!("generation {generation} was superseded by {}", view.generation);
@@ -81,36 +82,36 @@ pub(crate) async fn run(
         }
         match view.state {
             RunState::Converged | RunState::Held => {
-                let view = if taken_back { short_of(view) } else { view };
+                let view = if rolled_back { as_held(view) } else { view };
                 return summary(context, session, edit, &view);
             }
             // What only a look under way keeps from being held may be so without another pass.
-            RunState::Converging if nobody_moves(&view) => seen = None,
+            RunState::Converging if is_blocked(&view) => seen = None,
             RunState::Converging | RunState::Unattended => seen = Some(view.pass),
         }
-        tokio::time::sleep(look_pause(view.nodes.len())).await;
+        tokio::time::sleep(poll_interval(view.nodes.len())).await;
     }
 }
 
-fn look_pause(nodes: usize) -> Duration {
+fn poll_interval(nodes: usize) -> Duration {
     let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
-    LOOK_PAUSE_PER_NODE.saturating_mul(nodes).clamp(LOOK_PAUSES.0, LOOK_PAUSES.1)
+    POLL_INTERVAL_PER_NODE.saturating_mul(nodes).clamp(POLL_INTERVAL_RANGE.0, POLL_INTERVAL_RANGE.1)
 }
 
 /// Goes on with another driver where the one that was used has ended: what was confirmed stands in the journal.
 ///
 /// Who drives is not decided here: the lock of the run does, which is asked again. This verb drives only because it
 /// is to wait, nobody else has the lock, and without a driver nothing that it waits for would come.
-async fn go_on_without(
+async fn reconnect(
     context: &Context,
     session: &mut Session,
-    going: &Going,
+    flags: &ApplyFlags,
     error: CallError,
 ) -> Result<(), Failure> {
     if session.is_own() || !driver_gone::is_gone(&error) {
         return Err(error.into());
     }
-    *session = Session::open(context, StartMode::Driving, going.pace).await?;
+    *session = Session::open(context, StartMode::Driving, flags.pace).await?;
     if session.is_own() {
         print::note("the driver has ended; going on with one of our own");
     }
@@ -118,17 +119,17 @@ async fn go_on_without(
 }
 
 /// True if everything that is not as it should be waits for others or for a person.
-fn nobody_moves(view: &RunView) -> bool {
+fn is_blocked(view: &RunView) -> bool {
     view.outstanding.iter().all(|one| one.waits_for != WaitsForView::Itself)
 }
 
 /// True if the driver itself made the live shape: an update failed, and what served before comes back.
-fn is_taken_back(view: &RunView) -> bool {
+fn is_rolled_back(view: &RunView) -> bool {
     view.changed_by.as_deref() == Some("driver")
 }
 
 /// The run as seen by a command whose change the driver rolled back: it has not converged.
-fn short_of(view: Arc<RunView>) -> Arc<RunView> {
+fn as_held(view: Arc<RunView>) -> Arc<RunView> {
     if view.outstanding.iter().any(OutstandingView::is_rollback) {
         return view;
     }
@@ -154,7 +155,7 @@ fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
 
 fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) -> Outcome {
     if context.global.json {
-        print::json(&context.place.run(view.clone()))?;
+        print::json(&context.hints.run(view.clone()))?;
     }
     let done = is_done_in_pause(edit, view);
     let held = view.state == RunState::Held && !done;
@@ -169,7 +170,7 @@ fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) ->
         "{word}: {} of {} nodes ready, generation {}, pass {}",
         view.ready, view.want, view.generation, view.pass
     ));
-    not_there(context, view).iter().for_each(print::note);
+    problem_lines(context, view).iter().for_each(print::note);
     if held {
         return Ok(Exit::Partial);
     }
@@ -182,14 +183,14 @@ fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) ->
 }
 
 /// What is not as it should be, with its reason and the command that leads on.
-fn not_there(context: &Context, view: &RunView) -> Vec<String> {
+fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
     let mut lines = Vec::new();
     for hold in &view.holds {
         lines.push(format!(
             "hold {}: {}: {}",
             hold.subject,
             hold.code.as_str(),
-            context.place.text(&hold.text)
+            context.hints.text(&hold.text)
         ));
         lines.extend(crate::cli::commands::inspect::status::retry_line(view, &hold.subject));
         lines.push(format!("next: {}", context.command(&hold.way_out)));
@@ -198,7 +199,7 @@ fn not_there(context: &Context, view: &RunView) -> Vec<String> {
         !one.is_rollback() && view.holds.iter().any(|hold| hold.subject == one.subject)
     };
     for one in view.outstanding.iter().filter(|one| !held(one)) {
-        lines.push(format!("{}: {}", one.heading(), context.place.text(&one.line())));
+        lines.push(format!("{}: {}", one.heading(), context.hints.text(&one.line())));
         lines.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));
     }
     lines

@@ -26,14 +26,14 @@ pub(crate) fn run(global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     print::line("levelhead keeps a fleet of nodes at the shape that you declared.");
     let file =
         std::env::var_os("LEVELHEAD_FILE").map_or_else(|| PathBuf::from(FILE), PathBuf::from);
-    let (here, next) = look(global, catalogue, &file)?;
-    print::line(here);
+    let (situation, next) = describe(global, catalogue, &file)?;
+    print::line(situation);
     print::line(format!("next: {next}; `levelhead --help` lists everything"));
     Ok(Exit::Done)
 }
 
 /// What there is, and the command that leads on.
-fn look(
+fn describe(
     global: &Global,
     catalogue: &ProviderRegistry,
     file: &Path,
@@ -73,9 +73,9 @@ fn next(context: &Context, view: &RunView) -> String {
         RunState::Converged => format!("`{}` watches and edits it", command("console")),
         RunState::Converging => format!("`{}` waits for the rest", command("wait")),
         RunState::Held => {
-            let way = view.outstanding.iter().find_map(|one| one.way_out.clone());
-            let way = way.unwrap_or_else(|| command("status"));
-            format!("it is held: `{way}`")
+            let fix = view.outstanding.iter().find_map(|one| one.way_out.clone());
+            let fix = fix.unwrap_or_else(|| command("status"));
+            format!("it is held: `{fix}`")
         }
         RunState::Unattended if view.nodes.is_empty() && view.want == 0 => {
             format!("`{}` shows what would be done", command("plan"))

@@ -105,7 +105,7 @@ impl Talk<'_> {
     }
 
     fn wrong(&self, view: &RunView) {
-        let place = &self.context.place;
+        let place = &self.context.hints;
         for hold in &view.holds {
             print::note(format!(
                 "hold {}: {}: {}",
@@ -157,7 +157,7 @@ impl Talk<'_> {
             print::note("read-only: nothing changes from here");
             return Ok(());
         }
-        let plan = self.context.place.plan(self.link.plan(edit.clone()).await?);
+        let plan = self.context.hints.plan(self.link.plan(edit.clone()).await?);
         plan_text::lines(&plan).into_iter().for_each(print::note);
         let ladder = Ladder::of(&plan, &view.run);
         let said = match &ladder {
@@ -216,7 +216,7 @@ impl Talk<'_> {
             return Ok(());
         };
         for one in self.link.explain(name).await? {
-            let one = self.context.place.explained(one);
+            let one = self.context.hints.explained(one);
             print::note(format!(
                 "{}: {}: {}",
                 one.node.slot,
@@ -247,7 +247,7 @@ fn stands(view: &RunView) -> String {
 
 /// What was refused, with what helps; the talk goes on.
 fn told(context: &Context, error: CallError) {
-    print::failure(&Failure::from(error).placed(&context.place), false);
+    print::failure(&Failure::from(error).with_run_flags(&context.hints), false);
 }
 
 /// The place of what an answer means.

@@ -27,65 +27,79 @@ const SNAPSHOT_PERIOD: Duration = Duration::from_millis(33);
 /// A driver elsewhere says something at least every five seconds; one that missed two of these may be stuck.
 const LAG: Duration = Duration::from_secs(12);
 
-/// Feeds a console until it is gone. `again` has it come to the driver anew at once.
-pub(crate) async fn feed(link: DriverClient, shown: watch::Sender<LinkState>, again: Arc<Notify>) {
-    let looker = link.look();
+/// Feeds a console until it is gone. `reconnect_now` has it come to the driver anew at once.
+pub(crate) async fn feed(
+    link: DriverClient,
+    shown: watch::Sender<LinkState>,
+    reconnect_now: Arc<Notify>,
+) {
+    let watcher = link.look();
     let backoff = Backoff::new(u64::from(std::process::id()));
-    let (clock, heard) = (system_clock(), system_clock()());
+    let (clock, last_contact) = (system_clock(), system_clock()());
     let newest = None;
-    let mut feed = Feed { link, shown, again, looker, backoff, clock, newest, heard, lost: None };
+    let mut feed = Feed {
+        link,
+        shown,
+        reconnect_now,
+        watcher,
+        backoff,
+        clock,
+        newest,
+        last_contact,
+        lost: None,
+    };
     while feed.step().await {}
 }
 
 struct Feed {
     link: DriverClient,
     shown: watch::Sender<LinkState>,
-    again: Arc<Notify>,
-    looker: Watcher,
+    reconnect_now: Arc<Notify>,
+    watcher: Watcher,
     backoff: Backoff,
     clock: Clock,
     newest: Option<Arc<RunView>>,
     /// When the driver was last heard.
-    heard: Timestamp,
+    last_contact: Timestamp,
     /// Since when it is not to be reached.
     lost: Option<Timestamp>,
 }
 
 /// What comes next.
-enum News {
+enum FeedEvent {
     Seen(Result<Seen, CallError>),
     Silence,
-    Again,
+    Reconnect,
 }
 
 impl Feed {
     /// One thing that is new; false once nobody looks any more.
     async fn step(&mut self) -> bool {
-        match self.news().await {
-            News::Again => {
-                self.looker = self.link.look();
+        match self.next_event().await {
+            FeedEvent::Reconnect => {
+                self.watcher = self.link.look();
                 self.backoff.reset();
                 true
             }
-            News::Silence => {
+            FeedEvent::Silence => {
                 let lags = matches!(*self.shown.borrow(), LinkState::Lagging(_));
-                lags || self.shown.send(LinkState::Lagging(self.heard)).is_ok()
+                lags || self.shown.send(LinkState::Lagging(self.last_contact)).is_ok()
             }
             // The screen shows the present, whatever was missed.
-            News::Seen(Ok(Seen::Gap(why))) => {
+            FeedEvent::Seen(Ok(Seen::Gap(why))) => {
                 tracing::debug!(why, "the console missed changes");
                 true
             }
-            News::Seen(Ok(Seen::Alive)) => self.alive(),
-            News::Seen(Ok(Seen::View(view))) if view.schema != VIEW_SCHEMA => {
+            FeedEvent::Seen(Ok(Seen::Alive)) => self.alive(),
+            FeedEvent::Seen(Ok(Seen::View(view))) if view.schema != VIEW_SCHEMA => {
                 let why = format!(
                     "its views have the form {}, this console reads {VIEW_SCHEMA}",
                     view.schema
                 );
                 self.retry(why, true, false).await
             }
-            News::Seen(Ok(Seen::View(view))) => self.live(view).await,
-            News::Seen(Err(error)) => {
+            FeedEvent::Seen(Ok(Seen::View(view))) => self.live(view).await,
+            FeedEvent::Seen(Err(error)) => {
                 let refused = matches!(
                     &error,
                     CallError::Refused(refusal) if refusal.kind == RefusalKind::Forbidden
@@ -96,18 +110,18 @@ impl Feed {
         }
     }
 
-    async fn news(&mut self) -> News {
+    async fn next_event(&mut self) -> FeedEvent {
         // A driver in this process has no heart that beats beside it.
         let lag = if matches!(self.link, DriverClient::Attached(_)) { LAG } else { Duration::MAX };
         tokio::select! {
-            seen = timeout(lag, self.looker.next()) => seen.map_or(News::Silence, News::Seen),
-            () = self.again.notified() => News::Again,
+            seen = timeout(lag, self.watcher.next()) => seen.map_or(FeedEvent::Silence, FeedEvent::Seen),
+            () = self.reconnect_now.notified() => FeedEvent::Reconnect,
         }
     }
 
     async fn live(&mut self, view: Arc<RunView>) -> bool {
         self.backoff.reset();
-        (self.lost, self.heard) = (None, (self.clock)());
+        (self.lost, self.last_contact) = (None, (self.clock)());
         self.newest = Some(Arc::clone(&view));
         if self.shown.send(LinkState::Live(view)).is_err() {
             return false;
@@ -118,7 +132,7 @@ impl Feed {
 
     /// It is there, and nothing is new: after a silence that is news.
     fn alive(&mut self) -> bool {
-        self.heard = (self.clock)();
+        self.last_contact = (self.clock)();
         let lags = matches!(*self.shown.borrow(), LinkState::Lagging(_));
         match self.newest.clone().filter(|_| lags) {
             Some(newest) => self.shown.send(LinkState::Live(newest)).is_ok(),
@@ -139,11 +153,11 @@ impl Feed {
         }
         tokio::select! {
             () = sleep(wait) => {}
-            () = self.again.notified() => self.backoff.reset(),
+            () = self.reconnect_now.notified() => self.backoff.reset(),
         }
         if incompatible {
             // What it says is to be read from its beginning.
-            self.looker = self.link.look();
+            self.watcher = self.link.look();
         }
         true
     }

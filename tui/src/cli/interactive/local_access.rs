@@ -24,7 +24,7 @@ pub(crate) struct LocalAccess {
 impl LocalAccess {
     /// That of a verb: nothing is here of a run whose driver was named.
     pub(crate) fn of(context: &Context) -> Self {
-        let here = context.named.is_none().then(|| (context.file.clone(), context.paths.clone()));
+        let here = context.remote.is_none().then(|| (context.file.clone(), context.paths.clone()));
         Self { here }
     }
 

@@ -13,14 +13,14 @@ const TAIL: usize = 400;
 
 /// Text with every sign that nobody sees, or that steers a terminal, as its code in JSON; lines and tabs stay.
 pub(crate) fn lines(text: &str) -> Cow<'_, str> {
-    coded(text, |c| matches!(c, ' ' | '\n' | '\t') || shows(c))
+    escaped(text, |c| matches!(c, ' ' | '\n' | '\t') || shows(c))
 }
 
 /// The same on one line, of a length that can be read.
 pub(crate) fn line(text: &str) -> Cow<'_, str> {
     match short(text) {
-        Cow::Borrowed(text) => coded(text, |c| c == ' ' || shows(c)),
-        Cow::Owned(text) => Cow::Owned(coded(&text, |c| c == ' ' || shows(c)).into_owned()),
+        Cow::Borrowed(text) => escaped(text, |c| c == ' ' || shows(c)),
+        Cow::Owned(text) => Cow::Owned(escaped(&text, |c| c == ' ' || shows(c)).into_owned()),
     }
 }
 
@@ -67,14 +67,14 @@ pub(crate) fn shortened(value: Value) -> Value {
     }
 }
 
-fn coded(text: &str, stays: impl Fn(char) -> bool) -> Cow<'_, str> {
-    if text.chars().all(&stays) {
+fn escaped(text: &str, is_safe: impl Fn(char) -> bool) -> Cow<'_, str> {
+    if text.chars().all(&is_safe) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len().saturating_add(16));
     for c in text.chars() {
         match c {
-            c if stays(c) => out.push(c),
+            c if is_safe(c) => out.push(c),
             '\n' => out.push_str("\\n"),
             c => {
                 let mut units = [0; 2];
@@ -91,7 +91,7 @@ mod tests {
 
     /// What steers a terminal or turns the reading direction is shown as its code; in JSON that is the same text.
     #[test]
-    fn signs_that_nobody_sees_are_shown_as_their_code() {
+    fn invisible_characters_are_escaped() {
         assert_eq!(line("plain ö text"), "plain ö text");
         assert_eq!(
             line("a\u{1b}[2Jb\u{9b}c\u{202e}\nd\t"),
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn of_what_steers_a_terminal_only_colours_stay() {
+    fn only_colour_sequences_are_kept() {
         assert_eq!(styled("\u{1b}[1;31mred\u{1b}[0m"), "\u{1b}[1;31mred\u{1b}[0m");
         assert_eq!(
             styled("a\u{1b}[2Jm\u{1b}]0;t\u{9b}\u{1b}"),
@@ -113,11 +113,13 @@ mod tests {
     }
 
     #[test]
-    fn a_line_keeps_its_beginning_and_its_end() {
+    fn a_long_line_is_shortened_in_the_middle() {
         let long = format!("`{}` is no count", "9".repeat(100_000));
-        let told = line(&long);
-        assert!(told.len() < 3_000 && told.starts_with("`999") && told.ends_with("9` is no count"));
-        assert!(told.contains("characters left out"), "{told}");
+        let shown = line(&long);
+        assert!(
+            shown.len() < 3_000 && shown.starts_with("`999") && shown.ends_with("9` is no count")
+        );
+        assert!(shown.contains("characters left out"), "{shown}");
         assert_eq!(line(&"x".repeat(LINE_MAX)).len(), LINE_MAX);
     }
 }

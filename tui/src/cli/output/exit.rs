@@ -10,7 +10,7 @@ use driver::{
     view::{Refusal, RefusalKind},
 };
 
-use crate::command_hint::Place;
+use crate::command_hint::CommandHints;
 
 /// The documented exit codes. The final outcome counts, never the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,7 +63,7 @@ impl Exit {
 }
 
 /// What helps a journal that cannot be written.
-pub(crate) const ROOM_HINT: &str =
+pub(crate) const DISK_HINT: &str =
     "free space on the disk or make the state directory writable, then start again";
 
 /// Why a verb failed: the code, the message, and what to do.
@@ -107,15 +107,15 @@ impl Failure {
 
     /// The same, and in any case with something that helps.
     #[must_use]
-    pub(crate) fn helped(self) -> Self {
+    pub(crate) fn with_default_hint(self) -> Self {
         let hint = self.hint.or_else(|| self.exit.help().map(str::to_owned));
         Self { hint, ..self }
     }
 
     /// The same with the commands in it as they are run from `place`.
     #[must_use]
-    pub(crate) fn placed(self, place: &Place) -> Self {
-        let this = self.helped();
+    pub(crate) fn with_run_flags(self, place: &CommandHints) -> Self {
+        let this = self.with_default_hint();
         let hint = this.hint.map(|hint| place.text(&hint));
         let details = this.details.iter().map(|detail| place.text(detail)).collect();
         let excerpt = this.excerpt.map(|excerpt| place.text(&excerpt));
@@ -162,7 +162,7 @@ impl From<Refusal> for Failure {
             | RefusalKind::Forbidden
             | RefusalKind::Journal => format!("{}; nothing was changed", refusal.message),
         };
-        let room = (exit == Exit::Journal).then(|| ROOM_HINT.to_owned());
+        let room = (exit == Exit::Journal).then(|| DISK_HINT.to_owned());
         let hint = refusal.hint.or(room);
         Self { details: refusal.moved, hint, ..Self::new(exit, message) }
     }
@@ -206,18 +206,18 @@ impl From<StartError> for Failure {
                 )
             }
             StartError::Journal(OpenError::Damaged { path, .. }) => {
-                let details = super::journal_error::ways_on(path);
+                let details = super::journal_error::repair_commands(path);
                 let message = format!("{}; nothing was changed", failure.message);
                 Self { message, details, ..failure }
             }
-            StartError::Journal(error) => failure.hint(unopened(error)),
+            StartError::Journal(error) => failure.hint(open_error_hint(error)),
             StartError::Provider { .. } | StartError::UnknownKind { .. } => failure,
         }
     }
 }
 
 /// What helps a journal that cannot be opened, where nothing is to be said beside it.
-pub(crate) fn unopened(error: &OpenError) -> String {
+pub(crate) fn open_error_hint(error: &OpenError) -> String {
     match error {
         OpenError::Missing { .. } => {
             "`levelhead up` or `levelhead driver` begins the run".to_owned()
@@ -240,7 +240,7 @@ pub(crate) fn unopened(error: &OpenError) -> String {
             "close the program that has locked the journal, such as an sqlite3 shell, and try again"
                 .to_owned()
         }
-        OpenError::Io { .. } => ROOM_HINT.to_owned(),
+        OpenError::Io { .. } => DISK_HINT.to_owned(),
         OpenError::Held { .. } | OpenError::Leased { .. } | OpenError::Damaged { .. } => {
             "`levelhead journal verify` checks the journal".to_owned()
         }
@@ -264,7 +264,7 @@ impl From<DriveError> for Failure {
             return Self::new(Exit::Refused, chain(&error))
                 .hint("a newer driver has the run; `levelhead status` shows it");
         }
-        Self::new(Exit::Journal, chain(&error)).hint(ROOM_HINT)
+        Self::new(Exit::Journal, chain(&error)).hint(DISK_HINT)
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::command_hint::quoted;
 
 /// The commands that go on from a damaged journal at `path`, for whoever met it.
-pub(crate) fn ways_on(path: &Path) -> Vec<String> {
+pub(crate) fn repair_commands(path: &Path) -> Vec<String> {
     let dir = path.parent().unwrap_or(path);
     let dir = quoted(dir);
     vec![

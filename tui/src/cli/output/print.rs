@@ -24,17 +24,17 @@ const LOST: u8 = 2;
 
 /// Prints one line of data. A reader that went away ends the printing, not the program.
 pub(crate) fn line(text: impl AsRef<str>) {
-    wrote(writeln!(io::stdout().lock(), "{}", escape::lines(text.as_ref())));
+    record_write(writeln!(io::stdout().lock(), "{}", escape::lines(text.as_ref())));
 }
 
 /// Prints data as it is.
 pub(crate) fn raw(bytes: &[u8]) {
     let mut stdout = io::stdout().lock();
-    wrote(stdout.write_all(bytes).and_then(|()| stdout.flush()));
+    record_write(stdout.write_all(bytes).and_then(|()| stdout.flush()));
 }
 
 /// Notes what became of something that was printed.
-pub(crate) fn wrote(result: io::Result<()>) {
+pub(crate) fn record_write(result: io::Result<()>) {
     if let Err(error) = result {
         let gone = error.kind() == io::ErrorKind::BrokenPipe;
         STDOUT.fetch_max(if gone { READER_GONE } else { LOST }, Ordering::Relaxed);
@@ -42,7 +42,7 @@ pub(crate) fn wrote(result: io::Result<()>) {
 }
 
 /// True if nobody reads what is printed any more: what only prints may end.
-pub(crate) fn nobody_reads() -> bool {
+pub(crate) fn is_stdout_closed() -> bool {
     STDOUT.load(Ordering::Relaxed) != WORKS
 }
 
@@ -54,23 +54,23 @@ pub(crate) fn was_lost() -> bool {
 /// Prints one line for the person at the terminal; nothing once stderr is a program's.
 pub(crate) fn note(text: impl AsRef<str>) {
     if !QUIET.load(Ordering::Relaxed) {
-        said(&escape::line(text.as_ref()));
+        write_stderr(&escape::line(text.as_ref()));
     }
 }
 
 /// From now on stderr holds nothing but a failure: a program reads it.
-pub(crate) fn be_quiet() {
+pub(crate) fn set_quiet() {
     QUIET.store(true, Ordering::Relaxed);
 }
 
 /// Tells the person at the terminal a text of several lines that somebody else made, such as an excerpt.
-pub(crate) fn told(text: &str) {
+pub(crate) fn notes(text: &str) {
     for line in text.lines() {
         note(line);
     }
 }
 
-fn said(text: &str) {
+fn write_stderr(text: &str) {
     drop(writeln!(io::stderr().lock(), "{text}"));
 }
 
@@ -96,12 +96,12 @@ pub(crate) fn failure(failure: &Failure, as_json: bool) {
                 "hint": failure.hint.as_ref().map(short),
             }
         });
-        said(&escape::lines(&value.to_string()));
+        write_stderr(&escape::lines(&value.to_string()));
         return;
     }
     // It was made for a terminal, styles included.
     for line in failure.excerpt.iter().flat_map(|excerpt| excerpt.lines()) {
-        said(&escape::styled(&escape::short(line)));
+        write_stderr(&escape::styled(&escape::short(line)));
     }
     for detail in &failure.details {
         note(detail);

@@ -19,7 +19,7 @@ const BAR_WIDTH: usize = 24;
 pub(crate) struct Progress {
     terminal: bool,
     drawn: usize,
-    said: BTreeMap<GroupId, String>,
+    last_printed: BTreeMap<GroupId, String>,
 }
 
 impl Progress {
@@ -28,31 +28,31 @@ impl Progress {
         let dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
         let ci = std::env::var_os("CI").is_some();
         let terminal = io::stderr().is_terminal() && !dumb && !ci;
-        Self { terminal, drawn: 0, said: BTreeMap::new() }
+        Self { terminal, drawn: 0, last_printed: BTreeMap::new() }
     }
 
     /// Shows `view`.
     pub(crate) fn show(&mut self, view: &RunView) {
-        if self.terminal { self.draw(view) } else { self.say(view) }
+        if self.terminal { self.draw(view) } else { self.print_changes(view) }
     }
 
-    fn say(&mut self, view: &RunView) {
+    fn print_changes(&mut self, view: &RunView) {
         for group in &view.groups {
-            let text = words(group);
-            if self.said.get(&group.group) != Some(&text) {
+            let text = counts(group);
+            if self.last_printed.get(&group.group) != Some(&text) {
                 print::note(format!("{}: {text}", group.group));
-                self.said.insert(group.group.clone(), text);
+                self.last_printed.insert(group.group.clone(), text);
             }
         }
     }
 
     fn draw(&mut self, view: &RunView) {
         let mut groups: Vec<&GroupView> = view.groups.iter().collect();
-        groups.sort_by_key(|group| (group.ready == on(group), group.group.clone()));
+        groups.sort_by_key(|group| (group.ready == running_target(group), group.group.clone()));
         let more = groups.len().saturating_sub(BARS_MAX);
         let bars = groups.iter().take(BARS_MAX);
         let mut lines: Vec<String> =
-            bars.map(|g| format!("{} {} {}", bar(g), g.group, words(g))).collect();
+            bars.map(|g| format!("{} {} {}", bar(g), g.group, counts(g))).collect();
         if more > 0 {
             lines.push(format!("+{more} more groups"));
         }
@@ -64,19 +64,19 @@ impl Progress {
 }
 
 fn bar(group: &GroupView) -> String {
-    let total = usize::try_from(on(group).max(1)).unwrap_or(1);
+    let total = usize::try_from(running_target(group).max(1)).unwrap_or(1);
     let done = usize::try_from(group.ready).unwrap_or(0) * BAR_WIDTH / total;
     format!("[{}{}]", "#".repeat(done), ".".repeat(BAR_WIDTH - done.min(BAR_WIDTH)))
 }
 
-fn words(group: &GroupView) -> String {
+fn counts(group: &GroupView) -> String {
     let parts = [("deleting", group.deleting), ("failing", group.failing), ("held", group.held)];
     let counted = parts.into_iter().filter(|(_, n)| *n > 0);
     let more: Vec<String> = counted.map(|(word, n)| format!(", {n} {word}")).collect();
-    format!("{}/{} ready{}", group.ready, on(group), more.concat())
+    format!("{}/{} ready{}", group.ready, running_target(group), more.concat())
 }
 
 /// How many nodes of a group are to run.
-const fn on(group: &GroupView) -> u32 {
+const fn running_target(group: &GroupView) -> u32 {
     group.want.saturating_sub(group.off)
 }

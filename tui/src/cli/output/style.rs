@@ -25,7 +25,7 @@ pub(crate) enum When {
 static COLOR: OnceLock<When> = OnceLock::new();
 
 /// From now on styles are shown as `when` says; the first word counts.
-pub(crate) fn decide(when: When) {
+pub(crate) fn set_color(when: When) {
     // A process has one command line, so that a second word never comes.
     let _first = COLOR.set(when);
 }

@@ -48,7 +48,7 @@ impl Session {
     pub(crate) async fn close(self, reason: StopReason) -> Result<Option<Ended>, Failure> {
         let Some(own) = self.own.0 else { return Ok(None) };
         own.handle.stop(reason);
-        let ended = own.task.await.map_err(|error| broke_off(&error))?;
+        let ended = own.task.await.map_err(|error| crashed(&error))?;
         Ok(Some(ended?))
     }
 }
@@ -62,11 +62,11 @@ impl OwnDriver {
         match ended {
             Ok(Err(error)) => error.into(),
             Ok(Ok(_)) => Failure::new(Exit::Unavailable, "the driver has stopped"),
-            Err(error) => broke_off(&error),
+            Err(error) => crashed(&error),
         }
     }
 }
 
-fn broke_off(error: &JoinError) -> Failure {
+fn crashed(error: &JoinError) -> Failure {
     Failure::new(Exit::Internal, format!("the driver broke off: {error}"))
 }

@@ -31,7 +31,7 @@ use super::{
     absolute_path::absolute,
     driver_gone::{DRIVERS_TRIED, is_gone},
     logging, ping, remote,
-    remote::Named,
+    remote::Remote,
 };
 use crate::{
     cli::{
@@ -41,12 +41,12 @@ use crate::{
             print,
         },
     },
-    command_hint::Place,
+    command_hint::CommandHints,
 };
 
 /// How long a driver may have its lock without answering: as long as one that stops waits for what is under way and for
 /// who reads its last answer, and a good while more.
-const ENDING_BOUND: Duration = Duration::from_secs(15);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(15);
 /// Time between two tries to reach it.
 const ATTACH_PERIOD: Duration = Duration::from_millis(25);
 
@@ -58,9 +58,9 @@ pub(crate) struct Context {
     pub(crate) loaded: Loaded,
     pub(crate) paths: StatePaths,
     /// Where the caller said that the run is.
-    pub(crate) place: Place,
+    pub(crate) hints: CommandHints,
     /// The driver that the caller named, if one was.
-    pub(crate) named: Option<Named>,
+    pub(crate) remote: Option<Remote>,
 }
 
 impl Context {
@@ -75,7 +75,7 @@ impl Context {
 
     /// The same for a verb that only looks: a file that is not valid any more does not hide its run, and one that is
     /// gone does not while a driver has the state directory that was named.
-    pub(crate) fn open_to_look(
+    pub(crate) fn open_lenient(
         global: &Global,
         catalogue: &ProviderRegistry,
         file: &Path,
@@ -86,12 +86,12 @@ impl Context {
         };
         let source = config::read(file).ok();
         let of_file = source.as_ref().and_then(config::identify);
-        let Some((run, uuid)) = of_file.or_else(|| journaled(global)) else {
+        let Some((run, uuid)) = of_file.or_else(|| identity_from_journal(global)) else {
             return Err(failure);
         };
         let what = if file.exists() { "is not valid" } else { "is not there" };
         print::note(format!("warning: {} {what}; its run is shown as it is", file.display()));
-        Self::with(global, catalogue, file, unread(file, (run, uuid)))
+        Self::with(global, catalogue, file, placeholder(file, (run, uuid)))
     }
 
     fn with(
@@ -112,14 +112,15 @@ impl Context {
             file: file.to_owned(),
             loaded,
             paths,
-            place: Place::new(file, global.state_dir.as_deref()).attached(global.driver.flags()),
-            named: remote::named(&global.driver)?,
+            hints: CommandHints::new(file, global.state_dir.as_deref())
+                .attached(global.driver.flags()),
+            remote: remote::from_flags(&global.driver)?,
         })
     }
 
     /// The command line that does `words`, as it is run from here.
     pub(crate) fn command(&self, words: &str) -> String {
-        self.place.command(words)
+        self.hints.command(words)
     }
 
     /// The edit that makes the file's content the desired shape.
@@ -139,7 +140,7 @@ impl Context {
     }
 
     /// What a driver, or a plan without one, waits for before `thing`: the first look at every provider.
-    pub(crate) fn first_look(&self, thing: &str) -> String {
+    pub(crate) fn waiting_for(&self, thing: &str) -> String {
         let names: Vec<&str> = self.loaded.providers.keys().map(ProviderName::as_str).collect();
         format!("{thing} (each provider is looked at before: {})", names.join(", "))
     }
@@ -180,11 +181,11 @@ impl Context {
             Err(error) => {
                 let first = error.to_views().into_iter().next();
                 // A file that could not be read has no place.
-                let told = |view: ProblemView| match view.line {
+                let describe = |view: ProblemView| match view.line {
                     0 => view.message,
                     line => format!("line {line}: {}", view.message),
                 };
-                Err(first.map_or_else(|| error.to_string(), told))
+                Err(first.map_or_else(|| error.to_string(), describe))
             }
         };
         ConfigWatch { path: self.file.clone(), load: Arc::new(load) }
@@ -192,7 +193,7 @@ impl Context {
 
     /// Logs beside the run from now on; a run that is elsewhere has its log there.
     pub(crate) fn log(&self) -> Result<Option<logging::Guard>, Failure> {
-        if self.named.is_some() {
+        if self.remote.is_some() {
             return Ok(None);
         }
         self.filesystem_warning().into_iter().for_each(print::note);
@@ -210,7 +211,7 @@ impl Context {
 
     /// True if a driver has the run.
     pub(crate) fn is_driven(&self) -> Result<bool, Failure> {
-        Ok(self.named.is_some() || Offline::is_driven(&self.paths)?)
+        Ok(self.remote.is_some() || Offline::is_driven(&self.paths)?)
     }
 
     /// The driver that has the run, if one has; it has answered once.
@@ -218,16 +219,16 @@ impl Context {
     /// A driver that ends holds its lock longer than its socket, and one that is killed may hold both a moment longer,
     /// in a process that it was just starting. Nothing is taken up there any more, so the lock is asked again.
     pub(crate) async fn attached(&self) -> Result<Option<DriverClient>, Failure> {
-        if let Some(Named { client, .. }) = &self.named {
+        if let Some(Remote { client, .. }) = &self.remote {
             client.answers().await?;
             return Ok(Some(DriverClient::Attached(client.clone())));
         }
         let client = Client::new(self.paths.socket());
-        let patience = Instant::now() + ENDING_BOUND;
+        let deadline = Instant::now() + SHUTDOWN_GRACE;
         while self.is_driven()? {
             match ping::answer(&self.paths, &client).await? {
                 Ok(()) => return Ok(Some(DriverClient::Attached(client))),
-                Err(error) if !is_gone(&error) || Instant::now() >= patience => {
+                Err(error) if !is_gone(&error) || Instant::now() >= deadline => {
                     return Err(error.into());
                 }
                 Err(_gone) => tokio::time::sleep(ATTACH_PERIOD).await,
@@ -238,14 +239,14 @@ impl Context {
 
     /// What the driver that has the run answers; nothing where none has it. Where one ends before it answers, whoever
     /// has the run then is asked the same, so that only what changes nothing is asked for like this.
-    pub(crate) async fn asked<T>(
+    pub(crate) async fn query_driver<T>(
         &self,
         ask: impl AsyncFn(&DriverClient) -> Result<T, CallError>,
     ) -> Result<Option<Result<T, CallError>>, Failure> {
         for _ in 1..DRIVERS_TRIED {
             let Some(link) = self.attached().await? else { return Ok(None) };
             match ask(&link).await {
-                Err(error) if self.named.is_none() && is_gone(&error) => {}
+                Err(error) if self.remote.is_none() && is_gone(&error) => {}
                 answer => return Ok(Some(answer)),
             }
         }
@@ -254,7 +255,7 @@ impl Context {
     }
 
     /// Takes the run for a moment if its journal has an older schema, which nothing can be planned on; true if it had.
-    pub(crate) fn bring_up(&self) -> Result<bool, Failure> {
+    pub(crate) fn migrate_journal(&self) -> Result<bool, Failure> {
         if self.is_driven()? {
             return Ok(false);
         }
@@ -286,14 +287,14 @@ fn read(global: &Global, catalogue: &ProviderRegistry, file: &Path) -> Result<Lo
         return Ok(config::load(file, catalogue)?);
     }
     if global.driver.attach.is_some() {
-        return Ok(unread(file, elsewhere()));
+        return Ok(placeholder(file, remote_identity()));
     }
     let message = format!("there is no {}", file.display());
     Err(Failure::new(Exit::Invalid, message).hint("`levelhead init` writes a starter file"))
 }
 
 /// What stands for a file that is not read: no shape, and the run that it would be of.
-fn unread(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
+fn placeholder(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
     Loaded {
         path: file.to_owned(),
         digest: String::new(),
@@ -306,12 +307,12 @@ fn unread(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
 }
 
 /// The run of a driver that was named: it knows itself which.
-fn elsewhere() -> (RunName, Uuid) {
+fn remote_identity() -> (RunName, Uuid) {
     ("elsewhere".parse().expect("it is a name"), Uuid::from_bytes([0; 16]))
 }
 
 /// The run in the state directory that was named, while a driver has it.
-fn journaled(global: &Global) -> Option<(RunName, Uuid)> {
+fn identity_from_journal(global: &Global) -> Option<(RunName, Uuid)> {
     let paths = StatePaths::new(absolute(global.state_dir.as_deref()?).ok()?);
     let is_driven = Offline::is_driven(&paths).ok()?;
     is_driven.then(|| Offline::open(&paths).ok()?.identity())?

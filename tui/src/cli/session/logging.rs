@@ -32,7 +32,7 @@ const FILES_KEPT: usize = 7;
 const PREFIX: &str = "levelhead";
 const DAY_SECS: u64 = 86_400;
 /// Lines that may wait for the file; the room for them is taken at once, whether or not any ever wait.
-const LINES_WAITING: usize = 8_192;
+const BUFFERED_LINES: usize = 8_192;
 
 /// Keeps the file writer alive; dropping it writes what is left.
 pub(crate) struct Guard {
@@ -56,16 +56,18 @@ pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Gua
         .max_log_files(FILES_KEPT)
         .build(&dir)
         .map_err(|error| fail(&error))?;
-    let files = Private::new(files, dir.clone()).map_err(|error| fail(&error))?;
+    let files = PrivateFiles::new(files, dir.clone()).map_err(|error| fail(&error))?;
     let (writer, guard) =
-        NonBlockingBuilder::default().buffered_lines_limit(LINES_WAITING).finish(files);
+        NonBlockingBuilder::default().buffered_lines_limit(BUFFERED_LINES).finish(files);
     let to_files = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(writer);
     let to_stderr = stderr.map(|format| match format {
         LogFormat::Text => {
             let styled = crate::cli::output::style::stderr_is_styled();
-            tracing_subscriber::fmt::layer().with_ansi(styled).with_writer(|| Visible).boxed()
+            tracing_subscriber::fmt::layer().with_ansi(styled).with_writer(|| EscapedStderr).boxed()
         }
-        LogFormat::Json => tracing_subscriber::fmt::layer().json().with_writer(|| Visible).boxed(),
+        LogFormat::Json => {
+            tracing_subscriber::fmt::layer().json().with_writer(|| EscapedStderr).boxed()
+        }
     });
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_unset| EnvFilter::new("info"));
     let subscriber = tracing_subscriber::registry().with(filter).with(to_files).with(to_stderr);
@@ -74,9 +76,9 @@ pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Gua
 }
 
 /// Stderr, as a terminal may be given what paths and names hold; each line comes whole.
-struct Visible;
+struct EscapedStderr;
 
-impl Write for Visible {
+impl Write for EscapedStderr {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let text = escape::styled(&String::from_utf8_lossy(bytes));
         io::stderr().lock().write_all(text.as_bytes())?;
@@ -89,20 +91,20 @@ impl Write for Visible {
 }
 
 /// Log files that only their user may read: the appender makes one a day, with the mode of the umask.
-struct Private {
+struct PrivateFiles {
     files: RollingFileAppender,
     dir: PathBuf,
     day: u64,
 }
 
-impl Private {
+impl PrivateFiles {
     fn new(files: RollingFileAppender, dir: PathBuf) -> io::Result<Self> {
         restrict(&dir)?;
         Ok(Self { files, dir, day: today() })
     }
 }
 
-impl Write for Private {
+impl Write for PrivateFiles {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = self.files.write(bytes)?;
         let today = today();

@@ -14,7 +14,7 @@ use crate::cli::output::{
 };
 
 /// How long a driver may be silent before somebody is told.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits for the driver that has the run to answer.
 ///
@@ -26,7 +26,7 @@ pub(crate) async fn answer(
     client: &Client,
 ) -> Result<Result<(), CallError>, Failure> {
     let mut answers = std::pin::pin!(client.answers());
-    if let Ok(answer) = tokio::time::timeout(PATIENCE, &mut answers).await {
+    if let Ok(answer) = tokio::time::timeout(TIMEOUT, &mut answers).await {
         return Ok(answer);
     }
     match driver_of(paths) {

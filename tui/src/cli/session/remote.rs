@@ -15,17 +15,17 @@ const TOKEN_MAX: usize = 4_096;
 
 /// A driver that was named.
 #[derive(Clone, Debug)]
-pub(crate) struct Named {
+pub(crate) struct Remote {
     /// The way there.
     pub(crate) client: Client,
 }
 
 /// The driver that was named, if one was.
-pub(crate) fn named(attach: &Attach) -> Result<Option<Named>, Failure> {
-    let Some(place) = &attach.attach else { return Ok(None) };
-    if !place.contains("://") {
-        let client = Client::new(absolute(Path::new(place))?);
-        return Ok(Some(Named { client }));
+pub(crate) fn from_flags(attach: &Attach) -> Result<Option<Remote>, Failure> {
+    let Some(address) = &attach.attach else { return Ok(None) };
+    if !address.contains("://") {
+        let client = Client::new(absolute(Path::new(address))?);
+        return Ok(Some(Remote { client }));
     }
     let Some(ca) = attach.ca.clone() else {
         let failure = Failure::new(Exit::Usage, "whose certificate is the driver to show?");
@@ -33,14 +33,14 @@ pub(crate) fn named(attach: &Attach) -> Result<Option<Named>, Failure> {
     };
     let cert = attach.client_cert.clone().zip(attach.client_key.clone());
     let credentials = Credentials { ca, token: token(attach)?, cert };
-    let client = Client::remote(place, &credentials).map_err(|error| {
+    let client = Client::remote(address, &credentials).map_err(|error| {
         let exit = match &error {
             RemoteError::Address(_) => Exit::Usage,
             RemoteError::Token | RemoteError::File(_) | RemoteError::Tls(_) => Exit::Invalid,
         };
         Failure::new(exit, chain(&error))
     })?;
-    Ok(Some(Named { client }))
+    Ok(Some(Remote { client }))
 }
 
 fn token(attach: &Attach) -> Result<Option<String>, Failure> {

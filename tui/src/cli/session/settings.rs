@@ -32,7 +32,7 @@ pub(crate) enum Origin {
     /// The file that was named.
     Named(PathBuf),
     /// The usual place, where none need be.
-    Usual(PathBuf),
+    Standard(PathBuf),
     /// There is no usual place: neither `XDG_CONFIG_HOME` nor `HOME` is set.
     Nowhere,
 }
@@ -46,13 +46,15 @@ impl Origin {
         let dir =
             |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
         let home = dir("XDG_CONFIG_HOME").or_else(|| dir("HOME").map(|home| home.join(".config")));
-        home.map_or(Self::Nowhere, |home| Self::Usual(home.join("levelhead").join("config.toml")))
+        home.map_or(Self::Nowhere, |home| {
+            Self::Standard(home.join("levelhead").join("config.toml"))
+        })
     }
 
     /// The file.
     pub(crate) fn path(&self) -> Option<&Path> {
         match self {
-            Self::Named(path) | Self::Usual(path) => Some(path),
+            Self::Named(path) | Self::Standard(path) => Some(path),
             Self::Nowhere => None,
         }
     }
@@ -73,7 +75,7 @@ pub(crate) fn read(origin: &Origin) -> Result<Settings, Failure> {
     let mut bytes = Vec::new();
     let opened = File::open(path).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes));
     match (opened, origin) {
-        (Err(error), Origin::Usual(_)) if error.kind() == ErrorKind::NotFound => {
+        (Err(error), Origin::Standard(_)) if error.kind() == ErrorKind::NotFound => {
             return Ok(Settings::default());
         }
         (Err(error), _) => {
@@ -89,11 +91,11 @@ pub(crate) fn read(origin: &Origin) -> Result<Settings, Failure> {
     }
     let text = String::from_utf8(bytes).map_err(|bad| not_utf8(path, &bad))?;
     parse(&text).map_err(|problems| {
-        let place = |(span, what): (Range<usize>, String)| {
-            let (line, column) = place_of(&text, span.start);
+        let locate = |(span, what): (Range<usize>, String)| {
+            let (line, column) = line_and_column(&text, span.start);
             format!("{}:{line}:{column}: {what}", path.display())
         };
-        let details = problems.into_iter().map(place).collect();
+        let details = problems.into_iter().map(locate).collect();
         let failure = Failure::new(Exit::Invalid, "the settings are not valid");
         Failure {
             details,
@@ -107,13 +109,13 @@ pub(crate) fn read(origin: &Origin) -> Result<Settings, Failure> {
 fn not_utf8(path: &Path, bad: &FromUtf8Error) -> Failure {
     let good = bad.as_bytes().get(..bad.utf8_error().valid_up_to()).unwrap_or_default();
     let good = String::from_utf8_lossy(good);
-    let (line, column) = place_of(&good, good.len());
+    let (line, column) = line_and_column(&good, good.len());
     let text = format!("{}:{line}:{column}: this is not UTF-8", path.display());
     Failure::new(Exit::Invalid, text).hint("save the file as UTF-8")
 }
 
 /// Line and column of a byte, both from one; columns are characters.
-fn place_of(text: &str, at: usize) -> (usize, usize) {
+fn line_and_column(text: &str, at: usize) -> (usize, usize) {
     let before = text.get(..at).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
     (before.matches('\n').count() + 1, line.chars().count() + 1)
@@ -142,7 +144,7 @@ fn parse(text: &str) -> Result<Settings, Vec<Problem>> {
     // In the order of the file, so that the later of two that clash is the one that is told.
     bound.sort_by_key(|(span, _): &(Range<usize>, Remap)| span.start);
     let (spans, remaps): (Vec<_>, Vec<_>) = bound.into_iter().unzip();
-    let line = |span: &Range<usize>| place_of(text, span.start).0;
+    let line = |span: &Range<usize>| line_and_column(text, span.start).0;
     match Keymap::with(&remaps) {
         Ok(keys) if problems.is_empty() && broken.is_empty() => {
             return Ok(Settings { keys, lines: spans.iter().map(line).collect() });
@@ -223,11 +225,11 @@ mod tests {
 
     fn refused(text: &str) -> Vec<(usize, usize, String)> {
         let problems = parse(text).unwrap_err();
-        let place = |(span, what): Problem| {
-            let (line, column) = place_of(text, span.start);
+        let locate = |(span, what): Problem| {
+            let (line, column) = line_and_column(text, span.start);
             (line, column, what)
         };
-        problems.into_iter().map(place).collect()
+        problems.into_iter().map(locate).collect()
     }
 
     #[test]
@@ -240,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_line_and_column() {
+    fn errors_have_line_and_column() {
         for (text, line, column, word) in [
             ("[keys.panes]\nproblems = \"p\"\n", 2, 1, "`plan`"),
             ("[keys.panes]\nproblms = \"z\"\n", 2, 1, "known are"),
@@ -262,7 +264,7 @@ mod tests {
 
     /// Mistakes of every kind are told at once, in the order of the file; none of them hides another.
     #[test]
-    fn all_that_is_wrong_is_told_at_once() {
+    fn all_errors_are_reported_together() {
         let text = "colour = true\n[keys.panes]\nproblems = \"p\"\nplam = \"z\"\nzone = \"alt-p\"\n\
                     help = \"Ctrl-B\"\n\
                     open = nonsense\n[keys.pains]\nx = \"z\"\n[keys.panes]\n";

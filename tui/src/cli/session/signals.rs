@@ -6,12 +6,12 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::cli::output::exit::{Exit, Failure};
 
 /// Listens for requests to stop.
-pub(crate) struct Stops {
+pub(crate) struct StopSignals {
     interrupt: Signal,
     terminate: Signal,
 }
 
-impl Stops {
+impl StopSignals {
     /// Begins to listen; from now on neither signal ends the process by itself.
     pub(crate) fn listen() -> Result<Self, Failure> {
         let listen = |kind| {

@@ -23,14 +23,14 @@ pub(crate) struct Notifier {
     socket: Option<(UnixDatagram, SocketAddr)>,
     watchdog: Option<Duration>,
     /// The status that was told last: one that does not change is told once.
-    told: String,
+    last_status: String,
     /// True if the last message did not arrive: that is logged once, not with each message.
     is_lost: bool,
 }
 
 /// What of a run is worth a line.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stand {
+pub(crate) struct RunSummary {
     /// How the run stands.
     pub(crate) state: RunState,
     /// Nodes that are ready, wanted, and held.
@@ -58,7 +58,7 @@ impl Notifier {
                 Some((socket, address))
             }
         };
-        Ok(Self { socket, watchdog: watchdog(), told: String::new(), is_lost: false })
+        Ok(Self { socket, watchdog: watchdog(), last_status: String::new(), is_lost: false })
     }
 
     /// True if there is a service manager to be told.
@@ -68,21 +68,21 @@ impl Notifier {
 
     /// How often the watchdog wants to hear of us; half of its patience.
     pub(crate) fn period(&self) -> Option<Duration> {
-        self.watchdog.filter(|_| self.socket.is_some()).map(|patience| patience / 2)
+        self.watchdog.filter(|_| self.socket.is_some()).map(|timeout| timeout / 2)
     }
 
     /// Everything is taken, looked at and served.
-    pub(crate) fn ready(&mut self, stand: Stand) {
+    pub(crate) fn ready(&mut self, summary: RunSummary) {
         self.send(&format!("READY=1\nMAINPID={}", std::process::id()));
-        self.status(stand);
+        self.status(summary);
     }
 
     /// How it stands, if that is news.
-    pub(crate) fn status(&mut self, stand: Stand) {
-        let text = line(stand);
-        if text != self.told {
+    pub(crate) fn status(&mut self, summary: RunSummary) {
+        let text = line(summary);
+        if text != self.last_status {
             self.send(&format!("STATUS={text}"));
-            self.told = text;
+            self.last_status = text;
         }
     }
 
@@ -120,7 +120,7 @@ fn watchdog() -> Option<Duration> {
 }
 
 /// One line for people: never success while something is held, failed or waits.
-fn line(Stand { state, counts: (ready, want, held), retry }: Stand) -> String {
+fn line(RunSummary { state, counts: (ready, want, held), retry }: RunSummary) -> String {
     let word = match state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
@@ -140,15 +140,15 @@ mod tests {
 
     use driver::view::RunState;
 
-    use super::{Stand, line};
+    use super::{RunSummary, line};
 
     /// R186: held and backing off are said, and are not success.
     #[test]
-    fn a_status_names_what_is_held_and_the_next_try() {
+    fn status_shows_holds_and_the_next_retry() {
         let retry = Some(Duration::from_secs(12));
-        let stand = Stand { state: RunState::Converging, counts: (3, 5, 1), retry };
-        assert_eq!(line(stand), "converging: 3 of 5 ready, 1 held, next try in 12 s");
-        let stand = Stand { state: RunState::Converged, counts: (5, 5, 0), retry };
-        assert_eq!(line(stand), "converged: 5 of 5 ready");
+        let summary = RunSummary { state: RunState::Converging, counts: (3, 5, 1), retry };
+        assert_eq!(line(summary), "converging: 3 of 5 ready, 1 held, next try in 12 s");
+        let summary = RunSummary { state: RunState::Converged, counts: (5, 5, 0), retry };
+        assert_eq!(line(summary), "converged: 5 of 5 ready");
     }
 }

@@ -11,7 +11,7 @@ use crate::cli::output::exit::{Exit, Failure, chain};
 /// What a shell adds to the number of a signal.
 const BY_SIGNAL: i32 = 128;
 /// The process that no signal of its own ends.
-const FIRST: u32 = 1;
+const INIT_PID: u32 = 1;
 
 /// Runs `command` as the agent that the environment describes.
 pub(crate) fn run(command: &[OsString]) -> Result<ExitCode, Failure> {
@@ -29,7 +29,7 @@ pub(crate) fn run(command: &[OsString]) -> Result<ExitCode, Failure> {
     // What it still writes to may take nothing any more.
     runtime.shutdown_background();
     match ended.map_err(|error: AgentError| Failure::internal("the agent cannot begin", &error))? {
-        Ended::Exited(status) => Ok(as_it_ended(&status)),
+        Ended::Exited(status) => Ok(exit_like(&status)),
         Ended::Refused(why) => {
             let text = format!("the driver did not let this agent in: {why}; nothing was started");
             Err(Failure::new(Exit::Refused, text))
@@ -45,11 +45,11 @@ pub(crate) fn below(agent: u32, command: &[OsString]) -> Failure {
 }
 
 /// Ends like the workload: with its code, or by its signal where that can end this process.
-fn as_it_ended(status: &ExitStatus) -> ExitCode {
+fn exit_like(status: &ExitStatus) -> ExitCode {
     let code = match status {
         ExitStatus::Code(code) => *code,
         ExitStatus::Signal(signal) => {
-            if std::process::id() != FIRST
+            if std::process::id() != INIT_PID
                 && let Err(error) = signal_hook::low_level::emulate_default_handler(*signal)
             {
                 tracing::debug!(%error, "cannot end by the signal");

@@ -11,13 +11,13 @@ use driver::{
 use tokio::{sync::mpsc, time::Instant};
 
 use crate::cli::{
-    args::values::{Listening, LogFormat},
+    args::values::{ListenFlags, LogFormat},
     output::exit::{Exit, Failure, Outcome, chain},
     session::{
         context::Context,
         logging,
-        signals::{Stops, exit_of},
-        systemd::{Notifier, Stand},
+        signals::{StopSignals, exit_of},
+        systemd::{Notifier, RunSummary},
     },
 };
 
@@ -29,13 +29,13 @@ pub(crate) async fn run(
     context: &Context,
     pace: Duration,
     log_format: LogFormat,
-    listening: &Listening,
+    listening: &ListenFlags,
 ) -> Outcome {
     let _guard = logging::start(&context.paths, Some(log_format))?;
     if let Some(warning) = context.filesystem_warning() {
         tracing::warn!("{warning}");
     }
-    let mut stops = Stops::listen()?;
+    let mut stops = StopSignals::listen()?;
     let mut notifier = Notifier::from_env()
         .map_err(|error| Failure::internal("NOTIFY_SOCKET cannot be used", &error))?;
     // Before the run is taken: a listener that is refused leaves no trace.
@@ -57,7 +57,7 @@ pub(crate) async fn run(
     let period = notifier.period().map_or(STATUS_PERIOD, |period| period.min(STATUS_PERIOD));
     let mut next = Instant::now() + period;
     let mut is_ready = false;
-    let (turned, mut turns) = mpsc::channel(1);
+    let (pong_tx, mut pong_rx) = mpsc::channel(1);
     let ended = loop {
         tokio::select! {
             ended = &mut driving => break ended?,
@@ -71,15 +71,15 @@ pub(crate) async fn run(
                 let latest = published.borrow_and_update().clone();
                 if latest.has_looked() {
                     is_ready = true;
-                    notifier.ready(stand(&latest));
+                    notifier.ready(summary(&latest));
                 }
             }
-            Some(()) = turns.recv() => notifier.alive(),
+            Some(()) = pong_rx.recv() => notifier.alive(),
             () = tokio::time::sleep_until(next), if notifier.is_active() => {
                 next = Instant::now() + period;
-                ask(handle.clone(), turned.clone());
+                ping_event_loop(handle.clone(), pong_tx.clone());
                 if is_ready {
-                    notifier.status(stand(&published.borrow().clone()));
+                    notifier.status(summary(&published.borrow().clone()));
                 }
             }
         }
@@ -94,18 +94,18 @@ pub(crate) async fn run(
 }
 
 /// Has the loop itself answer: one that hangs feeds no watchdog.
-fn ask(handle: Handle, turned: mpsc::Sender<()>) {
+fn ping_event_loop(handle: Handle, pong_tx: mpsc::Sender<()>) {
     drop(tokio::spawn(async move {
         if handle.ping().await.is_ok() {
             // One that is waiting to be told says the same.
-            turned.try_send(()).unwrap_or_default();
+            pong_tx.try_send(()).unwrap_or_default();
         }
     }));
 }
 
-fn stand(published: &Arc<Snapshot>) -> Stand {
+fn summary(published: &Arc<Snapshot>) -> RunSummary {
     let standing = published.standing();
-    Stand {
+    RunSummary {
         state: published.state(),
         counts: (standing.ready, standing.want, standing.held),
         retry: published.retry_in(driver::system_clock()()),
@@ -113,7 +113,7 @@ fn stand(published: &Arc<Snapshot>) -> Stand {
 }
 
 /// The address on which the API is served, if one was asked for.
-fn listen(context: &Context, listening: &Listening) -> Result<Option<Listen>, Failure> {
+fn listen(context: &Context, listening: &ListenFlags) -> Result<Option<Listen>, Failure> {
     let (Some(address), Some(cert), Some(key)) =
         (listening.listen, listening.tls_cert.clone(), listening.tls_key.clone())
     else {

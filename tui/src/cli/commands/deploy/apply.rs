@@ -10,8 +10,8 @@ use driver::view::{PlanView, VIEW_SCHEMA};
 use reconciler_core::id::PlanHash;
 
 use crate::cli::{
-    args::flags::Going,
-    change::{apply, request::Way},
+    args::flags::ApplyFlags,
+    change::{apply, request::ChangeRequest},
     output::exit::{Exit, Failure, Outcome, chain},
     session::context::Context,
 };
@@ -26,47 +26,47 @@ pub(crate) struct Confirm {
 }
 
 /// Applies the file's shape under the plan that is meant.
-pub(crate) async fn run(context: &Context, confirm: Confirm, going: &Going) -> Outcome {
-    let (hash, kept) = match (confirm.hash, confirm.plan) {
+pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
+    let (hash, saved) = match (confirm.hash, confirm.plan) {
         (Some(hash), None) => (hash, None),
         (_, Some(path)) => {
-            let plan = read_kept(&path)?;
+            let plan = read_saved(&path)?;
             (plan.hash, Some((path, plan)))
         }
         (None, None) => return Err(Failure::new(Exit::Usage, "no plan is confirmed")),
     };
-    let way = Way::new(context, going);
+    let request = ChangeRequest::new(context, flags);
     let edit = context.file_edit()?;
-    let Some((path, kept)) = kept else {
-        return apply::confirmed(&way, edit, hash).await;
+    let Some((path, saved)) = saved else {
+        return apply::confirmed(&request, edit, hash).await;
     };
-    context.bring_up()?;
-    let present = way.planned(&edit).await?;
-    if present.hash == hash && !kept.is_shown_as(&present) {
-        return Err(edited(format!(
+    context.migrate_journal()?;
+    let present = request.planned(&edit).await?;
+    if present.hash == hash && !saved.is_shown_as(&present) {
+        return Err(invalid_saved_plan(format!(
             "{}: it does not show what its hash stands for",
             path.display()
         )));
     }
-    let outcome = apply::confirmed(&way, edit, hash).await;
+    let outcome = apply::confirmed(&request, edit, hash).await;
     outcome.map_err(|failure| {
         if failure.exit != Exit::Stale || present.hash == hash {
             return failure;
         }
-        let mut moved = kept.basis().moved(&present.basis());
+        let mut moved = saved.basis().moved(&present.basis());
         moved.retain(|line| !failure.details.contains(line));
         Failure { details: failure.details.into_iter().chain(moved).collect(), ..failure }
     })
 }
 
 /// What is said of a kept plan that is not as it was made.
-fn edited(message: String) -> Failure {
+fn invalid_saved_plan(message: String) -> Failure {
     let hint = "make it again with `levelhead plan --json`; a kept plan is not edited";
     Failure::new(Exit::Invalid, message).hint(hint)
 }
 
 /// A kept plan, if it still is the one that has its hash.
-fn read_kept(path: &Path) -> Result<PlanView, Failure> {
+fn read_saved(path: &Path) -> Result<PlanView, Failure> {
     let shown = path.display();
     let mut text = String::new();
     let read =
@@ -75,14 +75,20 @@ fn read_kept(path: &Path) -> Result<PlanView, Failure> {
         let failure = Failure::new(Exit::Invalid, format!("cannot read {shown}: {error}"));
         return Err(failure.hint("`levelhead plan --json` prints a plan that can be kept"));
     }
-    let plan: PlanView = serde_json::from_str(&text)
-        .map_err(|error| edited(format!("{shown} is no plan of this version: {error}")))?;
+    let plan: PlanView = serde_json::from_str(&text).map_err(|error| {
+        invalid_saved_plan(format!("{shown} is no plan of this version: {error}"))
+    })?;
     if plan.schema != VIEW_SCHEMA {
-        return Err(edited(format!("{shown} has form {}, not {VIEW_SCHEMA}", plan.schema)));
+        return Err(invalid_saved_plan(format!(
+            "{shown} has form {}, not {VIEW_SCHEMA}",
+            plan.schema
+        )));
     }
     if plan.offline {
-        return Err(edited(format!("{shown} was made without a look: it confirms nothing")));
+        return Err(invalid_saved_plan(format!(
+            "{shown} was made without a look: it confirms nothing"
+        )));
     }
-    plan.check().map_err(|error| edited(format!("{shown}: {}", chain(&error))))?;
+    plan.check().map_err(|error| invalid_saved_plan(format!("{shown}: {}", chain(&error))))?;
     Ok(plan)
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use driver::view::Edit;
 
 use crate::cli::{
-    args::flags::{Confirming, FileArg, Going, Volumes},
+    args::flags::{ApplyFlags, ConfirmFlags, FileArg, Volumes},
     change::entry,
     output::exit::Outcome,
     session::context::Context,
@@ -17,12 +17,12 @@ pub(crate) struct Down {
     #[command(flatten)]
     data: Volumes,
     #[command(flatten)]
-    how: Confirming,
+    how: ConfirmFlags,
     #[command(flatten)]
-    going: Going,
+    flags: ApplyFlags,
 }
 
 /// Takes everything down.
 pub(crate) async fn run(context: &Context, args: &Down) -> Outcome {
-    entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.going).await
+    entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.flags).await
 }

@@ -13,7 +13,7 @@ use crate::{
             print,
         },
     },
-    command_hint::Place,
+    command_hint::CommandHints,
 };
 
 /// Writes a starter file to `file`, never over one that is there; with `uuid_only`, prints a UUID instead.
@@ -46,7 +46,7 @@ pub(crate) fn run(file: &Path, run: &str, uuid_only: bool, global: &Global) -> O
         return Ok(Exit::Done);
     }
     print::note(format!("wrote {}", file.display()));
-    let place = Place::new(file, global.state_dir.as_deref());
+    let place = CommandHints::new(file, global.state_dir.as_deref());
     print::note(format!("next: {}", place.command("plan")));
     Ok(Exit::Done)
 }

@@ -12,7 +12,7 @@ use crate::cli::output::{
 };
 
 /// How long one request may take.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Serves until it is killed.
 pub(crate) fn run(port: u16) -> Outcome {
@@ -31,8 +31,8 @@ pub(crate) fn run(port: u16) -> Outcome {
 }
 
 fn answer(mut stream: TcpStream, name: &str) -> io::Result<()> {
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
     let mut head = [0; 1_024];
     let read = stream.read(&mut head)?;
     let get = head.get(..read).is_some_and(|head| head.starts_with(b"GET "));

@@ -21,7 +21,8 @@ use crate::cli::{
 /// (R83).
 pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
     let edit = context.file_edit()?;
-    let plan = if offline { unseen(context, &edit)? } else { dry_run(context, &edit).await? };
+    let plan =
+        if offline { plan_offline(context, &edit)? } else { dry_run(context, &edit).await? };
     let next = if offline {
         context.command("plan")
     } else {
@@ -32,10 +33,10 @@ pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Out
 }
 
 /// Plans `edit` on what the journal says.
-fn unseen(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
+fn plan_offline(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
     let plan = Offline::open(&context.paths)?.plan_unseen(&options, edit)?;
-    Ok(context.place.plan(plan))
+    Ok(context.hints.plan(plan))
 }
 
 /// Plans `edit` without changing anything: by the driver that runs, or on a look of our own.
@@ -44,11 +45,11 @@ pub(crate) async fn dry_run(context: &Context, edit: &Edit) -> Result<PlanView, 
     if context.is_driven()? {
         crate::cli::commands::repair::provider::check(context).await?;
     }
-    if let Some(answer) = context.asked(async |link| link.plan(edit.clone()).await).await? {
-        return Ok(context.place.plan(answer?));
+    if let Some(answer) = context.query_driver(async |link| link.plan(edit.clone()).await).await? {
+        return Ok(context.hints.plan(answer?));
     }
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
-    Ok(context.place.plan(Offline::open(&context.paths)?.plan(&options, edit).await?))
+    Ok(context.hints.plan(Offline::open(&context.paths)?.plan(&options, edit).await?))
 }
 
 /// True if `hash` is of a plan that succeeded, and `edit` asks for nothing more: doing it again is done already (R106).
@@ -58,14 +59,14 @@ pub(crate) async fn is_done(
     hash: PlanHash,
 ) -> Result<bool, Failure> {
     // Elsewhere the journal is the driver's to ask, and it knows that the plan was used.
-    if context.named.is_some() || !Offline::has_succeeded(&context.paths, hash)? {
+    if context.remote.is_some() || !Offline::has_succeeded(&context.paths, hash)? {
         return Ok(false);
     }
     Ok(dry_run(context, edit).await.is_ok_and(|present| present.empty))
 }
 
 /// Checks without taking the run that `hash` still is the plan of `edit`, and gives that.
-pub(crate) async fn still_holds(
+pub(crate) async fn check_current(
     context: &Context,
     edit: &Edit,
     hash: PlanHash,
@@ -87,7 +88,7 @@ pub(crate) async fn still_holds(
     ];
     if !used {
         // Nobody kept what the plan was made from: the file knows its age, the journal what happened lately.
-        moved.extend(written(context, edit));
+        moved.extend(file_age(context, edit));
         moved.extend(Offline::open(&context.paths)?.news());
     }
     Err(Refusal {
@@ -100,7 +101,7 @@ pub(crate) async fn still_holds(
 }
 
 /// When the file was written last, where the plan is made from it.
-fn written(context: &Context, edit: &Edit) -> Option<String> {
+fn file_age(context: &Context, edit: &Edit) -> Option<String> {
     if !matches!(edit, Edit::File { .. }) {
         return None;
     }
@@ -110,7 +111,7 @@ fn written(context: &Context, edit: &Edit) -> Option<String> {
 
 /// The file that the run was last applied from, if it is not the one that was named now.
 pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
-    if context.named.is_some() {
+    if context.remote.is_some() {
         return None;
     }
     let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();

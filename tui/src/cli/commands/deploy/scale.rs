@@ -4,7 +4,7 @@ use driver::view::Edit;
 use reconciler_core::id::GroupId;
 
 use crate::cli::{
-    args::flags::{Powering, Volumes},
+    args::flags::{ChangeFlags, Volumes},
     change::entry,
     output::exit::{Exit, Failure, Outcome},
     session::context::Context,
@@ -15,7 +15,7 @@ pub(crate) async fn run(
     context: &Context,
     counts: Vec<(GroupId, u32)>,
     data: Volumes,
-    rest: &Powering,
+    change: &ChangeFlags,
 ) -> Outcome {
     let words: Vec<String> = counts.iter().map(|(group, n)| format!("{group}={n}")).collect();
     let mut names: Vec<&GroupId> = counts.iter().map(|(group, _)| group).collect();
@@ -25,5 +25,5 @@ pub(crate) async fn run(
     }
     let edit = Edit::Counts { counts: counts.into_iter().collect() };
     let words = format!("scale {}", words.join(" "));
-    entry::removing(context, edit, &words, data, &rest.how, &rest.going).await
+    entry::removing(context, edit, &words, data, &change.how, &change.flags).await
 }

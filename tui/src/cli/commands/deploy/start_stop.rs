@@ -4,14 +4,14 @@ use driver::view::Edit;
 use reconciler_core::id::GroupId;
 
 use crate::cli::{
-    args::flags::{Powering, Volumes},
+    args::flags::{ChangeFlags, Volumes},
     change::entry,
     output::exit::Outcome,
     session::context::Context,
 };
 
 /// What is asked for.
-pub(crate) enum Ask {
+pub(crate) enum Action {
     /// Workloads end, leases stay.
     Stop(Vec<String>),
     /// They run again.
@@ -25,18 +25,18 @@ pub(crate) enum Ask {
 }
 
 /// Shows it, or carries it out.
-pub(crate) async fn run(context: &Context, ask: Ask, rest: &Powering) -> Outcome {
-    let (words, edit) = match ask {
-        Ask::Stop(subjects) => (words("stop", &subjects), Edit::Stop { subjects }),
-        Ask::Start(subjects) => (words("start", &subjects), Edit::Start { subjects }),
-        Ask::Restart(subjects) => (words("restart", &subjects), Edit::Restart { subjects }),
-        Ask::Run(groups) => (words("run", &groups), Edit::Run { groups }),
-        Ask::Remove(groups, data) => {
+pub(crate) async fn run(context: &Context, action: Action, change: &ChangeFlags) -> Outcome {
+    let (words, edit) = match action {
+        Action::Stop(subjects) => (words("stop", &subjects), Edit::Stop { subjects }),
+        Action::Start(subjects) => (words("start", &subjects), Edit::Start { subjects }),
+        Action::Restart(subjects) => (words("restart", &subjects), Edit::Restart { subjects }),
+        Action::Run(groups) => (words("run", &groups), Edit::Run { groups }),
+        Action::Remove(groups, data) => {
             let (words, edit) = (words("rm", &groups), Edit::Remove { groups });
-            return entry::removing(context, edit, &words, data, &rest.how, &rest.going).await;
+            return entry::removing(context, edit, &words, data, &change.how, &change.flags).await;
         }
     };
-    entry::run(context, edit, &words, &rest.how, &rest.going).await
+    entry::run(context, edit, &words, &change.how, &change.flags).await
 }
 
 fn words(verb: &str, names: &[impl ToString]) -> String {

@@ -4,27 +4,27 @@ use driver::view::Edit;
 use reconciler_core::id::GroupId;
 
 use crate::cli::{
-    args::{flags::Updating, values::UpdateWhat},
+    args::{flags::UpdateArgs, values::UpdateAction},
     change::entry,
     output::exit::Outcome,
     session::context::Context,
 };
 
-/// Does `what` to the updates of `groups`.
+/// Does `action` to the updates of `groups`.
 pub(crate) async fn run(
     context: &Context,
-    what: UpdateWhat,
-    Updating { groups, rest }: Updating,
+    action: UpdateAction,
+    UpdateArgs { groups, change }: UpdateArgs,
 ) -> Outcome {
     let names: Vec<&str> = groups.iter().map(GroupId::as_str).collect();
     let names = names.join(" ");
-    let (edit, flag) = if what.rollback {
+    let (edit, flag) = if action.rollback {
         (Edit::Rollback { groups }, "--rollback")
-    } else if what.pause {
+    } else if action.pause {
         (Edit::Pause { groups }, "--pause")
     } else {
         (Edit::Resume { groups }, "--resume")
     };
     let words = format!("update {names} {flag}");
-    entry::run(context, edit, &words, &rest.how, &rest.going).await
+    entry::run(context, edit, &words, &change.how, &change.flags).await
 }

@@ -34,7 +34,7 @@ pub(crate) struct Deletion(Option<Vec<Listed>>);
 impl Deletion {
     /// Lists the data of the slots that `edit` removes, including what earlier commands kept of them.
     pub(crate) async fn of(context: &Context, edit: &Edit) -> Result<Self, Failure> {
-        if context.named.is_some() {
+        if context.remote.is_some() {
             let failure = Failure::new(Exit::Usage, "--volumes cannot be used with --attach");
             return Err(failure.hint("run the command on the driver's machine, without --attach"));
         }
@@ -72,7 +72,7 @@ impl Deletion {
     pub(crate) fn lines(&self, plan: &PlanView) -> Vec<String> {
         let mut lines = plan_text::lines(plan);
         let deletes =
-            self.places().into_iter().map(|(slot, at)| format!("delete data of {slot}: {at}"));
+            self.locations().into_iter().map(|(slot, at)| format!("delete data of {slot}: {at}"));
         let summary = lines.iter().position(|line| line.starts_with("Plan:"));
         let summary = summary.unwrap_or(lines.len());
         lines.splice(summary..summary, deletes);
@@ -82,9 +82,9 @@ impl Deletion {
     /// Prints a plan that was bound, with the command that carries it out.
     pub(crate) fn show(&self, context: &Context, plan: &PlanView, next: &str) -> Outcome {
         if context.global.json {
-            let place = |(slot, location)| json!({ "slot": slot, "location": location });
+            let env = |(slot, location)| json!({ "slot": slot, "location": location });
             let mut document = json!(plan);
-            document["delete_data"] = self.places().into_iter().map(place).collect::<Value>();
+            document["delete_data"] = self.locations().into_iter().map(env).collect::<Value>();
             print::json(&document)?;
         } else {
             self.lines(plan).iter().for_each(print::line);
@@ -100,7 +100,7 @@ impl Deletion {
         if let Some(all) = &self.0 {
             self.delete(all, outcome).await?;
         }
-        if matches!(outcome, Exit::Done | Exit::Partial) && context.named.is_none() {
+        if matches!(outcome, Exit::Done | Exit::Partial) && context.remote.is_none() {
             report_kept(context, edit).await;
         }
         Ok(outcome)
@@ -128,7 +128,7 @@ impl Deletion {
             );
         }
         let (links, others): (Vec<_>, Vec<_>) =
-            self.places().into_iter().partition(|(_, location)| location.starts_with("link "));
+            self.locations().into_iter().partition(|(_, location)| location.starts_with("link "));
         for (_, link) in links {
             print::note(format!("deleted the {link}"));
         }
@@ -145,7 +145,7 @@ impl Deletion {
     }
 
     /// Slots and locations, each once: two providers on one engine list the same volumes.
-    fn places(&self) -> BTreeSet<(&LogicalNodeId, &str)> {
+    fn locations(&self) -> BTreeSet<(&LogicalNodeId, &str)> {
         self.data().map(|data| (&data.slot, data.location.as_str())).collect()
     }
 }
@@ -210,8 +210,8 @@ async fn list(
     for (name, kind, options) in providers(context) {
         let Some(factory) = context.catalogue.get(&kind) else { continue };
         let (state_dir, base_dir) = (context.paths.provider(&name), context.base_dir());
-        let place = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
-        let listed = match factory.data_store(&options, &place, context.loaded.shape.uuid) {
+        let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
+        let listed = match factory.data_store(&options, &env, context.loaded.shape.uuid) {
             Ok(Some(store)) => store.list().await.map(|mut data| {
                 data.retain(&wanted);
                 Listed { store, data }

@@ -10,8 +10,8 @@ use driver::{
 use tokio::time::{sleep, sleep_until, timeout_at};
 
 use crate::cli::{
-    args::values::Awaited,
-    change::deadline::Patience,
+    args::values::WaitCondition,
+    change::deadline::Deadline,
     commands::inspect::status,
     output::{
         exit::{Exit, Failure, Outcome},
@@ -20,34 +20,39 @@ use crate::cli::{
     session::{
         context::Context,
         driver_gone::is_gone,
-        signals::{Stops, exit_of},
+        signals::{StopSignals, exit_of},
     },
 };
 
 /// Time between two tries to reach a driver that is away.
 const RETRY_PERIOD: Duration = Duration::from_millis(100);
 
-/// Waits for `what`, at most as long as `patience`.
-pub(crate) async fn run(context: &Context, what: &Awaited, patience: Duration) -> Outcome {
-    let patience = Patience::of(patience);
-    let mut stops = Stops::listen()?;
+/// Waits for `condition`, at most as long as `deadline`.
+pub(crate) async fn run(
+    context: &Context,
+    condition: &WaitCondition,
+    timeout: Duration,
+) -> Outcome {
+    let deadline = Deadline::of(timeout);
+    let mut stops = StopSignals::listen()?;
     tokio::select! {
-        outcome = awaited(context, what, patience) => outcome,
+        outcome = wait_for(context, condition, deadline) => outcome,
         reason = stops.requested() => Ok(exit_of(reason)),
     }
 }
 
-async fn awaited(context: &Context, what: &Awaited, patience: Patience) -> Outcome {
-    let deadline = patience.until();
-    let link = match patience.wait("the driver's answer", context.attached()).await? {
+async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadline) -> Outcome {
+    let until = deadline.until();
+    let link = match deadline.wait("the driver's answer", context.attached()).await? {
         Ok(Some(link)) => link,
-        _ if *what == Awaited::Driver => {
-            let found = timeout_at(deadline, driver(context)).await;
-            found.map_err(|_late| late("no driver came", None))?
+        _ if *condition == WaitCondition::Driver => {
+            let found = timeout_at(until, driver(context)).await;
+            found.map_err(|_late| timed_out("no driver came", None))?
         }
         Ok(None) => {
             let view = status::journaled(context)?;
-            let whole_run = matches!(what, Awaited::Converged | Awaited::Generation(_));
+            let whole_run =
+                matches!(condition, WaitCondition::Converged | WaitCondition::Generation(_));
             if whole_run && view.outstanding.iter().any(OutstandingView::is_rollback) {
                 return Err(held(&view));
             }
@@ -56,18 +61,18 @@ async fn awaited(context: &Context, what: &Awaited, patience: Patience) -> Outco
         }
         Err(failure) => return Err(failure),
     };
-    let mut looker = link.look();
+    let mut watcher = link.look();
     let mut last = None;
     loop {
         let seen = tokio::select! {
-            seen = looker.next() => seen,
-            () = sleep_until(deadline) => {
-                return Err(late("it did not come to it", last.as_deref()));
+            seen = watcher.next() => seen,
+            () = sleep_until(until) => {
+                return Err(timed_out("it did not come to it", last.as_deref()));
             }
         };
         match seen {
             Ok(Seen::View(view)) => {
-                if let Some(outcome) = verdict(context, what, &view) {
+                if let Some(outcome) = verdict(context, condition, &view) {
                     return outcome;
                 }
                 last = Some(view);
@@ -93,17 +98,17 @@ async fn driver(context: &Context) -> DriverClient {
 }
 
 /// What is to be said of `view`; nothing while it is waited on.
-fn verdict(context: &Context, what: &Awaited, view: &RunView) -> Option<Outcome> {
+fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Option<Outcome> {
     let converged = view.state == RunState::Converged;
-    let done = match what {
-        Awaited::Driver => view.driver.is_some(),
-        Awaited::Converged => converged,
-        Awaited::Generation(wanted) if view.generation > *wanted => {
+    let done = match condition {
+        WaitCondition::Driver => view.driver.is_some(),
+        WaitCondition::Converged => converged,
+        WaitCondition::Generation(wanted) if view.generation > *wanted => {
             let text = format!("generation {wanted} gave way to {}", view.generation);
             return Some(Err(Failure::new(Exit::NotConverged, text).hint("levelhead status")));
         }
-        Awaited::Generation(wanted) => converged && view.generation == *wanted,
-        Awaited::Ready(name) => {
+        WaitCondition::Generation(wanted) => converged && view.generation == *wanted,
+        WaitCondition::Ready(name) => {
             let Some(group) = view.groups.iter().find(|group| group.group == *name) else {
                 let text = format!("there is no group `{name}`");
                 return Some(Err(Failure::new(Exit::Invalid, text).hint("levelhead status")));
@@ -112,13 +117,13 @@ fn verdict(context: &Context, what: &Awaited, view: &RunView) -> Option<Outcome>
         }
     };
     if done {
-        return Some(tell(context, view));
+        return Some(report(context, view));
     }
-    let old = matches!(what, Awaited::Generation(wanted) if view.generation < *wanted);
+    let old = matches!(condition, WaitCondition::Generation(wanted) if view.generation < *wanted);
     (view.state == RunState::Held && !old).then(|| Err(held(view)))
 }
 
-fn tell(context: &Context, view: &RunView) -> Outcome {
+fn report(context: &Context, view: &RunView) -> Outcome {
     if context.global.json {
         print::json(&serde_json::json!({
             "state": view.state, "generation": view.generation, "pass": view.pass,
@@ -147,7 +152,7 @@ fn held(view: &RunView) -> Failure {
 }
 
 /// That time is up, with what is not as it should be.
-fn late(text: &str, last: Option<&RunView>) -> Failure {
+fn timed_out(text: &str, last: Option<&RunView>) -> Failure {
     let outstanding = last.map(|view| view.outstanding.as_slice()).unwrap_or_default();
     let details = outstanding.iter().map(OutstandingView::line).collect();
     let failure = Failure::new(Exit::TimedOut, format!("{text} in time"));

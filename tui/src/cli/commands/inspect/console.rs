@@ -23,7 +23,7 @@ use crate::{
     cli::{
         args::{
             global::Global,
-            values::{Palette, Screen},
+            values::{ConsoleFlags, Palette},
         },
         interactive::{accessible, feed, local_access::LocalAccess},
         output::exit::{Exit, Failure, Outcome, chain},
@@ -32,7 +32,7 @@ use crate::{
             settings,
         },
     },
-    command_hint::Place,
+    command_hint::CommandHints,
     console,
     console::{
         ConsoleError,
@@ -46,40 +46,40 @@ use crate::{
 };
 
 /// Opens the console.
-pub(crate) async fn run(context: &Context, how: &Screen) -> Outcome {
-    let read_only = how.read_only || (context.named.is_some() && !how.write);
-    if how.accessible || is_set(std::env::var_os("ACCESSIBLE")) {
-        return in_lines(context, how, read_only).await;
+pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
+    let read_only = flags.read_only || (context.remote.is_some() && !flags.write);
+    if flags.accessible || is_set(std::env::var_os("ACCESSIBLE")) {
+        return run_accessible(context, flags, read_only).await;
     }
     if !std::io::stdout().is_terminal() || std::env::var_os("TERM").is_none_or(|t| t == "dumb") {
         let failure = Failure::new(Exit::Usage, "the console needs a terminal");
         return Err(failure.hint("`levelhead watch` prints the same, a line each"));
     }
-    let keys = settings::read(&how.settings.origin())?.keys;
-    let record = how.record.as_deref().map(fresh).transpose()?;
-    let ground = LocalAccess::of(context);
+    let keys = settings::read(&flags.settings.origin())?.keys;
+    let record = flags.record.as_deref().map(create_recording).transpose()?;
+    let local = LocalAccess::of(context);
     let _guard = context.log()?;
     let options = |embedded| Options {
-        ascii: ascii(how),
-        color: color(&context.global, how),
+        ascii: ascii(flags),
+        color: color(&context.global, flags),
         read_only,
         embedded,
         offset: offset(),
         who: who(),
-        place: context.place.clone(),
+        place: context.hints.clone(),
         keys: keys.clone(),
-        sync: !how.no_sync,
+        sync: !flags.no_sync,
     };
     if let Some(link) = context.attached().await? {
-        return shown(link, ground, options(false), record).await;
+        return shown(link, local, options(false), record).await;
     }
     crate::cli::commands::repair::provider::check(context).await?;
-    let driver = own_driver(context, how, read_only)?;
+    let driver = own_driver(context, flags, read_only)?;
     let handle = driver.handle();
     let link = DriverClient::Embedded(handle.clone());
     let mut task = tokio::spawn(driver.run());
     let outcome = tokio::select! {
-        outcome = shown(link, ground, options(true), record) => outcome,
+        outcome = shown(link, local, options(true), record) => outcome,
         ended = &mut task => {
             let ended = ended.map_err(|error| Failure::internal("the driver broke off", &error))?;
             ended?;
@@ -92,8 +92,8 @@ pub(crate) async fn run(context: &Context, how: &Screen) -> Outcome {
 }
 
 /// Starts the console's own driver. After `down` it applies the file again, unless the console is read-only.
-fn own_driver(context: &Context, how: &Screen, read_only: bool) -> Result<Driver, Failure> {
-    let mut options = context.options(StartMode::Driving, how.pace);
+fn own_driver(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Result<Driver, Failure> {
+    let mut options = context.options(StartMode::Driving, flags.pace);
     options.follow = Some(context.followed());
     let driver = start(options)?;
     Ok(if read_only { driver } else { driver.reapplying_after_down() })
@@ -105,13 +105,13 @@ fn is_set(value: Option<std::ffi::OsString>) -> bool {
 }
 
 /// The console without a screen: the same driver, a line for each change, and numbered questions.
-async fn in_lines(context: &Context, how: &Screen, read_only: bool) -> Outcome {
+async fn run_accessible(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Outcome {
     let _guard = context.log()?;
     if let Some(link) = context.attached().await? {
         return lines(context, &link, read_only).await;
     }
     crate::cli::commands::repair::provider::check(context).await?;
-    let driver = own_driver(context, how, read_only)?;
+    let driver = own_driver(context, flags, read_only)?;
     let handle = driver.handle();
     let link = DriverClient::Embedded(handle.clone());
     let mut task = tokio::spawn(driver.run());
@@ -136,7 +136,7 @@ async fn lines(context: &Context, link: &DriverClient, read_only: bool) -> Outco
 }
 
 /// Where a record goes: a file that was not there, and that nobody else reads.
-fn fresh(path: &Path) -> Result<File, Failure> {
+fn create_recording(path: &Path) -> Result<File, Failure> {
     let made = File::options().write(true).create_new(true).mode(0o600).open(path);
     made.map_err(|error| {
         let shown = path.display();
@@ -150,18 +150,23 @@ fn fresh(path: &Path) -> Result<File, Failure> {
 }
 
 /// Shows what a record holds; no driver is asked.
-pub(crate) async fn replay(global: &Global, file: &Path, how: &Screen, record: &Path) -> Outcome {
+pub(crate) async fn replay(
+    global: &Global,
+    file: &Path,
+    flags: &ConsoleFlags,
+    record: &Path,
+) -> Outcome {
     let options = Options {
-        ascii: ascii(how),
-        color: color(global, how),
+        ascii: ascii(flags),
+        color: color(global, flags),
         read_only: false,
         embedded: false,
         offset: offset(),
         who: who(),
-        place: Place::new(file, global.state_dir.as_deref()),
+        place: CommandHints::new(file, global.state_dir.as_deref()),
         // Those of the record count.
         keys: Keymap::default(),
-        sync: !how.no_sync,
+        sync: !flags.no_sync,
     };
     let read = |screen| {
         let file = File::open(record).map_err(TapeError::from)?;
@@ -179,14 +184,14 @@ fn offset() -> i32 {
     jiff::tz::TimeZone::system().to_offset(jiff::Timestamp::now()).seconds()
 }
 
-fn ascii(how: &Screen) -> bool {
+fn ascii(flags: &ConsoleFlags) -> bool {
     let locale = ["LC_ALL", "LC_CTYPE", "LANG"].map(|name| std::env::var(name).ok());
-    how.ascii || !how.unicode && ascii_from_locale(locale.each_ref().map(Option::as_deref))
+    flags.ascii || !flags.unicode && ascii_from_locale(locale.each_ref().map(Option::as_deref))
 }
 
-fn color(global: &Global, how: &Screen) -> Color {
+fn color(global: &Global, flags: &ConsoleFlags) -> Color {
     let color = when(global);
-    match (how.palette, color) {
+    match (flags.palette, color) {
         (_, Color::Mono) | (Palette::Mono, _) => Color::Mono,
         (Palette::Ansi, color) => color,
         (Palette::Blind, _) => Color::Blind,
@@ -208,19 +213,19 @@ fn when(global: &Global) -> Color {
 
 async fn shown(
     link: DriverClient,
-    ground: LocalAccess,
+    local: LocalAccess,
     options: Options,
     record: Option<File>,
 ) -> Outcome {
     let (shown, snapshots) = watch::channel(LinkState::Connecting);
-    let (requests, asked) = mpsc::unbounded_channel();
+    let (requests, requests_rx) = mpsc::unbounded_channel();
     let (answers, replies) = mpsc::unbounded_channel();
     let source = Requester { face: Frontend::Console, who: options.who.clone(), typed: None };
-    let again = Arc::new(Notify::new());
-    let mut feed = tokio::spawn(feed::feed(link.clone(), shown, Arc::clone(&again)));
-    let mut serve = tokio::spawn(serve(link, ground, source, asked, answers));
-    let cable = ConsoleLink { snapshots, requests, replies, again };
-    let ended = console::run(cable, options, record).await;
+    let reconnect_now = Arc::new(Notify::new());
+    let mut feed = tokio::spawn(feed::feed(link.clone(), shown, Arc::clone(&reconnect_now)));
+    let mut serve = tokio::spawn(serve(link, local, source, requests_rx, answers));
+    let console_link = ConsoleLink { snapshots, requests, replies, again: reconnect_now };
+    let ended = console::run(console_link, options, record).await;
     feed.abort();
     serve.abort();
     // Both were told to end; that they did so early is no error.
@@ -244,12 +249,12 @@ fn ended(ended: Result<(), ConsoleError>) -> Outcome {
 /// Answers what the console asks, in order.
 async fn serve(
     link: DriverClient,
-    ground: LocalAccess,
+    local: LocalAccess,
     source: Requester,
-    mut asked: mpsc::UnboundedReceiver<Request>,
+    mut requests_rx: mpsc::UnboundedReceiver<Request>,
     answers: mpsc::UnboundedSender<Reply>,
 ) {
-    while let Some(Request { id, ask }) = asked.recv().await {
+    while let Some(Request { id, ask }) = requests_rx.recv().await {
         let reply = match ask {
             Ask::Plan(edit) => {
                 Reply::Plan(id, link.plan(edit).await.map(Box::new).map_err(refusal))
@@ -262,9 +267,9 @@ async fn serve(
                 let released = link.release(subject, confirm).await;
                 Reply::Release(id, released.map(Box::new).map_err(refusal))
             }
-            Ask::Operations => Reply::Operations(id, ground.operations()),
-            Ask::Explain(slot) => Reply::Explained(id, explained(&link, &slot).await),
-            Ask::WriteBack(counts) => Reply::Written(id, ground.write_back(&counts)),
+            Ask::Operations => Reply::Operations(id, local.operations()),
+            Ask::Explain(slot) => Reply::Explained(id, explain(&link, &slot).await),
+            Ask::WriteBack(counts) => Reply::Written(id, local.write_back(&counts)),
         };
         if answers.send(reply).is_err() {
             return;
@@ -272,15 +277,15 @@ async fn serve(
     }
 }
 
-async fn explained(link: &DriverClient, slot: &LogicalNodeId) -> Result<Box<ExplainView>, Refusal> {
-    let told = link.explain(&slot.to_string()).await.map_err(refusal)?;
-    let gone = || Refusal {
+async fn explain(link: &DriverClient, slot: &LogicalNodeId) -> Result<Box<ExplainView>, Refusal> {
+    let views = link.explain(&slot.to_string()).await.map_err(refusal)?;
+    let missing = || Refusal {
         kind: RefusalKind::Invalid,
         message: format!("nothing is said of {slot}"),
         moved: Vec::new(),
         hint: None,
     };
-    told.into_iter().next().map(Box::new).ok_or_else(gone)
+    views.into_iter().next().map(Box::new).ok_or_else(missing)
 }
 
 fn refusal(error: CallError) -> Refusal {

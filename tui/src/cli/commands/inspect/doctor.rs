@@ -25,25 +25,25 @@ use crate::cli::{
 };
 
 /// Bytes that must be free: less does not hold a new journal with its log.
-const ROOM_MIN: u64 = 256 * 1024;
+const MIN_FREE_BYTES: u64 = 256 * 1024;
 
 /// Checks the run's surroundings, or one provider.
 pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
     if let Some(name) = provider {
-        return battery(context, name).await;
+        return run_conformance(context, name).await;
     }
-    let exit = surroundings(context)?;
+    let exit = check_environment(context)?;
     crate::cli::commands::repair::provider::check(context).await.map(|()| exit)
 }
 
 /// Whether something could be written in `dir`, or where it would be made; asked without writing.
-fn takes_writes(dir: &Path) -> io::Result<()> {
-    let there = dir.ancestors().find(|dir| dir.exists()).unwrap_or(dir);
-    access(there, Access::WRITE_OK)?;
-    let disk = statvfs(there)?;
+fn check_writable(dir: &Path) -> io::Result<()> {
+    let existing = dir.ancestors().find(|dir| dir.exists()).unwrap_or(dir);
+    access(existing, Access::WRITE_OK)?;
+    let disk = statvfs(existing)?;
     let free = if rustix::process::geteuid().is_root() { disk.f_bfree } else { disk.f_bavail };
     // A file system without a bound tells none.
-    let is_full = (disk.f_blocks > 0 && free.saturating_mul(disk.f_frsize) < ROOM_MIN)
+    let is_full = (disk.f_blocks > 0 && free.saturating_mul(disk.f_frsize) < MIN_FREE_BYTES)
         || (disk.f_files > 0 && disk.f_ffree == 0);
     if is_full { Err(Errno::NOSPC.into()) } else { Ok(()) }
 }
@@ -56,10 +56,10 @@ fn address(context: &Context, name: &ProviderName) -> Option<String> {
     context.catalogue.get(&decl.kind)?.address(&decl.options, &place)
 }
 
-fn surroundings(context: &Context) -> Outcome {
+fn check_environment(context: &Context) -> Outcome {
     let dir = context.paths.dir();
     check_modes(&context.paths).map_err(StartError::Journal)?;
-    takes_writes(dir).map_err(|error| {
+    check_writable(dir).map_err(|error| {
         StartError::Journal(OpenError::Io { path: dir.to_owned(), source: error.into() })
     })?;
     context.filesystem_warning().into_iter().for_each(print::note);
@@ -104,13 +104,13 @@ fn surroundings(context: &Context) -> Outcome {
     }
     print::line(
         context
-            .place
+            .hints
             .text("next: `levelhead doctor --provider NAME` puts a provider through its battery"),
     );
     Ok(Exit::Done)
 }
 
-async fn battery(context: &Context, name: &str) -> Outcome {
+async fn run_conformance(context: &Context, name: &str) -> Outcome {
     let name: ProviderName = name.parse().map_err(|error: reconciler_core::id::IdError| {
         Failure::new(Exit::Invalid, error.to_string())
     })?;

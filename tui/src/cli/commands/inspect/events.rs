@@ -11,7 +11,7 @@ use crate::cli::{
     },
     session::{
         context::Context,
-        signals::{Stops, exit_of},
+        signals::{StopSignals, exit_of},
     },
 };
 
@@ -27,15 +27,15 @@ pub(crate) async fn run(
     limit: u32,
     follow: bool,
 ) -> Outcome {
-    if let Some(named) = &context.named {
+    if let Some(named) = &context.remote {
         if after.is_some() {
             let failure =
                 Failure::new(Exit::Usage, "--after counts in the journal of this machine");
             return Err(failure.hint("leave out --attach where the driver is, or --after"));
         }
-        return elsewhere(context, &named.client, limit, follow).await;
+        return run_remote(context, &named.client, limit, follow).await;
     }
-    let mut stops = Stops::listen()?;
+    let mut stops = StopSignals::listen()?;
     let mut page = driver::events(&context.paths, after, limit).map_err(Failure::from)?;
     let mut seen = after.or(start_of(context, &page, limit));
     if let Some(after) = after.filter(|_| page.is_empty()) {
@@ -49,7 +49,7 @@ pub(crate) async fn run(
     }
     loop {
         print_page(context, &page, &mut seen)?;
-        if !follow || print::nobody_reads() {
+        if !follow || print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
         tokio::select! {
@@ -61,8 +61,8 @@ pub(crate) async fn run(
 }
 
 /// Prints events of a driver that was named: its journal is not here.
-async fn elsewhere(context: &Context, client: &Client, limit: u32, follow: bool) -> Outcome {
-    let mut stops = Stops::listen()?;
+async fn run_remote(context: &Context, client: &Client, limit: u32, follow: bool) -> Outcome {
+    let mut stops = StopSignals::listen()?;
     let mut page = client.events(None, limit, false).await?;
     let mut seen = start_of(context, &page.events, limit);
     loop {
@@ -71,7 +71,7 @@ async fn elsewhere(context: &Context, client: &Client, limit: u32, follow: bool)
             seen = None;
         }
         print_page(context, &page.events, &mut seen)?;
-        if !follow || print::nobody_reads() {
+        if !follow || print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
         let cursor = page.cursor;
@@ -121,7 +121,7 @@ fn print_page(
 
 /// Prints one event.
 pub(crate) fn print(context: &Context, event: &EventView) -> Result<(), Failure> {
-    let event = &EventView { text: context.place.text(&event.text), ..event.clone() };
+    let event = &EventView { text: context.hints.text(&event.text), ..event.clone() };
     if context.global.json {
         return print::json(event);
     }

@@ -24,7 +24,7 @@ use crate::{
 pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcome {
     let views = explained(context, subject).await?;
     let views: Vec<ExplainView> =
-        views.into_iter().map(|view| context.place.explained(view)).collect();
+        views.into_iter().map(|view| context.hints.explained(view)).collect();
     if context.global.json {
         print::json(&views)?;
         return Ok(Exit::Done);
@@ -44,7 +44,7 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
 async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>, Failure> {
     let unknown =
         |refusal: Refusal| Failure::new(Exit::Invalid, refusal.message).hint("levelhead status");
-    if let Some(answer) = context.asked(async |link| link.explain(subject).await).await? {
+    if let Some(answer) = context.query_driver(async |link| link.explain(subject).await).await? {
         return answer.map_err(|error| match error {
             CallError::Refused(refusal) => unknown(refusal),
             CallError::Socket { .. }

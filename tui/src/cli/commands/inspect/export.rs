@@ -49,14 +49,14 @@ pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
 pub(crate) fn replace(file: &Path, text: &str) -> std::io::Result<()> {
     // A link stays a link: the file that it points to is replaced.
     let file = &fs::canonicalize(file)?;
-    let beside = file.with_extension("toml.new");
-    let mut new = fs::OpenOptions::new().write(true).create_new(true).open(&beside)?;
+    let temp = file.with_extension("toml.new");
+    let mut new = fs::OpenOptions::new().write(true).create_new(true).open(&temp)?;
     let written = new.write_all(text.as_bytes()).and_then(|()| new.sync_all());
-    let placed = written
-        .and_then(|()| fs::set_permissions(&beside, fs::metadata(file)?.permissions()))
-        .and_then(|()| fs::rename(&beside, file));
-    if placed.is_err() {
-        fs::remove_file(&beside)?;
+    let renamed = written
+        .and_then(|()| fs::set_permissions(&temp, fs::metadata(file)?.permissions()))
+        .and_then(|()| fs::rename(&temp, file));
+    if renamed.is_err() {
+        fs::remove_file(&temp)?;
     }
-    placed
+    renamed
 }

@@ -31,7 +31,7 @@ use crate::cli::{
     },
     session::{
         context::Context,
-        signals::{Stops, exit_of},
+        signals::{StopSignals, exit_of},
     },
 };
 
@@ -67,7 +67,7 @@ pub(crate) async fn run(
 async fn watch(context: &Context, problems: bool) -> Outcome {
     let Some(link) = context.attached().await? else { return Err(nothing_happens()) };
     let on_screen = std::io::stdout().is_terminal() && !context.global.json;
-    let mut stops = Stops::listen()?;
+    let mut stops = StopSignals::listen()?;
     let mut looker = link.look();
     let mut is_first = true;
     loop {
@@ -88,7 +88,7 @@ async fn watch(context: &Context, problems: bool) -> Outcome {
             }
             show(context, &view, problems);
         }
-        if print::nobody_reads() {
+        if print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
         tokio::select! {
@@ -128,7 +128,7 @@ pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
 
 /// The run as its driver reports it. Without a driver, also the slots that could not be inspected.
 async fn inspected(context: &Context) -> Result<(RunView, BTreeSet<LogicalNodeId>), Failure> {
-    if let Some(view) = context.asked(async |link| link.view(None).await).await? {
+    if let Some(view) = context.query_driver(async |link| link.view(None).await).await? {
         return Ok((completed(context, Arc::unwrap_or_clone(view?)), BTreeSet::new()));
     }
     let options = context.options(StartMode::Waiting, Duration::ZERO);
@@ -155,7 +155,7 @@ pub(crate) fn journaled(context: &Context) -> Result<Arc<RunView>, Failure> {
 
 /// A view with commands as they are run from here, and with what the file says where the driver follows none.
 fn completed(context: &Context, view: RunView) -> RunView {
-    let mut view = context.place.run(view);
+    let mut view = context.hints.run(view);
     if view.file.is_some() {
         return view;
     }

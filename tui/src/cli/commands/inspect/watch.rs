@@ -13,7 +13,7 @@ use crate::cli::{
     },
     session::{
         context::Context,
-        signals::{Stops, exit_of},
+        signals::{StopSignals, exit_of},
     },
 };
 
@@ -28,20 +28,20 @@ pub(crate) async fn run(context: &Context) -> Outcome {
 
 /// The same of the driver at `link`.
 pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
-    let mut looker = link.look();
-    let mut stops = Stops::listen()?;
+    let mut watcher = link.look();
+    let mut stops = StopSignals::listen()?;
     let mut known: BTreeMap<LogicalNodeId, String> = BTreeMap::new();
     let (mut pass, mut state) = (0, None);
     loop {
         let seen = tokio::select! {
-            seen = looker.next() => seen?,
+            seen = watcher.next() => seen?,
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
         let view = match seen {
             Seen::View(view) => view,
             Seen::Alive => continue,
             Seen::Gap(why) => {
-                say(context, pass, "run", "gap", &why)?;
+                print_change(context, pass, "run", "gap", &why)?;
                 continue;
             }
         };
@@ -52,20 +52,20 @@ pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
             let deleting = if node.deleting { " deleting" } else { "" };
             let text = format!("{}{deleting}{}", node.stage.as_str(), hold.unwrap_or_default());
             if gone.remove(&node.slot).as_ref() != Some(&text) {
-                let why = context.place.text(&node.reason);
-                say(context, pass, &node.slot.to_string(), &text, &why)?;
+                let why = context.hints.text(&node.reason);
+                print_change(context, pass, &node.slot.to_string(), &text, &why)?;
             }
             known.insert(node.slot.clone(), text);
         }
         for slot in gone.into_keys() {
-            say(context, pass, &slot.to_string(), "gone", "")?;
+            print_change(context, pass, &slot.to_string(), "gone", "")?;
         }
-        if print::nobody_reads() {
+        if print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
         if state != Some(view.state) {
             let counts = format!("{} of {} ready", view.ready, view.want);
-            say(context, pass, "run", word(view.state), &counts)?;
+            print_change(context, pass, "run", word(view.state), &counts)?;
             state = Some(view.state);
         }
         tokio::select! {
@@ -84,7 +84,13 @@ const fn word(state: RunState) -> &'static str {
     }
 }
 
-fn say(context: &Context, pass: u64, subject: &str, what: &str, why: &str) -> Result<(), Failure> {
+fn print_change(
+    context: &Context,
+    pass: u64,
+    subject: &str,
+    what: &str,
+    why: &str,
+) -> Result<(), Failure> {
     if context.global.json {
         let line = serde_json::json!({"pass": pass, "subject": subject, "what": what, "why": why});
         return print::json(&line);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use driver::{DriverClient, api::CallError, view::RefusalKind};
 use reconciler_core::id::LogicalNodeId;
 
-use super::{print::show, provider::Wish};
+use super::{print::show, provider::LogOptions};
 use crate::cli::{
     output::{exit::Failure, print},
     session::context::Context,
@@ -19,24 +19,24 @@ const PERIOD: Duration = Duration::from_secs(1);
 pub(crate) async fn run(
     context: &Context,
     slot: &LogicalNodeId,
-    wish: Wish,
+    options: LogOptions,
 ) -> Result<bool, Failure> {
     let Some(link) = context.attached().await? else { return Ok(false) };
-    let Some(mut known) = told(&link, slot).await? else { return Ok(false) };
+    let Some(mut known) = fetch(&link, slot).await? else { return Ok(false) };
     let name = format!("agent of {slot}");
-    let last = known.iter().skip(known.len().saturating_sub(wish.lines));
+    let last = known.iter().skip(known.len().saturating_sub(options.lines));
     show(context, name.as_ref(), &text(last), true);
-    while wish.follow && !print::nobody_reads() {
+    while options.follow && !print::is_stdout_closed() {
         tokio::time::sleep(PERIOD).await;
         // One that is not heard now may come back, and so may its driver's next attempt.
-        let Some(lines) = told(&link, slot).await? else { continue };
+        let Some(lines) = fetch(&link, slot).await? else { continue };
         show(context, name.as_ref(), &text(lines.iter().skip(overlap(&known, &lines))), false);
         known = lines;
     }
     Ok(true)
 }
 
-async fn told(link: &DriverClient, slot: &LogicalNodeId) -> Result<Option<Vec<String>>, Failure> {
+async fn fetch(link: &DriverClient, slot: &LogicalNodeId) -> Result<Option<Vec<String>>, Failure> {
     match link.output(slot).await {
         Ok(output) => Ok(Some(output.lines)),
         Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
@@ -61,7 +61,7 @@ mod tests {
 
     /// What was printed is not printed again; what is quite new is printed whole.
     #[test]
-    fn what_was_printed_is_not_printed_again() {
+    fn overlap_counts_lines_already_printed() {
         let lines = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
         for (known, now, same) in [
             ("a b c", "a b c", 3),

@@ -12,7 +12,7 @@ use super::{
     files::{Files, identity},
     print::nothing_written,
     provider,
-    provider::Wish,
+    provider::LogOptions,
 };
 use crate::cli::{
     output::{
@@ -21,7 +21,7 @@ use crate::cli::{
     },
     session::{
         context::Context,
-        signals::{Stops, exit_of},
+        signals::{StopSignals, exit_of},
     },
 };
 
@@ -41,7 +41,7 @@ pub(crate) async fn run(
     })?;
     let secrets = known_secrets(context, &slot)?;
     crate::cli::commands::repair::provider::warn(context).await;
-    let mut stops = Stops::listen()?;
+    let mut stops = StopSignals::listen()?;
     let mut files = Files::new(context, &secrets);
     let found = Paths::find(context, &slot);
     if previous {
@@ -58,9 +58,9 @@ pub(crate) async fn run(
     }
     let printed = async {
         if found.current.is_empty() {
-            let wish = Wish { follow, lines };
-            let printed = provider::run(context, &slot, wish, &secrets).await?
-                || agent::run(context, &slot, wish).await?
+            let options = LogOptions { follow, lines };
+            let printed = provider::run(context, &slot, options, &secrets).await?
+                || agent::run(context, &slot, options).await?
                 || files.print(found.last_attempt(), lines, true)?;
             if !printed && !follow {
                 let failure = Failure::new(Exit::Invalid, format!("{slot} has no output"));
@@ -92,7 +92,7 @@ async fn follow_files(
     files: &mut Files<'_>,
 ) -> Result<(), Failure> {
     let mut before = Vec::new();
-    while !print::nobody_reads() {
+    while !print::is_stdout_closed() {
         tokio::time::sleep(PERIOD).await;
         let Paths { previous, current } = Paths::find(context, slot);
         files.print(&previous, usize::MAX, true)?;
@@ -131,9 +131,9 @@ impl Paths {
         for (name, decl) in &context.loaded.providers {
             let Some(factory) = context.catalogue.get(&decl.kind) else { continue };
             let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
-            let place = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
-            current.extend(factory.log_paths(&place, slot));
-            previous.extend(factory.previous_log_paths(&place, slot));
+            let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
+            current.extend(factory.log_paths(&env, slot));
+            previous.extend(factory.previous_log_paths(&env, slot));
         }
         current.retain(|path| !previous.contains(path));
         // While an attempt is being archived, its files are in both places.

@@ -17,7 +17,7 @@ use crate::cli::{
 
 /// How much is asked for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct LogOptions {
     pub(crate) follow: bool,
     pub(crate) lines: usize,
 }
@@ -26,7 +26,7 @@ pub(crate) struct Wish {
 pub(crate) async fn run(
     context: &Context,
     slot: &LogicalNodeId,
-    wish: Wish,
+    options: LogOptions,
     secrets: &Secrets,
 ) -> Result<bool, Failure> {
     let mut printed = false;
@@ -35,7 +35,7 @@ pub(crate) async fn run(
     for (name, decl) in context.loaded.providers.iter().filter(|(name, _)| wanted(name)) {
         if let Some(factory) = context.catalogue.get(&decl.kind) {
             let one = Source { context, name, decl, factory };
-            printed |= one.print(slot, wish, secrets).await?;
+            printed |= one.print(slot, options, secrets).await?;
         }
     }
     Ok(printed)
@@ -53,37 +53,38 @@ impl Source<'_> {
     async fn print(
         &self,
         slot: &LogicalNodeId,
-        wish: Wish,
+        options: LogOptions,
         secrets: &Secrets,
     ) -> Result<bool, Failure> {
         let context = self.context;
-        let place = ProviderEnv {
+        let env = ProviderEnv {
             state_dir: context.paths.provider(self.name),
             base_dir: context.base_dir(),
             secrets: secrets.clone(),
         };
-        let ask = OutputRequest {
+        let request = OutputRequest {
             options: &self.decl.options,
-            place: &place,
+            place: &env,
             run: context.loaded.shape.uuid,
             slot,
-            lines: wish.lines,
-            follow: wish.follow,
+            lines: options.lines,
+            follow: options.follow,
         };
-        let mut sources: BTreeMap<String, Shown> = BTreeMap::new();
+        let mut sources: BTreeMap<String, SourceState> = BTreeMap::new();
         let mut sink = |source: &str, bytes: &[u8]| {
             let one = sources
                 .entry(source.to_owned())
-                .or_insert_with(|| Shown { cleaner: secrets.cleaner(), is_named: false });
+                .or_insert_with(|| SourceState { cleaner: secrets.cleaner(), has_heading: false });
             let text = one.cleaner.push(bytes);
             one.show(context, source, &text);
         };
-        let read = self.factory.output(ask, &mut sink).await;
+        let read = self.factory.output(request, &mut sink).await;
         for (source, one) in &mut sources {
             let text = one.cleaner.finish();
             one.show(context, source, &text);
         }
-        if wish.lines > 0 && !sources.is_empty() && sources.values().all(|one| !one.is_named) {
+        if options.lines > 0 && !sources.is_empty() && sources.values().all(|one| !one.has_heading)
+        {
             nothing_written(slot);
         }
         read.map(|()| !sources.is_empty()).map_err(|why| {
@@ -93,15 +94,15 @@ impl Source<'_> {
 }
 
 /// What was printed of one source so far.
-struct Shown {
+struct SourceState {
     cleaner: Lines,
     /// True once its name stands before its text.
-    is_named: bool,
+    has_heading: bool,
 }
 
-impl Shown {
+impl SourceState {
     fn show(&mut self, context: &Context, source: &str, text: &str) {
-        show(context, source.as_ref(), text, !self.is_named);
-        self.is_named |= !text.is_empty();
+        show(context, source.as_ref(), text, !self.has_heading);
+        self.has_heading |= !text.is_empty();
     }
 }

@@ -44,7 +44,7 @@ impl ProviderVerb {
 /// Confirms the backend of a provider.
 pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
     let ProviderVerb::Confirm { name, force, .. } = verb;
-    context.bring_up()?;
+    context.migrate_journal()?;
     let options = context.options(StartMode::Waiting, Duration::ZERO);
     let done = Offline::open(&context.paths)?.confirm_backend(&options, name, *force).await?;
     let (backend, generation) = (&done.backend, done.generation);
@@ -61,7 +61,7 @@ pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
 /// Refuses to go on while a provider with leases is missing from the file or points to another backend.
 pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
     // A remote driver checks for itself, and a file that could not be read declares nothing.
-    if context.named.is_some() || context.loaded.digest.is_empty() {
+    if context.remote.is_some() || context.loaded.digest.is_empty() {
         return Ok(());
     }
     // The command itself reports a journal that cannot be read.

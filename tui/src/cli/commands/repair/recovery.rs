@@ -10,7 +10,7 @@ use driver::{
 use reconciler_core::id::OperationId;
 
 use crate::cli::{
-    args::{flags::Powering, recovery::RecoveryCommand},
+    args::{flags::ChangeFlags, recovery::RecoveryCommand},
     change::entry,
     output::{
         exit::{Exit, Outcome},
@@ -24,14 +24,14 @@ pub(crate) async fn run(context: &Context, verb: Option<RecoveryCommand>) -> Out
     match verb {
         None => list(context),
         Some(RecoveryCommand::Show { id, .. }) => show(context, id),
-        Some(RecoveryCommand::Resume { id, rest }) => {
-            change(context, id, RecoveryVerb::Resume, &rest).await
+        Some(RecoveryCommand::Resume { id, change: flags }) => {
+            change(context, id, RecoveryVerb::Resume, &flags).await
         }
-        Some(RecoveryCommand::Rollback { id, rest }) => {
-            change(context, id, RecoveryVerb::Rollback, &rest).await
+        Some(RecoveryCommand::Rollback { id, change: flags }) => {
+            change(context, id, RecoveryVerb::Rollback, &flags).await
         }
-        Some(RecoveryCommand::Release { id, rest }) => {
-            change(context, id, RecoveryVerb::Release, &rest).await
+        Some(RecoveryCommand::Release { id, change: flags }) => {
+            change(context, id, RecoveryVerb::Release, &flags).await
         }
     }
 }
@@ -40,10 +40,10 @@ async fn change(
     context: &Context,
     operation: OperationId,
     verb: RecoveryVerb,
-    rest: &Powering,
+    flags: &ChangeFlags,
 ) -> Outcome {
     let words = format!("recovery {} {operation}", verb.as_str());
-    entry::run(context, Edit::Recover { operation, verb }, &words, &rest.how, &rest.going).await
+    entry::run(context, Edit::Recover { operation, verb }, &words, &flags.how, &flags.flags).await
 }
 
 fn list(context: &Context) -> Outcome {
@@ -53,7 +53,7 @@ fn list(context: &Context) -> Outcome {
         return Ok(Exit::Done);
     }
     for line in listed(&view) {
-        print::line(context.place.text(&line));
+        print::line(context.hints.text(&line));
     }
     let first = view.operations.first().map(|one| one.id);
     let Some(first) = first.or(view.unread.first().map(|one| one.id)) else {
@@ -83,13 +83,13 @@ fn listed(view: &RecoveryView) -> Vec<String> {
         lines.extend(unread(one));
     }
     // What cannot be read of an operation stands with it.
-    let told: Vec<&String> = view
+    let reported: Vec<&String> = view
         .unread
         .iter()
         .flat_map(|one| &one.problems)
         .chain(view.operations.iter().flat_map(|one| &one.problems))
         .collect();
-    lines.extend(view.unreadable.iter().filter(|line| !told.contains(line)).cloned());
+    lines.extend(view.unreadable.iter().filter(|line| !reported.contains(line)).cloned());
     if view.operations.is_empty() && view.unreadable.is_empty() {
         lines.push("nothing is open".to_owned());
     }
@@ -153,7 +153,7 @@ fn show(context: &Context, id: OperationId) -> Outcome {
         ShownOperationView::Unread(one) => (unread(one), &one.modes),
     };
     for line in lines {
-        print::line(context.place.text(&line));
+        print::line(context.hints.text(&line));
     }
     for mode in modes {
         let words = format!("recovery {} {id} --dry-run", mode.as_str());
@@ -170,9 +170,9 @@ fn step(step: &RecoveryStepView) -> String {
             retry.zip(recovery).map(|(retry, then)| format!(" (retry {retry}, then {then})"));
         format!(", failed as {kind}{}", known.unwrap_or_default())
     });
-    let said = if step.result.is_empty() { String::new() } else { format!(": {}", step.result) };
+    let result = if step.result.is_empty() { String::new() } else { format!(": {}", step.result) };
     format!(
-        "  step {} {} {}.{} {} (try {}, undone by {inverse}) {}{}{said}",
+        "  step {} {} {}.{} {} (try {}, undone by {inverse}) {}{}{result}",
         step.id,
         step.direction,
         step.slot,

@@ -26,7 +26,7 @@ pub(crate) async fn run(
         return Err(failure.hint(context.command(&format!("release {} --yes", subjects.join(" ")))));
     }
     if confirm.is_some() || yes {
-        context.bring_up()?;
+        context.migrate_journal()?;
     }
     if !context.is_driven()?
         && let Some(views) = inspect_offline(context, subjects, confirm).await?
@@ -126,7 +126,7 @@ fn report(context: &Context, views: &[ReleaseView], named: usize, own: bool) -> 
 
 fn show(context: &Context, view: &ReleaseView, own: bool) {
     for hold in &view.holds {
-        print::line(context.place.text(&format!("hold {hold}")));
+        print::line(context.hints.text(&format!("hold {hold}")));
     }
     for seen in &view.seen {
         print::line(format!("seen {seen}"));

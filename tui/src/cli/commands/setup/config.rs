@@ -66,14 +66,14 @@ fn path(path: Option<&Path>, as_json: bool) -> Outcome {
 fn show(origin: &Origin, as_json: bool) -> Outcome {
     let read = settings::read(origin)?;
     let remaps = read.keys.remaps();
-    let place = |scope: &str, action: &str| {
+    let source = |scope: &str, action: &str| {
         let at = remaps.iter().position(|it| it.scope == scope && it.action == action)?;
         let (path, line) = origin.path().zip(read.lines.get(at))?;
         Some(format!("{}:{line}", path.display()))
     };
     let mut before = "";
     for (scope, action, keys, _) in read.keys.listed() {
-        let from = place(scope, action).unwrap_or_else(|| "default".to_owned());
+        let from = source(scope, action).unwrap_or_else(|| "default".to_owned());
         let keys: Vec<String> = keys.iter().map(ToString::to_string).collect();
         if as_json {
             let line = serde_json::json!({"setting": format!("keys.{scope}.{action}"), "value": keys, "from": from});

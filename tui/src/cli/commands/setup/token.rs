@@ -11,7 +11,7 @@ use driver::{
 use crate::cli::{
     args::flags::FileFlag,
     output::{
-        exit::{Exit, Failure, Outcome, ROOM_HINT, chain, unopened},
+        exit::{DISK_HINT, Exit, Failure, Outcome, chain, open_error_hint},
         print, style,
     },
     session::context::Context,
@@ -102,11 +102,11 @@ fn failure(error: &TokenError) -> Failure {
         return Failure::new(Exit::Invalid, message);
     };
     let hint = match source.get_ref().and_then(|cause| cause.downcast_ref()) {
-        Some(of_directory) => unopened(of_directory),
+        Some(of_directory) => open_error_hint(of_directory),
         None if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {
             "remove that file, which takes every token back, and add them anew".to_owned()
         }
-        None => ROOM_HINT.to_owned(),
+        None => DISK_HINT.to_owned(),
     };
     Failure::new(Exit::Journal, message).hint(hint)
 }

@@ -9,7 +9,7 @@ use crate::cli::args::values::duration;
 
 /// Which journal.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Where {
+pub(crate) struct JournalFlags {
     /// The desired-state file that names the run; needed only without --state-dir.
     #[arg(short, long, value_name = "FILE", env = "LEVELHEAD_FILE")]
     pub(crate) file: Option<PathBuf>,
@@ -17,7 +17,7 @@ pub(crate) struct Where {
 
 /// Whether something is shown or done.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Sure {
+pub(crate) struct JournalConfirmFlags {
     /// Show what would be done and its hash, and change nothing; so it is without --confirm.
     #[arg(long, conflicts_with = "confirm")]
     pub(crate) dry_run: bool,
@@ -35,7 +35,7 @@ pub(crate) enum JournalVerb {
         #[arg(value_name = "BACKUP")]
         backup: Option<PathBuf>,
         #[command(flatten)]
-        at: Where,
+        at: JournalFlags,
     },
     /// Copy the journal to a new file, beside a driver or without one.
     Backup {
@@ -43,7 +43,7 @@ pub(crate) enum JournalVerb {
         #[arg(value_name = "BACKUP")]
         target: PathBuf,
         #[command(flatten)]
-        at: Where,
+        at: JournalFlags,
     },
     /// Put a backup in the journal's place; the present journal is set aside. Needs that no driver runs.
     Restore {
@@ -51,16 +51,16 @@ pub(crate) enum JournalVerb {
         #[arg(value_name = "BACKUP")]
         backup: PathBuf,
         #[command(flatten)]
-        sure: Sure,
+        how: JournalConfirmFlags,
         #[command(flatten)]
-        at: Where,
+        at: JournalFlags,
     },
     /// Set the journal aside and begin an empty one whose fence goes on. Needs that no driver runs.
     Quarantine {
         #[command(flatten)]
-        sure: Sure,
+        how: JournalConfirmFlags,
         #[command(flatten)]
-        at: Where,
+        at: JournalFlags,
     },
     /// Drop history and give the room back, after a backup. Needs that no driver runs.
     Compact {
@@ -74,9 +74,9 @@ pub(crate) enum JournalVerb {
         #[arg(long, value_name = "BACKUP")]
         backup: Option<PathBuf>,
         #[command(flatten)]
-        sure: Sure,
+        how: JournalConfirmFlags,
         #[command(flatten)]
-        at: Where,
+        at: JournalFlags,
     },
     /// Write everything as JSON, one row a line; what looks like a secret is left out.
     Export {
@@ -84,7 +84,7 @@ pub(crate) enum JournalVerb {
         #[arg(value_name = "TARGET")]
         target: Option<PathBuf>,
         #[command(flatten)]
-        at: Where,
+        at: JournalFlags,
     },
     /// Show rows: operations, steps, events, passes, records, or all about one slot.
     Inspect {
@@ -95,7 +95,7 @@ pub(crate) enum JournalVerb {
         #[arg(long, value_name = "N", default_value_t = 100)]
         limit: u32,
         #[command(flatten)]
-        at: Where,
+        at: JournalFlags,
     },
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use checkpoint::sqlite::maintenance::backup;
 
-use super::place::{Place, now};
+use super::location::{JournalLocation, now};
 use crate::{
     cli::output::{
         exit::{Exit, Outcome},
@@ -14,9 +14,9 @@ use crate::{
 };
 
 /// Makes a backup.
-pub(crate) fn run(place: &Place, target: &Path) -> Outcome {
-    let manifest = backup::make(place.paths.dir(), target, now())?;
-    if place.global.json {
+pub(crate) fn run(journal: &JournalLocation, target: &Path) -> Outcome {
+    let manifest = backup::make(journal.paths.dir(), target, now())?;
+    if journal.global.json {
         print::json(&serde_json::json!({"file": target, "manifest": manifest}))?;
         return Ok(Exit::Done);
     }
@@ -31,6 +31,6 @@ pub(crate) fn run(place: &Place, target: &Path) -> Outcome {
     print::line(format!("sha256 {}", manifest.sha256));
     let words = format!("restore {}", quoted(target));
     print::note("should the journal be lost, this puts the backup in its place");
-    print::note(format!("next: {}", place.command(&words)));
+    print::note(format!("next: {}", journal.command(&words)));
     Ok(Exit::Done)
 }

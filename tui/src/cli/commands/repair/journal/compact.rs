@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use checkpoint::sqlite::maintenance::compact::{CompactError, Compaction, Preview};
 use reconciler_core::{id::PlanHash, time::Millis};
 
-use super::place::{Place, not_taken, now, unsound};
+use super::location::{JournalLocation, integrity_failure, lock_failure, now};
 use crate::{
     cli::{
         output::{
@@ -25,31 +25,31 @@ pub(crate) struct Scope {
 }
 
 /// Shows what would go, or drops it.
-pub(crate) fn run(place: &Place, what: &Scope, confirm: Option<PlanHash>) -> Outcome {
+pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<PlanHash>) -> Outcome {
     if let Some(missing) = what.backup.as_deref().filter(|backup| !backup.exists()) {
         let file = quoted(missing);
         let message = format!("{file} does not exist, and --backup names one that was made before");
         let failure = Failure::new(Exit::Journal, format!("{message}; nothing was changed"));
-        return Err(failure.hint(place.command(&format!("backup {file}"))));
+        return Err(failure.hint(journal.command(&format!("backup {file}"))));
     }
     let named = what.backup.as_deref().map(|backup| format!(" --backup {}", quoted(backup)));
-    let again = place.command(&format!(
+    let again = journal.command(&format!(
         "compact --older-than {}s --keep {}{}",
         what.older_than.as_secs(),
         what.keep,
         named.unwrap_or_default()
     ));
     let compaction = Compaction {
-        dir: place.paths.dir(),
+        dir: journal.paths.dir(),
         older_than: Millis::new(u64::try_from(what.older_than.as_millis()).unwrap_or(u64::MAX)),
         keep: what.keep,
         backup: what.backup.as_deref().map(absolute).transpose()?,
         now: now(),
     };
-    let failed = |error| failure(error, place, &again);
+    let failed = |error| failure(error, journal, &again);
     let Some(hash) = confirm else {
         let preview = compaction.preview().map_err(failed)?;
-        if place.global.json {
+        if journal.global.json {
             print::json(&preview)?;
         } else {
             show(&preview);
@@ -58,7 +58,7 @@ pub(crate) fn run(place: &Place, what: &Scope, confirm: Option<PlanHash>) -> Out
         return Ok(Exit::Done);
     };
     let done = compaction.confirm(hash).map_err(failed)?;
-    if place.global.json {
+    if journal.global.json {
         print::json(&done)?;
     } else {
         show(&done.preview);
@@ -78,11 +78,11 @@ fn show(preview: &Preview) {
     print::line(format!("of a journal of {} bytes", preview.bytes));
 }
 
-fn failure(error: CompactError, place: &Place, again: &str) -> Failure {
+fn failure(error: CompactError, journal: &JournalLocation, again: &str) -> Failure {
     match error {
-        CompactError::Journal(error) => not_taken(error, place),
+        CompactError::Journal(error) => lock_failure(error, journal),
         CompactError::Backup(error) => error.into(),
-        CompactError::Unsound(report) => unsound(&report),
+        CompactError::Unsound(report) => integrity_failure(&report),
         CompactError::OtherContent(_) => {
             let message = format!("{}; nothing was changed", chain(&error));
             Failure::new(Exit::Refused, message).hint("make a new one, or leave --backup out")

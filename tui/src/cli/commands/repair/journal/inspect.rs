@@ -12,18 +12,18 @@ use reconciler_core::{
 };
 use serde_json::Value;
 
-use super::place::{Place, of_file};
+use super::location::{JournalLocation, read_failure};
 use crate::cli::output::{
     exit::{Exit, Failure, Outcome},
     print, style,
 };
 
 /// Writes every row as a line of JSON.
-pub(crate) fn export(place: &Place, target: Option<&Path>) -> Outcome {
-    let dir = place.paths.dir();
+pub(crate) fn export(journal: &JournalLocation, target: Option<&Path>) -> Outcome {
+    let dir = journal.paths.dir();
     if let Some(target) = target {
         let rows = inspect::export_to(dir, target)?;
-        if place.global.json {
+        if journal.global.json {
             print::json(&serde_json::json!({"file": target.to_string_lossy(), "rows": rows}))?;
         } else {
             print::note(format!("wrote {rows} rows to {}", target.display()));
@@ -32,18 +32,18 @@ pub(crate) fn export(place: &Place, target: Option<&Path>) -> Outcome {
     }
     let print = |row: Value| {
         print::line(row.to_string());
-        !print::nobody_reads()
+        !print::is_stdout_closed()
     };
-    inspect::export(dir, print).map_err(of_file)?;
+    inspect::export(dir, print).map_err(read_failure)?;
     Ok(Exit::Done)
 }
 
 /// Shows rows.
-pub(crate) fn run(place: &Place, what: &str, limit: u32) -> Outcome {
-    let rows = inspect::rows(place.paths.dir(), &which(what, limit)?).map_err(of_file)?;
+pub(crate) fn run(journal: &JournalLocation, what: &str, limit: u32) -> Outcome {
+    let rows = inspect::rows(journal.paths.dir(), &which(what, limit)?).map_err(read_failure)?;
     let mut table = "";
     for row in &rows {
-        if place.global.json {
+        if journal.global.json {
             print::json(row)?;
             continue;
         }
@@ -88,17 +88,17 @@ struct Columns {
 }
 
 /// A column: its head, where its value stands in the row, its width, and how it looks.
-type Column = (&'static str, &'static str, usize, Look);
+type Column = (&'static str, &'static str, usize, Format);
 
 #[derive(Clone, Copy)]
-enum Look {
+enum Format {
     Plain,
     Time,
     /// The first digits of a hash.
     Short,
 }
 
-use Look::{Plain, Short, Time};
+use Format::{Plain, Short, Time};
 
 const TABLES: [Columns; 5] = [
     Columns {
@@ -180,9 +180,9 @@ impl Columns {
     }
 
     fn line(&self, row: &Value) -> String {
-        self.row(|(_, pointer, _, look)| {
+        self.row(|(_, pointer, _, format)| {
             let value = row.pointer(pointer).unwrap_or(&Value::Null);
-            match (value, look) {
+            match (value, format) {
                 (Value::Null, _) => "-".to_owned(),
                 (Value::Number(n), Time) => n
                     .as_u64()

@@ -4,7 +4,7 @@ mod args;
 mod backup;
 mod compact;
 mod inspect;
-mod place;
+mod location;
 mod replace;
 mod run;
 mod verify;

@@ -8,7 +8,7 @@ use checkpoint::sqlite::maintenance::{
 };
 use reconciler_core::id::PlanHash;
 
-use super::place::{Place, not_taken, now};
+use super::location::{JournalLocation, lock_failure, now};
 use crate::{
     cli::{
         output::{
@@ -21,40 +21,49 @@ use crate::{
 };
 
 /// Puts a backup in the journal's place.
-pub(crate) fn restore(place: &Place, file: &Path, confirm: Option<PlanHash>) -> Outcome {
+pub(crate) fn restore(
+    journal: &JournalLocation,
+    file: &Path,
+    confirm: Option<PlanHash>,
+) -> Outcome {
     let words = format!("restore {}", quoted(file));
-    replace(place, Source::Backup(absolute(file)?), &words, confirm)
+    replace(journal, Source::Backup(absolute(file)?), &words, confirm)
 }
 
 /// Sets the journal aside for an empty one.
-pub(crate) fn quarantine(place: &Place, confirm: Option<PlanHash>) -> Outcome {
-    replace(place, Source::Nothing, "quarantine", confirm)
+pub(crate) fn quarantine(journal: &JournalLocation, confirm: Option<PlanHash>) -> Outcome {
+    replace(journal, Source::Nothing, "quarantine", confirm)
 }
 
-fn replace(place: &Place, source: Source, words: &str, confirm: Option<PlanHash>) -> Outcome {
-    let seen = place.fence_seen()?;
-    let dir = place.paths.dir();
-    let replacement = Replacement { dir, source, run: place.run, seen, now: now() };
-    let again = place.command(words);
-    let failed = |error| failure(error, place, &again);
+fn replace(
+    journal: &JournalLocation,
+    source: Source,
+    words: &str,
+    confirm: Option<PlanHash>,
+) -> Outcome {
+    let seen = journal.fence_seen()?;
+    let dir = journal.paths.dir();
+    let replacement = Replacement { dir, source, run: journal.run, seen, now: now() };
+    let again = journal.command(words);
+    let failed = |error| failure(error, journal, &again);
     let Some(hash) = confirm else {
         let preview = replacement.preview().map_err(failed)?;
-        if place.global.json {
+        if journal.global.json {
             print::json(&preview)?;
         } else {
-            show(&preview, place);
+            show(&preview, journal);
             print::line(format!("next: {again} --confirm {}", preview.hash));
         }
         return Ok(Exit::Done);
     };
-    let quiet = place.global.json;
-    let mut tell = |deed: &str| {
+    let quiet = journal.global.json;
+    let mut report_step = |step: &str| {
         if !quiet {
-            print::note(deed);
+            print::note(step);
         }
     };
-    let replaced = replacement.confirm(hash, &mut tell).map_err(failed)?;
-    if place.global.json {
+    let replaced = replacement.confirm(hash, &mut report_step).map_err(failed)?;
+    if journal.global.json {
         print::json(&replaced)?;
         return Ok(Exit::Done);
     }
@@ -66,7 +75,7 @@ fn replace(place: &Place, source: Source, words: &str, confirm: Option<PlanHash>
     Ok(Exit::Done)
 }
 
-fn show(preview: &Preview, place: &Place) {
+fn show(preview: &Preview, journal: &JournalLocation) {
     let present = match (preview.present, &preview.present_is) {
         (None, _) => "there is none".to_owned(),
         (Some(integrity), None) => format!("{}; what it holds is not known", integrity.as_str()),
@@ -83,7 +92,7 @@ fn show(preview: &Preview, place: &Place) {
         ),
     }
     if preview.present.is_some() {
-        print::line(format!("set aside to {}", place.paths.quarantine().display()));
+        print::line(format!("set aside to {}", journal.paths.quarantine().display()));
     }
     print::line(format!("fence     {}, above all that are known", preview.fence));
 }
@@ -93,9 +102,9 @@ fn described(is: &Manifest) -> String {
     format!("generation {}, fence {}, {records} records", is.generation, is.fence)
 }
 
-fn failure(error: ReplaceError, place: &Place, again: &str) -> Failure {
+fn failure(error: ReplaceError, journal: &JournalLocation, again: &str) -> Failure {
     match error {
-        ReplaceError::Journal(error) => not_taken(error, place),
+        ReplaceError::Journal(error) => lock_failure(error, journal),
         ReplaceError::Backup(error) => error.into(),
         ReplaceError::File(error) => error.into(),
         ReplaceError::Stale { .. } => {

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use checkpoint::sqlite::maintenance::{finding::Integrity, verify, verify::Report};
 
-use super::place::{Place, of_file, unsound};
+use super::location::{JournalLocation, integrity_failure, read_failure};
 use crate::cli::output::{
     exit::{Exit, Failure, Outcome},
-    journal_error::ways_on,
+    journal_error::repair_commands,
     print,
 };
 
@@ -15,24 +15,24 @@ use crate::cli::output::{
 const ITSELF: &str = "levelhead journal verify";
 
 /// Checks the journal.
-pub(crate) fn journal(place: &Place) -> Outcome {
+pub(crate) fn journal(journal: &JournalLocation) -> Outcome {
     let hint = "`levelhead journal restore BACKUP` puts a backup in its place";
-    check_journal(place).map_err(|failure| leading_on(failure, hint))
+    check_journal(journal).map_err(|failure| with_hint(failure, hint))
 }
 
 /// Checks a backup.
 pub(crate) fn backup(file: &Path, json: bool) -> Outcome {
-    check_backup(file, json).map_err(|failure| leading_on(failure, "take another backup"))
+    check_backup(file, json).map_err(|failure| with_hint(failure, "take another backup"))
 }
 
-fn leading_on(failure: Failure, hint: &str) -> Failure {
-    let circles = failure.hint.as_ref().is_none_or(|hint| hint.contains(ITSELF));
-    if failure.exit == Exit::Journal && circles { failure.hint(hint) } else { failure }
+fn with_hint(failure: Failure, hint: &str) -> Failure {
+    let is_circular = failure.hint.as_ref().is_none_or(|hint| hint.contains(ITSELF));
+    if failure.exit == Exit::Journal && is_circular { failure.hint(hint) } else { failure }
 }
 
-fn check_journal(place: &Place) -> Outcome {
-    let report = verify::journal(place.paths.dir()).map_err(of_file)?;
-    show(&report, place.global.json)?;
+fn check_journal(journal: &JournalLocation) -> Outcome {
+    let report = verify::journal(journal.paths.dir()).map_err(read_failure)?;
+    show(&report, journal.global.json)?;
     match report.integrity {
         Integrity::Healthy => Ok(Exit::Done),
         Integrity::Degraded => {
@@ -40,20 +40,20 @@ fn check_journal(place: &Place) -> Outcome {
             Ok(Exit::NotConverged)
         }
         Integrity::Unrecoverable => {
-            let mut details = ways_on(&place.paths.journal());
-            details.retain(|way| !way.contains(ITSELF));
-            Err(Failure { details, ..unsound(&report) })
+            let mut details = repair_commands(&journal.paths.journal());
+            details.retain(|line| !line.contains(ITSELF));
+            Err(Failure { details, ..integrity_failure(&report) })
         }
     }
 }
 
 fn check_backup(file: &Path, json: bool) -> Outcome {
-    let report = verify::backup(file).map_err(of_file)?;
+    let report = verify::backup(file).map_err(read_failure)?;
     show(&report, json)?;
     match report.integrity {
         Integrity::Healthy => Ok(Exit::Done),
         Integrity::Degraded => Ok(Exit::NotConverged),
-        Integrity::Unrecoverable => Err(unsound(&report)),
+        Integrity::Unrecoverable => Err(integrity_failure(&report)),
     }
 }
 

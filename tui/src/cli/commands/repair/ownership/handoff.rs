@@ -21,12 +21,12 @@ use crate::cli::{
 };
 
 /// What helps whoever names what moved.
-const AGAIN: &str = "`levelhead ownership status` shows how it stands";
+const STATUS_HINT: &str = "`levelhead ownership status` shows how it stands";
 
 /// Hands the operation over.
 pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
     let refused = |message: String| {
-        Failure::new(Exit::Refused, format!("{message}; nothing was changed")).hint(AGAIN)
+        Failure::new(Exit::Refused, format!("{message}; nothing was changed")).hint(STATUS_HINT)
     };
     let length = LeaseLength::from_secs(args.lease).ok_or_else(|| {
         Failure::new(Exit::Usage, format!("a lease of {} s is not possible", args.lease))
@@ -50,7 +50,7 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
             owner: args.owner.clone(),
             until: Timestamp::from_millis(args.until),
         },
-        to: taker().map_err(|error| Failure::new(Exit::Usage, error.to_string()))?,
+        to: new_owner().map_err(|error| Failure::new(Exit::Usage, error.to_string()))?,
         length,
         target: args.to,
         now: system_clock()(),
@@ -60,7 +60,8 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
         HandoffError::Refused { ref refusal, .. }
             if matches!(refusal, reconciler_core::ownership::HandoffRefusal::Stale(_)) =>
         {
-            Failure::new(Exit::Stale, format!("{}; nothing was changed", chain(&error))).hint(AGAIN)
+            Failure::new(Exit::Stale, format!("{}; nothing was changed", chain(&error)))
+                .hint(STATUS_HINT)
         }
         HandoffError::NotOpen(_)
         | HandoffError::Busy(_)
@@ -81,6 +82,6 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
 }
 
 /// The name under which a person takes something over.
-fn taker() -> Result<ControllerId, IdError> {
+fn new_owner() -> Result<ControllerId, IdError> {
     who().replace(' ', ":").parse()
 }

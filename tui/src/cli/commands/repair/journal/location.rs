@@ -18,7 +18,7 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-use super::args::Where;
+use super::args::JournalFlags;
 use crate::{
     cli::{
         args::global::Global,
@@ -29,10 +29,10 @@ use crate::{
 };
 
 /// What helps a copy that finds no room.
-const NO_ROOM: &str = "free space on the disk of that file, or name one on another disk";
+const DISK_FULL_HINT: &str = "free space on the disk of that file, or name one on another disk";
 
 /// A journal, and what is known of it without reading it.
-pub(crate) struct Place {
+pub(crate) struct JournalLocation {
     pub(crate) global: Global,
     pub(crate) paths: StatePaths,
     /// The run, if a file says it.
@@ -41,9 +41,9 @@ pub(crate) struct Place {
     file: Option<PathBuf>,
 }
 
-impl Place {
+impl JournalLocation {
     /// Finds the state directory. With `--state-dir` no file is needed: it may be lost as well.
-    pub(crate) fn find(at: Where, global: &Global) -> Result<Self, Failure> {
+    pub(crate) fn find(at: JournalFlags, global: &Global) -> Result<Self, Failure> {
         let global = global.clone();
         if let (Some(dir), None) = (&global.state_dir, &at.file) {
             let paths = StatePaths::new(absolute(dir)?);
@@ -84,10 +84,10 @@ impl Place {
 }
 
 /// The failure of a journal that cannot be taken, with commands that work from here.
-pub(crate) fn not_taken(error: OpenError, place: &Place) -> Failure {
-    let file = place.file.as_deref().unwrap_or(Path::new("cluster.toml"));
-    let here = crate::command_hint::Place::new(file, place.global.state_dir.as_deref());
-    Failure::from(driver::StartError::Journal(error)).placed(&here)
+pub(crate) fn lock_failure(error: OpenError, journal: &JournalLocation) -> Failure {
+    let file = journal.file.as_deref().unwrap_or(Path::new("cluster.toml"));
+    let here = crate::command_hint::CommandHints::new(file, journal.global.state_dir.as_deref());
+    Failure::from(driver::StartError::Journal(error)).with_run_flags(&here)
 }
 
 /// The time.
@@ -96,7 +96,7 @@ pub(crate) fn now() -> Timestamp {
 }
 
 /// The failure of a file that is not whole.
-pub(crate) fn unsound(report: &Report) -> Failure {
+pub(crate) fn integrity_failure(report: &Report) -> Failure {
     let file = report.file.display();
     let message = format!("{file} is {}; nothing was changed", report.integrity.as_str());
     let worst = report.findings.iter().filter(|f| f.integrity == Integrity::Unrecoverable);
@@ -105,7 +105,7 @@ pub(crate) fn unsound(report: &Report) -> Failure {
 }
 
 /// The failure of a file that cannot be read; damage of a backup leads on to another one.
-pub(crate) fn of_file(error: OpenError) -> Failure {
+pub(crate) fn read_failure(error: OpenError) -> Failure {
     let failed = |text: String| Failure::new(Exit::Journal, format!("{text}; nothing was changed"));
     match &error {
         OpenError::Damaged { .. } => failed(error.to_string()),
@@ -137,10 +137,12 @@ fn is_absent(error: &(dyn Error + 'static)) -> bool {
 impl From<BackupError> for Failure {
     fn from(error: BackupError) -> Self {
         match error {
-            BackupError::Journal(error) => of_file(error),
+            BackupError::Journal(error) => read_failure(error),
             BackupError::File(error) => error.into(),
-            BackupError::Unwritten { .. } => Self::new(Exit::Journal, chain(&error)).hint(NO_ROOM),
-            BackupError::Unsound(report) => unsound(&report),
+            BackupError::Unwritten { .. } => {
+                Self::new(Exit::Journal, chain(&error)).hint(DISK_FULL_HINT)
+            }
+            BackupError::Unsound(report) => integrity_failure(&report),
             BackupError::OtherRun { .. } => {
                 Self::new(Exit::Journal, format!("{error}; nothing was changed"))
                     .hint("name a backup of this run, or the state directory of the other one")
@@ -156,7 +158,7 @@ impl From<PartError> for Failure {
             PartError::Exists(_) => failure.hint("name a file that does not exist yet"),
             PartError::Swapped(_) => failure.hint("see who else writes there"),
             PartError::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
-                Self { exit: Exit::Journal, ..failure }.hint(NO_ROOM)
+                Self { exit: Exit::Journal, ..failure }.hint(DISK_FULL_HINT)
             }
             PartError::Io { .. } => failure.hint("name a file in a directory that can be written"),
         }
