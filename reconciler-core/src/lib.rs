@@ -1,26 +1,55 @@
-//! The pure part of Levelhead: every decision, no clock, no I/O, no waiting.
+//! The decision logic of Levelhead: pure functions with no I/O, no clock and no waiting.
 //!
-//! Desired state ([`desired`]) and observed state ([`observed`]) go in, a [`reconcile::ReconcilePlan`] comes
-//! out; what happened comes back as a [`fold::Fact`] and [`fold`] is the only writer of observed state.
-//! Time is always an argument called `now`.
+//! The crate compares the fleet that was declared with the fleet that exists, and says what to do
+//! next. The caller does it and reports back:
+//!
+//! ```text
+//! desired ---> reconcile ---> effect ---> provider
+//!                  ^                          |
+//!                  |                          v
+//!              observed <----- fold <------ fact
+//! ```
+//!
+//! 1. A [`ClusterShape`](desired::ClusterShape) is the **desired** state: groups of identical
+//!    nodes. Each node fills a *slot* such as `web-0`, and each try at filling it is an *attempt*.
+//! 2. A [`ClusterState`](observed::ClusterState) is the **observed** state: one record per slot.
+//! 3. [`reconcile`](reconcile::reconcile) compares the two and returns at most one step per
+//!    attempt. One call is a *pass*. It is level-triggered: the result depends on the two states
+//!    and the time, never on the event that prompted the pass.
+//! 4. A step is either a change to a record or an **effect**: a
+//!    [command](effect::NodeManagerCommand) or hook that the caller sends to a provider.
+//! 5. Each decision, result and observation becomes a [`Fact`](fold::Fact), which
+//!    [`ClusterState::fold`](observed::ClusterState::fold) applies to the observed state. The next
+//!    pass then takes the next step, until the fleet has converged.
+//!
+//! Time is always an argument called `now`, so the same inputs always give the same plan.
 //!
 //! ```
-//! # use reconciler_core::{desired::ClusterShape, observed::ClusterState, reconcile::*, time::Timestamp};
+//! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
 //! fn pass(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
 //!     reconcile(observed, desired, now)
 //! }
 //! ```
 //!
-//! The two are of separate types, so that swapping them does not compile (R77):
+//! The two states have different types, so swapping them does not compile:
 //!
 //! ```compile_fail,E0308
-//! # use reconciler_core::{desired::ClusterShape, observed::ClusterState, reconcile::*, time::Timestamp};
+//! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
 //! fn pass(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
 //!     reconcile(desired, observed, now)
 //! }
 //! ```
 //!
-//! Not here: the journal (`checkpoint`), the providers (`executor`), the loop (`driver`).
+//! # Where to go next
+//!
+//! - `examples/converge.rs` runs the whole loop against a pretend provider.
+//! - [`NodeManager`](node_manager::NodeManager) wraps the loop for a single node.
+//! - [`plan`] predicts the steps of a change, and [`drift`] lists the current differences.
+//! - [`hold`] lists the reasons for which a node or group waits for an operator.
+//! - [`checkpoint`], [`saga`] and [`ownership`] hold the rules for crash recovery and rollback.
+//!
+//! The journal, the providers and the event loop are in the `checkpoint`, `executor` and `driver`
+//! crates.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -41,6 +70,7 @@ pub mod fold;
 pub mod hold;
 pub mod id;
 pub mod limits;
+pub mod node_manager;
 pub mod observed;
 pub mod ownership;
 pub mod plan;

@@ -247,3 +247,16 @@ pub struct LogicalNodeSpec {
     #[serde(default)]
     pub round: u32,
 }
+
+/// Expands a group into the specs of its nodes, in index order, each for its first attempt.
+///
+/// The attempt ids are derived from the UUID of the `run` and from `born`, the generation of the
+/// shape that declares the group.
+pub fn expand_node_group(
+    group: &RunNodeGroupSpec,
+    run: Uuid,
+    born: Generation,
+) -> Vec<LogicalNodeSpec> {
+    let slots = (0..group.count).map(|index| LogicalNodeId::new(group.group.clone(), index));
+    slots.map(|slot| group.stamp(run, slot, born, AttemptOrdinal::new(1))).collect()
+}

@@ -20,7 +20,7 @@ pub use dependency::{GateCondition, GateError, Gates, find_cycle};
 pub(crate) use dependents::Waiters;
 pub use group::{
     BootSpec, DesiredNodeShape, JoinMode, LogicalNodeSpec, NodeSpec, RunNodeGroupSpec,
-    VerifyCommand,
+    VerifyCommand, expand_node_group,
 };
 pub(crate) use groups::Brief;
 pub use guardrail::{Demand, GuardedAction, Guardrail};

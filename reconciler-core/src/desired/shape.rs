@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Brief, DesiredRunState, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Probes,
-    RunNodeGroupSpec, compact_serde, dependency, groups::Groups, settings::group::SettingsTable,
+    RunNodeGroupSpec, compact_serde, dependency, expand_node_group, groups::Groups,
+    settings::group::SettingsTable,
 };
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
@@ -353,14 +354,8 @@ impl ClusterShape {
 
     /// Every wanted slot in order, each with its first attempt (R18).
     pub fn expand(&self) -> Vec<LogicalNodeSpec> {
-        let slots = |group: &Arc<RunNodeGroupSpec>| {
-            let group = Arc::clone(group);
-            (0..group.count).map(move |index| {
-                let slot = LogicalNodeId::new(group.group.clone(), index);
-                self.stamp(&group, slot, self.generation, AttemptOrdinal::new(1))
-            })
-        };
-        self.groups.values().flat_map(slots).collect()
+        let expand = |group: &Arc<_>| expand_node_group(group, self.uuid, self.generation);
+        self.groups.values().flat_map(expand).collect()
     }
 
     /// The spec of one attempt of one slot of `group`, which got its record in the generation `born`.

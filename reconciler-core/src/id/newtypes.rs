@@ -137,6 +137,13 @@ name_type!(
     ProviderName, "provider name"
 );
 
+impl RunName {
+    /// A run named after a group. Both kinds of name follow the same rule.
+    pub(crate) fn of_group(group: &GroupId) -> Self {
+        Self(Arc::clone(&group.0))
+    }
+}
+
 macro_rules! number_type {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*

@@ -48,6 +48,7 @@ mod midway;
 mod midway_told;
 mod model;
 mod moments;
+mod node_manager;
 mod operator;
 mod orphans;
 mod orphans_revision;
