@@ -5,6 +5,7 @@ pub mod command_hint;
 mod compat;
 pub mod console;
 mod explain_rows;
+mod node_status;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

@@ -222,7 +222,7 @@ fn show(context: &Context, view: &RunView, problems: bool) {
     if !shown.is_empty() {
         print::line(format!(
             "\n{:<20} {:<18} {:>4} {:<24} WHY",
-            "NODE", "STAGE", "TRY", "ENDPOINT"
+            "NODE", "STATUS", "TRY", "ENDPOINT"
         ));
     }
     for node in shown {
@@ -273,7 +273,7 @@ fn node_line(view: &RunView, node: &NodeView) -> String {
     format!(
         "{:<20} {:<18} {:>4} {:<24} {mark}{}{}",
         node.slot,
-        node.stage.as_str(),
+        crate::node_status::NodeStatus::of(node),
         node.attempt,
         node.endpoint.as_deref().unwrap_or("-"),
         node.reason,
