@@ -2,6 +2,7 @@
 //!
 //! Plain data with stable JSON names; free text in it has passed the redaction gate already.
 
+mod config_change;
 pub(crate) mod consent;
 mod delta;
 mod diff;
@@ -11,6 +12,7 @@ mod health;
 mod journal;
 mod plan;
 mod plan_inputs;
+mod plan_legacy;
 mod recovery;
 pub(crate) mod refusal;
 mod request;

@@ -1,4 +1,4 @@
-//! A plan as it is shown before it is confirmed.
+//! A plan as it is displayed, saved and confirmed.
 
 use std::collections::BTreeMap;
 
@@ -15,76 +15,76 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::drift::DriftView;
+use super::{drift::DriftView, plan_legacy};
 
-/// What a plan does to a slot.
+/// The kind of change that a plan makes to a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChangeKind {
-    /// A node is made where none was.
+    /// A node is created in an empty slot.
     Create,
-    /// A node gives way to one of another revision.
+    /// A node is replaced by one of another revision.
     Replace,
-    /// A node that is not as it should be is brought on.
+    /// A node that is still starting or has failed is brought to readiness.
     Repair,
-    /// A node goes.
+    /// A node is destroyed.
     Destroy,
-    /// A workload is ended; its node keeps its lease.
+    /// A workload is stopped. Its node keeps its lease.
     Stop,
-    /// The workload of a node that rests is started.
+    /// The workload of a stopped node is started.
     Start,
-    /// A workload begins anew.
+    /// A workload is restarted.
     Restart,
-    /// Nothing is done yet: it waits for a time, for its turn, or for others.
+    /// Nothing happens yet: the slot waits for a timer, for its turn, or for other nodes.
     Waits,
-    /// Nothing can be done before its hold or that of its group ends.
+    /// Nothing can happen until the hold on the slot or its group is released.
     Held,
 }
 
-/// What happens to one slot, and why.
+/// The change to one slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeView {
-    /// Which.
+    /// The slot.
     pub slot: LogicalNodeId,
-    /// What.
+    /// The kind of change.
     pub kind: ChangeKind,
-    /// True if the node serves at present.
+    /// True if the node is currently ready.
     pub ready: bool,
-    /// Why, in one line.
+    /// The reason, in one line.
     pub why: String,
 }
 
-/// What a plan's update does to the availability of a group.
+/// The effect of a plan's update on the availability of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImpactView {
-    /// Why the nodes give way as they do: `requested-rolling` or `requested-recreate`.
+    /// Why this update mode is used: `requested-rolling` or `requested-recreate`.
     pub reason: String,
-    /// How many nodes are replaced.
+    /// The number of nodes that are replaced.
     pub replaced: u32,
-    /// The fewest nodes that serve on the way.
+    /// The lowest number of ready nodes during the update.
     pub minimum_available: u32,
-    /// The most attempts that exist at once on the way.
+    /// The highest number of attempts that exist at once during the update.
     pub peak: u32,
-    /// True if nodes serve now, and at some time on the way none does.
+    /// True if nodes are ready now, and none is at some point during the update.
     pub downtime: bool,
-    /// All of it in one line.
+    /// A one-line description.
     pub summary: String,
 }
 
 /// One group within a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanGroupView {
-    /// Which.
+    /// The group's name.
     pub group: GroupId,
-    /// Its count before.
+    /// The node count before.
     pub from: u32,
-    /// Its count after.
+    /// The node count after.
     pub to: u32,
-    /// What happens to its slots, in order; those that stay are left out.
+    /// The changes to its slots, in slot order. Unchanged slots are left out.
     pub changes: Vec<ChangeView>,
-    /// How many stay as they are.
+    /// The number of unchanged nodes.
     pub unchanged: u32,
-    /// What happens to its availability, where nodes are replaced.
+    /// The effect on availability, if nodes are replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub impact: Option<ImpactView>,
 }
@@ -92,134 +92,139 @@ pub struct PlanGroupView {
 /// One step of a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepView {
-    /// Its key, unique within the plan.
+    /// The step's key, unique within the plan.
     pub key: String,
     /// The slot.
     pub slot: LogicalNodeId,
     /// The action.
     pub action: String,
-    /// Keys of the steps that come first.
+    /// The keys of the steps that must succeed first.
     pub after: Vec<String>,
-    /// The attempt that it is for.
+    /// The attempt that the step acts on.
     pub attempt: Uuid,
-    /// How the attempt must stand before it, with nothing under way.
+    /// The precondition. No other effect may be in flight for the attempt.
     pub requires: String,
-    /// How the attempt stands after it.
+    /// The postcondition.
     pub brings: String,
-    /// How long it may take, in milliseconds.
+    /// The time limit in milliseconds.
     pub timeout_ms: u64,
-    /// The key by which a provider recognises the request.
+    /// The key by which a provider recognises a repeated request.
     pub idempotency_key: IdempotencyKey,
-    /// What undoes it; nothing if nothing does.
+    /// The command that undoes the step, if there is one.
     pub inverse: Option<String>,
-    /// The bootstrap session of the attempt that it is about, if it is about one.
+    /// The bootstrap session that the step applies to, if any.
     #[serde(default)]
     pub session: Option<SessionId>,
-    /// What the attempt implements; described among what the plan is bound to.
+    /// The attempt's revision, which is a key of [`BoundView::specs`].
     pub revision: RevisionDigest,
-    /// The wave in which it may go out: at most the plan's parallelism of steps each.
+    /// The wave in which the step may run. A wave has at most `parallelism` steps.
     pub wave: u32,
 }
 
-/// What a plan is bound to, beside its generations and its serial.
+/// The inputs that a plan is bound to, apart from its generations and serial.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BoundView {
     /// The run.
     pub run: Uuid,
-    /// The last fence that was durable when it was made.
+    /// The last fence that was durable when the plan was made.
     pub fence: Fence,
-    /// How many effects may be on their way at once.
+    /// The maximum number of effects in flight.
     pub parallelism: u32,
-    /// The digest of the wanted shape.
+    /// The digest of the desired shape.
     pub spec: PlanHash,
-    /// The digest of what was observed.
+    /// The digest of the observed state.
     pub observation: PlanHash,
-    /// The text of that digest: an object a line, per attempt, doubtful group and paused update.
+    /// The text behind that digest: one JSON line per attempt, per group with a hold or orphans,
+    /// and per paused update.
     #[serde(default)]
     pub observed: String,
-    /// The digest of what the providers can do, and of their options.
+    /// The digest of the providers' capabilities and options.
     pub capability: PlanHash,
-    /// What each revision in it is, redacted.
+    /// The redacted node spec of each revision that the steps use.
     pub specs: BTreeMap<RevisionDigest, Value>,
 }
 
-/// What guardrails want said to confirm a plan.
+/// The confirmation that guardrails require for a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DemandView {
-    /// How much: `yes`, or `name` where a name is to be typed.
+    /// `yes`, or `name` if a name must be typed.
     pub confirm: String,
-    /// The name: that of the one group whose guardrails want it, else that of the run.
+    /// The name to type: the group's if only one group's guardrails require it, otherwise the
+    /// run's.
     pub name: String,
-    /// Why, in the words of the file.
+    /// The reasons, as written in the config file.
     pub reasons: Vec<String>,
 }
 
-/// A plan.
+/// A plan: the changes, the steps that make them, and the hash that confirms them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanView {
-    /// The version of this form.
+    /// The version of this format.
     pub schema: u32,
-    /// Confirms the plan: the hash of everything that it was made from.
+    /// The hash that confirms the plan. It covers the plan's inputs and steps.
     pub hash: PlanHash,
-    /// How many plans were confirmed before.
+    /// The number of plans confirmed so far.
     pub serial: PlanSerial,
-    /// The generation that it starts from.
+    /// The generation that the plan starts from.
     pub base: Generation,
-    /// The generation that it leads to.
+    /// The generation that the plan leads to.
     pub target: Generation,
-    /// The groups that it touches or that exist.
+    /// Every group that exists before or after the plan.
     pub groups: Vec<PlanGroupView>,
-    /// What it is bound to, and what it is about.
+    /// The inputs that the plan is bound to.
     pub bound: Box<BoundView>,
-    /// Its steps in a stable topological order.
+    /// The steps in a stable topological order.
     pub steps: Vec<StepView>,
-    /// Nodes made.
+    /// Nodes to create.
     pub create: u32,
-    /// Nodes replaced.
+    /// Nodes to replace.
     pub replace: u32,
-    /// Nodes repaired.
+    /// Nodes to repair.
     pub repair: u32,
-    /// Nodes destroyed.
+    /// Nodes to destroy.
     pub destroy: u32,
-    /// Workloads ended.
+    /// Workloads to stop.
     #[serde(default)]
     pub stop: u32,
-    /// Workloads of resting nodes started.
+    /// Stopped workloads to start.
     #[serde(default)]
     pub start: u32,
-    /// Workloads begun anew.
+    /// Workloads to restart.
     #[serde(default)]
     pub restart: u32,
-    /// Nodes that stay.
+    /// Unchanged nodes.
     pub unchanged: u32,
-    /// Nodes that wait for a time, for their turn, or for others.
+    /// Nodes that wait for a timer, for their turn, or for other nodes.
     pub waits: u32,
-    /// Nodes that a hold stops.
+    /// Nodes that are blocked by a hold.
     pub held: u32,
-    /// True if it changes nothing.
+    /// True if the plan changes nothing.
     pub empty: bool,
-    /// True if it was made of what the journal says, and nobody looked: such a plan confirms nothing.
+    /// True if the plan is based on the journal alone, without inspecting the nodes. Such a plan
+    /// cannot be applied.
     #[serde(default)]
     pub offline: bool,
-    /// Where what is observed is not what the plan leads to, in a stable order.
+    /// The differences between the observed state and the target, in a stable order, followed by
+    /// the changed config keys (see [`PlanView::config_changes`]).
     #[serde(default)]
     pub drift: Vec<DriftView>,
-    /// What guardrails want said to confirm it; nothing where they want no more than the hash.
+    /// The confirmation that guardrails require in addition to the hash, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub demand: Option<DemandView>,
-    /// By group, the id of the image that its new nodes run; left out where none is known.
+    /// The id of the image that each group's new nodes run, where it is known.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub images: BTreeMap<GroupId, String>,
 }
 
 impl PlanView {
-    /// Checks a plan that was kept: that its hash still is that of what it shows, and that its steps are a graph.
+    /// Checks that a saved plan still matches its hash and that its steps form an acyclic graph.
     ///
-    /// What its groups say of each slot follows from what was observed, which its hash covers as a digest alone; that
-    /// is compared with the plan made anew (see [`PlanView::is_shown_as`]).
+    /// The hash does not cover the changes listed per slot. Use [`PlanView::is_shown_as`] to
+    /// compare those with a fresh plan.
     ///
     /// # Errors
-    /// Refuses a plan that was changed after it was made, or whose steps contradict each other.
+    ///
+    /// Fails if the plan was modified after it was made, or if its steps are inconsistent.
     pub fn check(&self) -> Result<(), StoredPlanError> {
         let bound = &self.bound;
         let header = PlanHeader {
@@ -253,7 +258,7 @@ impl PlanView {
         self.check_sums()
     }
 
-    /// Checks that the numbers of the whole are those of its groups.
+    /// Checks the totals against the groups.
     fn check_sums(&self) -> Result<(), StoredPlanError> {
         let sums = [
             ("create", ChangeKind::Create, self.create),
@@ -267,8 +272,8 @@ impl PlanView {
             ("held", ChangeKind::Held, self.held),
         ];
         let changes = || self.groups.iter().flat_map(|group| &group.changes);
-        let wrong = sums.iter().find(|(_, kind, told)| {
-            changes().filter(|change| change.kind == *kind).count() != *told as usize
+        let wrong = sums.iter().find(|(_, kind, total)| {
+            changes().filter(|change| change.kind == *kind).count() != *total as usize
         });
         match wrong {
             Some((name, ..)) => Err(StoredPlanError::Member(name)),
@@ -276,14 +281,28 @@ impl PlanView {
         }
     }
 
-    /// True if this plan says what `made` does, which has the same hash; drift is told as of the moment, and left out.
+    /// True if this saved plan describes the same changes as `made`, a fresh plan with the same
+    /// hash.
+    ///
+    /// Drift is ignored, because it varies over time, but changed config keys are compared. The
+    /// wording of release 0.1 is accepted.
     pub fn is_shown_as(&self, made: &Self) -> bool {
-        Self { drift: made.drift.clone(), ..self.clone() } == *made
+        let mut saved = Self { drift: made.drift.clone(), ..self.clone() };
+        for (saved, made) in saved.groups.iter_mut().zip(&made.groups) {
+            saved.update_wording(made);
+        }
+        // Plans that release 0.1 saved list no keys.
+        let keys = |plan: &Self| -> Vec<_> {
+            let values =
+                |key: &DriftView| [&key.subject, &key.found, &key.expected].map(Clone::clone);
+            plan.changed_keys().map(values).collect()
+        };
+        let saved_keys = keys(self);
+        saved == *made && (saved_keys.is_empty() || saved_keys == keys(made))
     }
 }
 
 impl ImpactView {
-    /// An impact as it is shown.
     pub(crate) fn of(impact: &Impact) -> Self {
         Self {
             reason: impact.reason().to_owned(),
@@ -297,7 +316,21 @@ impl ImpactView {
 }
 
 impl PlanGroupView {
-    /// What the plan's hash covers of the impact; the summary must be its very words.
+    /// Replaces texts in the wording of release 0.1 with those of `current`.
+    fn update_wording(&mut self, current: &Self) {
+        if let (Some(Ok(_)), Some(saved), Some(current)) =
+            (self.stored_impact(), &mut self.impact, &current.impact)
+        {
+            saved.summary.clone_from(&current.summary);
+        }
+        for (saved, current) in self.changes.iter_mut().zip(&current.changes) {
+            if plan_legacy::is_reason(saved) {
+                saved.why.clone_from(&current.why);
+            }
+        }
+    }
+
+    /// The hashed form of the impact. Fails if the summary does not match the numbers.
     fn stored_impact(&self) -> Option<Result<Impact, StoredPlanError>> {
         let view = self.impact.as_ref()?;
         let Some(mode) = Impact::mode_of(&view.reason) else {
@@ -312,7 +345,8 @@ impl PlanGroupView {
             peak: view.peak,
             downtime: view.downtime,
         };
-        let same = impact.summary() == view.summary;
+        let same =
+            view.summary == impact.summary() || view.summary == plan_legacy::summary(&impact);
         Some(if same { Ok(impact) } else { Err(StoredPlanError::Member("summary")) })
     }
 }
@@ -339,7 +373,7 @@ impl StepView {
             revision: self.revision,
             session: self.session,
         };
-        // What is shown for convenience must follow from the rest.
+        // Derived fields must match the fields that the hash covers.
         if self.slot != step.slot {
             return Err(wrong("slot"));
         }

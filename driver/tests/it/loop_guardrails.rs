@@ -38,10 +38,10 @@ fn what_is_denied_is_refused_by_plan_and_apply() {
     let few = Guardrail { max_destroy: Some(1), ..rail("web") };
     let (stand, run) = guarded(&[deny, few]);
     for (edit, word) in [
-        (counts(&[("db", 1)]), "denies to destroy"),
-        (counts(&[("web", 1)]), "destroy 1 nodes at most"),
-        (Edit::Down, "denies to destroy"),
-        (Edit::Remove { groups: vec!["db".parse().unwrap()] }, "denies to destroy"),
+        (counts(&[("db", 1)]), "denies `destroy`"),
+        (counts(&[("web", 1)]), "sets max_destroy = 1,"),
+        (Edit::Down, "denies `destroy`"),
+        (Edit::Remove { groups: vec!["db".parse().unwrap()] }, "denies `destroy`"),
     ] {
         let refusal = run.plan(&edit).unwrap_err();
         assert_eq!(refusal.kind, RefusalKind::Forbidden);

@@ -1,4 +1,5 @@
-//! What a plan does not bring to its target, since a person or something that is not planned has to come first.
+//! Finds the slots that a plan cannot bring to their target, because they wait for an operator or
+//! for something outside the plan.
 
 use alloc::collections::BTreeSet;
 
@@ -10,10 +11,10 @@ use crate::{
     reconcile::{Passage, Rule},
 };
 
-/// True for rungs that a fault-free future does not leave.
-pub(super) fn is_blocking(rung: &Rule) -> bool {
+/// True for rules that keep applying even if every effect succeeds.
+pub(super) fn is_blocking(rule: &Rule) -> bool {
     matches!(
-        rung,
+        rule,
         Rule::Held(..)
             | Rule::GroupHeld(_)
             | Rule::Ambiguous(_)
@@ -31,8 +32,9 @@ pub(super) fn is_blocking(rung: &Rule) -> bool {
     )
 }
 
-/// The slots that take steps and are left as they were in `state`: they did as they were asked, and are not blocked.
-pub(super) fn did_as_asked<'s>(
+/// The slots that take steps and keep their old revision in `state`. They did what was requested,
+/// so they are not reported as blocked.
+pub(super) fn finished_at_old_revision<'s>(
     steps: &'s [PlanStep],
     state: &ClusterState,
     target: &ClusterShape,
@@ -40,12 +42,12 @@ pub(super) fn did_as_asked<'s>(
     steps
         .iter()
         .map(|step| &step.slot)
-        .filter(|slot| stays_as_it_was(slot, state, target))
+        .filter(|slot| keeps_old_revision(slot, state, target))
         .collect()
 }
 
-/// True for a node that stays at its revision because the update of its group moves nothing.
-fn stays_as_it_was(slot: &LogicalNodeId, state: &ClusterState, target: &ClusterShape) -> bool {
+/// True if a node keeps its revision because its group's update cannot proceed.
+fn keeps_old_revision(slot: &LogicalNodeId, state: &ClusterState, target: &ClusterShape) -> bool {
     let kept = state.record(slot).zip(target.wanted(slot));
     kept.is_some_and(|(record, wanted)| {
         let frozen = state.freeze(&slot.group, wanted.revision).is_some();

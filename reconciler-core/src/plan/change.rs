@@ -1,4 +1,4 @@
-//! What a plan means for each slot, in one word and one line.
+//! Summarises a plan per slot: the kind of change and a one-line reason.
 
 use crate::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
@@ -7,49 +7,49 @@ use crate::{
     observed::{AttemptSide, ClusterState, Freeze, NodeRecord, NodeStage},
 };
 
-/// What happens to a slot.
+/// The kind of change that a plan makes to a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChangeKind {
-    /// A node is made where none was.
+    /// A node is created in an empty slot.
     Create,
-    /// A node gives way to one of another revision or kind.
+    /// A node is replaced by one of another revision or kind.
     Replace,
-    /// A node that is on its way or broken is brought to readiness.
+    /// A node that is still starting or has failed is brought to readiness.
     Repair,
-    /// A node goes.
+    /// A node is destroyed.
     Destroy,
-    /// The workload of a node is ended; its lease stays.
+    /// A node's workload is stopped. The node keeps its lease.
     Stop,
-    /// The workload of a node that rests is started.
+    /// The workload of a stopped node is started.
     Start,
-    /// A workload begins anew.
+    /// A workload is restarted.
     Restart,
 }
 
-/// What happens to one slot, and why.
+/// The change to one slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The slot.
     pub slot: LogicalNodeId,
-    /// What.
+    /// The kind of change.
     pub kind: ChangeKind,
-    /// True if the node serves at present.
+    /// True if the node is currently ready.
     pub ready: bool,
-    /// Why.
+    /// The reason, for display. It is not part of the plan hash.
     pub why: &'static str,
 }
 
 impl Change {
-    /// The projection showed that the node keeps its revision, although another is wanted.
+    /// Corrects the change after the dry run showed that the node keeps its outdated revision.
     pub(super) fn keep_revision(&mut self, observed: &ClusterState, target: &ClusterShape) {
         let known = observed.record(&self.slot).zip(target.wanted(&self.slot));
-        if let Some(what) = known.and_then(|(record, wanted)| of_its_revision(record, wanted)) {
-            (self.kind, self.why) = as_it_was(what);
+        if let Some(what) = known.and_then(|(record, wanted)| same_revision(record, wanted)) {
+            (self.kind, self.why) = at_old_revision(what);
         }
     }
 }
 
-/// What the target means for a slot as it stands; nothing if it simply stays.
+/// The change that `target` implies for a slot, or `None` if the slot stays as it is.
 pub(super) fn of_slot(
     slot: &LogicalNodeId,
     observed: &ClusterState,
@@ -61,28 +61,28 @@ pub(super) fn of_slot(
         (None, None) => return None,
         (None, Some(wanted)) => unrecorded(slot, wanted, observed, target),
         (Some(record), None) if !record.attempts().any(NodeRecord::may_own) => {
-            (ChangeKind::Destroy, "it owns nothing: only its record goes")
+            (ChangeKind::Destroy, "has no resources; only its record is removed")
         }
         (Some(_), None) if target.group(&slot.group).is_none() => {
-            (ChangeKind::Destroy, "its group is no longer declared")
+            (ChangeKind::Destroy, "group removed from the configuration")
         }
         (Some(_), None) if target.group(&slot.group).is_some_and(|group| group.count == 0) => {
-            (ChangeKind::Destroy, "its group wants no nodes")
+            (ChangeKind::Destroy, "group scaled to zero")
         }
-        (Some(_), None) => (ChangeKind::Destroy, "its index is beyond the count"),
+        (Some(_), None) => (ChangeKind::Destroy, "group scaled down"),
         (Some(record), Some(wanted)) => {
-            let comes =
+            let is_candidate =
                 |second: &NodeRecord| second.is_live() && second.revision == wanted.revision;
             let frozen = match observed.freeze(&slot.group, wanted.revision) {
                 None => false,
-                // A candidate that had begun still takes over.
-                Some(Freeze::Paused) => !record.side(AttemptSide::Second).is_some_and(comes),
+                // A candidate that has already started is still promoted.
+                Some(Freeze::Paused) => !record.side(AttemptSide::Second).is_some_and(is_candidate),
                 Some(Freeze::Stalled(_)) => true,
             };
             if frozen && record.revision != wanted.revision {
-                as_it_was(of_its_revision(record, wanted)?)
+                at_old_revision(same_revision(record, wanted)?)
             } else if record.revision != wanted.revision && ends_pause(observed, wanted) {
-                (ChangeKind::Replace, "another revision is wanted, which ends the pause")
+                (ChangeKind::Replace, "configuration changed, which ends the pause")
             } else {
                 existing(record, wanted)?
             }
@@ -91,29 +91,30 @@ pub(super) fn of_slot(
     Some(Change { slot: slot.clone(), kind, ready, why })
 }
 
-/// A slot that gets a record. Where that ends a workload it is a stop, so that guardrails see it.
+/// The change for a slot without a record. Adopting a workload in order to stop it counts as a
+/// stop, so that guardrails apply.
 fn unrecorded(
     slot: &LogicalNodeId,
     wanted: &RunNodeGroupSpec,
     observed: &ClusterState,
     target: &ClusterShape,
 ) -> (ChangeKind, &'static str) {
-    // An identity costs a hash, which only a group with orphans pays.
+    // Deriving the attempt id costs a hash, so do it only for groups with orphans.
     let group = observed.group(&slot.group).filter(|group| group.orphans().next().is_some());
     let own = group.and_then(|group| {
         let first = target.stamp(wanted, slot.clone(), target.generation, AttemptOrdinal::new(1));
         group.made_before(&first.spec.provider, first.attempt.uuid)
     });
     match own.filter(|own| !own.is_other_than(wanted.revision)).map(|own| &own.workload) {
-        None => (ChangeKind::Create, "wanted, and not there"),
+        None => (ChangeKind::Create, "does not exist yet"),
         Some(WorkloadState::Running { .. }) if wanted.power.is_off(slot.index) => {
-            (ChangeKind::Stop, "it is adopted, and switched off")
+            (ChangeKind::Stop, "already running; adopted and then stopped")
         }
-        Some(_) => (ChangeKind::Create, "it is there already, and is adopted"),
+        Some(_) => (ChangeKind::Create, "already exists and is adopted"),
     }
 }
 
-/// A pause is of one update, and does not pass on to the next.
+/// A pause applies to one update and does not carry over to the next.
 fn ends_pause(observed: &ClusterState, wanted: &RunNodeGroupSpec) -> bool {
     let known = observed.rollout(&wanted.group);
     known.is_some_and(|known| known.paused && known.target != wanted.revision)
@@ -121,68 +122,69 @@ fn ends_pause(observed: &ClusterState, wanted: &RunNodeGroupSpec) -> bool {
 
 fn existing(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Option<(ChangeKind, &'static str)> {
     if record.revision != wanted.revision {
-        return Some((ChangeKind::Replace, "what a node of its group is has changed"));
+        return Some((ChangeKind::Replace, "configuration changed"));
     }
-    of_its_revision(record, wanted).or_else(|| beside(record, wanted))
+    same_revision(record, wanted).or_else(|| abandoned_candidate(record, wanted))
 }
 
-/// A node that stays while the attempt beside it does not: what an update put there ends where the group goes back.
-fn beside(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Option<(ChangeKind, &'static str)> {
+/// Reports a candidate that is removed, as in a rollback, while the current node stays.
+fn abandoned_candidate(
+    record: &NodeRecord,
+    wanted: &RunNodeGroupSpec,
+) -> Option<(ChangeKind, &'static str)> {
     let second = record.side(AttemptSide::Second)?;
     let ends = second.deletion.is_none() && second.revision != wanted.revision;
-    ends.then_some((ChangeKind::Repair, "it stays, and the candidate beside it is ended"))
+    ends.then_some((ChangeKind::Repair, "kept; its surge replacement is removed"))
 }
 
-/// The same for a node that keeps its revision, since the update of its group moves nothing at present.
-const fn as_it_was((kind, why): (ChangeKind, &'static str)) -> (ChangeKind, &'static str) {
+/// Rewords a change for a node that keeps its revision because its group's update cannot proceed.
+const fn at_old_revision((kind, why): (ChangeKind, &'static str)) -> (ChangeKind, &'static str) {
     let why = match kind {
-        ChangeKind::Repair => "it comes back as it was: the update of its group moves nothing now",
-        ChangeKind::Start => "it starts as it was: the update of its group moves nothing now",
-        ChangeKind::Restart => {
-            "it begins anew as it was: the update of its group moves nothing now"
-        }
+        ChangeKind::Repair => "repaired at its old revision, because the update cannot proceed",
+        ChangeKind::Start => "started at its old revision, because the update cannot proceed",
+        ChangeKind::Restart => "restarted at its old revision, because the update cannot proceed",
         ChangeKind::Create | ChangeKind::Replace | ChangeKind::Destroy | ChangeKind::Stop => why,
     };
     (kind, why)
 }
 
-fn of_its_revision(
+fn same_revision(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
 ) -> Option<(ChangeKind, &'static str)> {
     let index = record.slot.index;
     if record.deletion.is_some() {
-        return Some((ChangeKind::Repair, "it is being deleted, and wanted again"));
+        return Some((ChangeKind::Repair, "terminating; recreated afterwards"));
     }
     if record.is_completed() && wanted.policy.kind == GroupKind::Service {
-        return Some((ChangeKind::Replace, "it ended as a job, and is to serve now"));
+        return Some((ChangeKind::Replace, "completed as a job, but is now a service"));
     }
     let behind = record.round < wanted.power.round(index);
     if wanted.power.is_off(index) {
-        return record.may_run().then_some((ChangeKind::Stop, "it is switched off"));
+        return record.may_run().then_some((ChangeKind::Stop, "stop requested"));
     }
     if behind && record.is_completed() {
-        return Some((ChangeKind::Restart, "its job is to run again"));
+        return Some((ChangeKind::Restart, "job rerun requested"));
     }
     if behind && record.stage.has_workload() {
-        return Some((ChangeKind::Restart, "it is to begin anew"));
+        return Some((ChangeKind::Restart, "restart requested"));
     }
     if record.is_stopping() {
-        return Some((ChangeKind::Start, "its stop has begun, and it starts again after that"));
+        return Some((ChangeKind::Start, "stopping; started again afterwards"));
     }
     if record.is_working() {
-        return Some((ChangeKind::Repair, "its job runs, and is not completed yet"));
+        return Some((ChangeKind::Repair, "job is still running"));
     }
     if record.is_ready() {
         return None;
     }
-    let rests = matches!(record.stage, NodeStage::EndpointKnown { .. });
-    if rests && record.next_session.get() > 1 && record.hold.is_none() {
-        return Some((ChangeKind::Start, "it rests, and is switched on"));
+    let is_stopped = matches!(record.stage, NodeStage::EndpointKnown { .. });
+    if is_stopped && record.next_session.get() > 1 && record.hold.is_none() {
+        return Some((ChangeKind::Start, "start requested"));
     }
     Some(match record.stage {
         NodeStage::Failed { .. } | NodeStage::Destroyed { .. } => {
-            (ChangeKind::Repair, "it is not there any more")
+            (ChangeKind::Repair, "failed or no longer exists")
         }
         NodeStage::New
         | NodeStage::LeaseRequested
@@ -191,6 +193,6 @@ fn of_its_revision(
         | NodeStage::BootstrapRunning { .. }
         | NodeStage::SwactorJoined { .. }
         | NodeStage::HandedOff { .. }
-        | NodeStage::Dormant { .. } => (ChangeKind::Repair, "it is not ready yet"),
+        | NodeStage::Dormant { .. } => (ChangeKind::Repair, "not ready yet"),
     })
 }

@@ -1,8 +1,9 @@
-//! Judging a plan by the guardrails of its shapes: what forbids it, and what must be said to confirm it.
+//! Checks a plan against guardrails: whether it is forbidden, and which confirmation it needs.
 //!
-//! A whole plan is judged, whoever asks for it and by whichever face. The guardrails of the live shape count together
-//! with those of the shape that the plan leads to, so that no plan lowers the rail that it runs against. What the driver
-//! does by itself to keep what was confirmed (repairs, retries, the way back of an update) is not judged.
+//! The whole plan is checked, whichever front end requests it. The guardrails of both the live and
+//! the target shape apply, so a plan cannot remove the guardrail that forbids it. Automatic actions
+//! that maintain a confirmed shape (repairs, retries, the rollback of a failed update) are not
+//! checked.
 
 use alloc::{
     borrow::ToOwned as _,
@@ -22,8 +23,8 @@ use crate::{
 };
 
 impl ChangeKind {
-    /// What guardrails call it; nothing for what only mends what was confirmed before.
-    const fn deed(self) -> Option<GuardedAction> {
+    /// The guarded action, or `None` for a repair, which only restores a confirmed shape.
+    const fn action(self) -> Option<GuardedAction> {
         match self {
             Self::Create => Some(GuardedAction::Create),
             Self::Replace => Some(GuardedAction::Replace),
@@ -36,53 +37,53 @@ impl ChangeKind {
     }
 }
 
-/// A plan runs against a guardrail.
+/// A plan violates a guardrail.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a guardrail of {whose} {what}: {reason}")]
+#[error("a guardrail of {scope} {violation}: {reason}")]
 pub struct Breach {
-    whose: String,
-    what: Forbidden,
+    scope: String,
+    violation: Forbidden,
     reason: String,
 }
 
-/// What a plan does that a guardrail forbids.
+/// The forbidden part of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Forbidden {
-    Deed { deed: GuardedAction, slot: String },
-    TooMany { destroyed: usize, most: u32 },
+    Action { action: GuardedAction, slot: String },
+    TooMany { destroyed: usize, max: u32 },
 }
 
 impl fmt::Display for Forbidden {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Deed { deed, slot } => {
-                write!(f, "denies to {} a node, and this plan would do it to {slot}", deed.as_str())
+            Self::Action { action, slot } => {
+                write!(f, "denies `{}`, but this plan would {0} {slot}", action.as_str())
             }
-            Self::TooMany { destroyed, most } => {
-                write!(
-                    f,
-                    "lets a plan destroy {most} nodes at most, and this one destroys {destroyed}"
-                )
+            Self::TooMany { destroyed, max } => {
+                write!(f, "sets max_destroy = {max}, but this plan destroys {destroyed}")
             }
         }
     }
 }
 
-/// What must be said to confirm a plan.
+/// The confirmation that guardrails require for a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Demanded {
-    /// What.
+    /// The kind of confirmation.
     pub demand: Demand,
-    /// The name, where one is to be typed: that of the one group whose guardrails want it, else that of the run.
+    /// The name to type: the group's if only one group's guardrails require it, otherwise the
+    /// run's.
     pub name: String,
-    /// Why, verbatim, each reason once.
+    /// The distinct reasons, as written in the config file.
     pub reasons: BTreeSet<String>,
 }
 
-/// Judges `plan`, which leads from `base` to `target`: what must be said to confirm it, if anything.
+/// Checks `plan`, which leads from `base` to `target`, and returns the confirmation that it needs,
+/// if any.
 ///
 /// # Errors
-/// The first guardrail that forbids it.
+///
+/// Returns the first guardrail that forbids the plan.
 pub fn judge(
     plan: &LifecyclePlan,
     base: &ClusterShape,
@@ -94,9 +95,9 @@ pub fn judge(
     }
     let touched = || rails().filter(|rail| rail.confirm.is_some() && is_touched(rail, plan));
     let Some(demand) = touched().filter_map(|rail| rail.confirm).max() else { return Ok(None) };
-    let asking = touched().filter(|rail| rail.confirm == Some(demand));
-    let whose: BTreeSet<Option<&GroupId>> = asking.map(|rail| rail.group.as_ref()).collect();
-    let name = match (whose.len(), whose.first()) {
+    let strictest = touched().filter(|rail| rail.confirm == Some(demand));
+    let scope: BTreeSet<Option<&GroupId>> = strictest.map(|rail| rail.group.as_ref()).collect();
+    let name = match (scope.len(), scope.first()) {
         (1, Some(Some(group))) => group.to_string(),
         _ => target.run.to_string(),
     };
@@ -104,27 +105,27 @@ pub fn judge(
     Ok(Some(Demanded { demand, name, reasons }))
 }
 
-/// True if the plan takes something away from what the guardrail is about, or interrupts it.
+/// True if the plan removes or interrupts a node that the guardrail covers.
 fn is_touched(rail: &Guardrail, plan: &LifecyclePlan) -> bool {
     let own = plan.changes.iter().filter(|change| rail.is_about(&change.slot.group));
-    own.filter_map(|change| change.kind.deed()).any(GuardedAction::takes)
+    own.filter_map(|change| change.kind.action()).any(GuardedAction::takes)
 }
 
 fn breach(rail: &Guardrail, plan: &LifecyclePlan) -> Option<Breach> {
     let own = || plan.changes.iter().filter(|change| rail.is_about(&change.slot.group));
-    let denied = |change: &Change| change.kind.deed().filter(|deed| rail.deny.contains(deed));
+    let denied = |change: &Change| change.kind.action().filter(|action| rail.deny.contains(action));
     let denied = own().find_map(|change| Some((denied(change)?, &change.slot)));
-    let what = if let Some((deed, slot)) = denied {
-        Forbidden::Deed { deed, slot: slot.to_string() }
+    let violation = if let Some((action, slot)) = denied {
+        Forbidden::Action { action, slot: slot.to_string() }
     } else {
-        let most = rail.max_destroy?;
+        let max = rail.max_destroy?;
         let destroyed = own().filter(|change| change.kind == ChangeKind::Destroy).count();
-        if destroyed <= most as usize {
+        if destroyed <= max as usize {
             return None;
         }
-        Forbidden::TooMany { destroyed, most }
+        Forbidden::TooMany { destroyed, max }
     };
-    let whose = rail.group.as_ref().map(|group| format!("group `{group}`"));
-    let whose = whose.unwrap_or_else(|| "the run".to_owned());
-    Some(Breach { whose, what, reason: rail.reason.clone() })
+    let scope = rail.group.as_ref().map(|group| format!("group `{group}`"));
+    let scope = scope.unwrap_or_else(|| "the run".to_owned());
+    Some(Breach { scope, violation, reason: rail.reason.clone() })
 }

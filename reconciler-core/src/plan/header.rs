@@ -1,4 +1,4 @@
-//! What a plan is made from, as the digests and numbers that bind it (P3).
+//! The inputs of a plan, and the digests and counters that bind its hash to them.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -13,36 +13,36 @@ use crate::{
     util::hex::with_hex,
 };
 
-/// The version of the plan's form; part of the hash.
+/// The version of the plan format. It is part of the hash.
 pub(super) const PLAN_SCHEMA: u64 = 2;
 
-/// What a plan is made from, beside the observed state.
+/// The inputs of a plan, apart from the observed state.
 #[derive(Clone, Debug)]
 pub struct PlanInput<'a> {
-    /// The shape that is live.
+    /// The live shape.
     pub base: &'a ClusterShape,
-    /// The shape that is wanted.
+    /// The desired shape.
     pub target: &'a ClusterShape,
-    /// What the providers can do, in their own words.
+    /// The capabilities of each provider, as the text that is hashed.
     pub capabilities: &'a BTreeMap<ProviderName, String>,
     /// The last fence that was durable when the plan was made.
     pub fence: Fence,
-    /// How many plans were confirmed before.
+    /// The number of plans confirmed so far.
     pub serial: PlanSerial,
-    /// How many effects may be on their way at once.
+    /// The maximum number of effects in flight.
     pub parallelism: u32,
 }
 
-/// Which slots a plan is about.
+/// The slots that a plan covers.
 #[derive(Clone, Copy, Debug)]
 pub enum Scope<'a> {
-    /// Every slot that is wanted or known.
+    /// Every slot that is desired or has a record.
     All,
-    /// These alone, as for a repair: their number is what the plan costs.
+    /// Only these slots, as for a repair. The cost of planning is proportional to their number.
     Slots(&'a BTreeSet<LogicalNodeId>),
 }
 
-/// How many nodes each group wants before and after.
+/// The node count of each group before and after.
 pub(super) fn counts(input: &PlanInput<'_>) -> BTreeMap<GroupId, (u32, u32)> {
     let mut counts = BTreeMap::new();
     for group in input.base.groups() {
@@ -54,7 +54,6 @@ pub(super) fn counts(input: &PlanInput<'_>) -> BTreeMap<GroupId, (u32, u32)> {
     counts
 }
 
-/// The slots of `scope`.
 pub(super) fn slots(observed: &ClusterState, input: &PlanInput<'_>, scope: Scope<'_>) -> Slots {
     if let Scope::Slots(slots) = scope {
         return slots.iter().cloned().collect();
@@ -66,26 +65,26 @@ pub(super) fn slots(observed: &ClusterState, input: &PlanInput<'_>, scope: Scope
     known.chain(wanted).collect()
 }
 
-/// The digests and numbers that bind a plan to what it was made from.
+/// The digests and counters that bind a plan to its inputs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanHeader {
     /// The run.
     pub run: Uuid,
-    /// The generation that it starts from.
+    /// The generation that the plan starts from.
     pub base: Generation,
-    /// The generation that it leads to.
+    /// The generation that the plan leads to.
     pub target: Generation,
     /// The last fence that was durable when the plan was made.
     pub fence: Fence,
-    /// How many plans were confirmed before: a used plan can never come back.
+    /// The number of plans confirmed so far. It keeps a used hash from becoming valid again.
     pub serial: PlanSerial,
-    /// How many effects may be on their way at once.
+    /// The maximum number of effects in flight.
     pub parallelism: u32,
-    /// The digest of the wanted shape.
+    /// The digest of the desired shape.
     pub spec_digest: PlanHash,
-    /// The digest of what was observed.
+    /// The digest of the observed state.
     pub observation_digest: PlanHash,
-    /// The digest of what the providers can do.
+    /// The digest of the providers' capabilities.
     pub capability_digest: PlanHash,
 }
 
@@ -134,7 +133,7 @@ fn spec_digest(shape: &ClusterShape) -> PlanHash {
         (group.group.as_str(), canon)
     });
     let mut text = Canon::object(groups).write();
-    // A shape without guardrails keeps the digest that it had before there were any.
+    // Absent guardrails add nothing, which keeps the digests of older shapes unchanged.
     if !shape.guardrails().is_empty() {
         text.push_str(&Canon::list(shape.guardrails().iter().map(Guardrail::canon)).write());
     }
@@ -146,7 +145,7 @@ fn spec_digest(shape: &ClusterShape) -> PlanHash {
     PlanHash::of(text.as_bytes())
 }
 
-/// The digest of what the providers can do.
+/// The digest of the providers' capabilities.
 pub fn capability_digest(capabilities: &BTreeMap<ProviderName, String>) -> PlanHash {
     let canon = Canon::object(capabilities.iter().map(|(k, v)| (k.as_str(), Canon::text(v))));
     PlanHash::of(canon.write().as_bytes())
@@ -156,9 +155,11 @@ fn observation_digest(observed: &ClusterState) -> PlanHash {
     PlanHash::of(observation_text(observed).as_bytes())
 }
 
-/// What a plan takes to be observed, as it is hashed: a canonical line per attempt, doubtful group and paused update.
+/// The observed state as it is hashed: one canonical line per attempt, per group with a hold or
+/// orphans, and per paused update.
 ///
-/// Slot, attempt, stage, lease, revision, certainty: never sequences, process ids, ages or times.
+/// It covers slot, attempt, stage, lease, revision and certainty. It never includes sequence
+/// numbers, process ids or times.
 pub fn observation_text(observed: &ClusterState) -> String {
     let mut text = String::new();
     let records = observed.groups().flat_map(|(_, group)| group.records());
@@ -166,11 +167,11 @@ pub fn observation_text(observed: &ClusterState) -> String {
         observation(&mut text, record);
         text.push('\n');
     }
-    // A group without records says nothing: it is not there any more after a restart.
-    let doubtful = |(_, group): &(&GroupId, &Shared<GroupState>)| {
+    // An empty group is left out, because it would not survive a driver restart.
+    let has_hold_or_orphans = |(_, group): &(&GroupId, &Shared<GroupState>)| {
         group.hold().is_some() || group.orphans().next().is_some()
     };
-    for (name, group) in observed.groups().filter(doubtful) {
+    for (name, group) in observed.groups().filter(has_hold_or_orphans) {
         let holds = group.hold().map(|hold| Canon::text(hold.code.as_str()));
         let orphans = group.orphans().map(|(_, o)| Canon::text(o.lease.id.as_str()));
         let canon = Canon::object([
@@ -199,8 +200,8 @@ fn digest_of_slots(observed: &ClusterState, slots: &BTreeSet<LogicalNodeId>) -> 
 }
 
 fn observation(out: &mut String, record: &NodeRecord) {
-    let doubted = record.missing_since.or(record.suspect_since).is_some();
-    let certain = record.ambiguity.is_none() && !doubted;
+    let suspected = record.missing_since.or(record.suspect_since).is_some();
+    let certain = record.ambiguity.is_none() && !suspected;
     write_object(out, |members| {
         members.plain("attempt", |out| record.attempt.uuid.push(out));
         members.flag("certain", certain);

@@ -1,4 +1,4 @@
-//! Which images a change needs, and which of them are bound to what they meant before (D16).
+//! Finds the images that a change needs, and those that stay pinned to their earlier resolution.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -8,18 +8,18 @@ use crate::{
     observed::ClusterState,
 };
 
-/// A group with an image that gets further nodes, or others.
+/// A group with an image whose nodes are added or replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImageNeed {
-    /// The group as it is to be.
+    /// The desired group.
     pub group: Arc<RunNodeGroupSpec>,
-    /// True if something is of its revision, or may be taken back to it: only then a lock on its image counts.
+    /// True if its revision is in use or is a rollback target. Only then does its image lock apply.
     pub is_in_use: bool,
-    /// True if nodes give way to it.
+    /// True if existing nodes are replaced by this revision.
     pub replaces: bool,
 }
 
-/// What the way from `base` to `target` needs.
+/// The images needed to go from `base` to `target`.
 pub fn image_needs(
     observed: &ClusterState,
     base: &ClusterShape,
@@ -40,7 +40,8 @@ pub fn image_needs(
     wanted.filter_map(need).collect()
 }
 
-/// The revisions that are wanted, have nodes, or are the rollback target of an update. May repeat a revision.
+/// The revisions that are desired, have nodes, or are the rollback target of an update. May repeat
+/// a revision.
 pub fn revisions_in_use<'a>(
     observed: &'a ClusterState,
     live: &'a ClusterShape,

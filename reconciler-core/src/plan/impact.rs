@@ -1,4 +1,4 @@
-//! What an update does to a group's availability, as the projection saw it (R170).
+//! The effect of an update on a group's availability, measured during the dry run.
 
 use alloc::{collections::BTreeMap, format, string::String};
 
@@ -9,27 +9,27 @@ use crate::{
     observed::{ClusterState, GroupState},
 };
 
-/// What a plan's update does to the availability of one group.
+/// The effect of a plan's update on the availability of one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Impact {
     /// The group.
     pub group: GroupId,
-    /// How its nodes give way; always as its policy asks.
+    /// The update mode, which is always that of the group's policy.
     pub mode: UpdateMode,
-    /// How many nodes it wants.
+    /// The desired number of nodes.
     pub desired: u32,
-    /// How many nodes are replaced.
+    /// The number of nodes that are replaced.
     pub replaced: u32,
-    /// The fewest nodes that serve on the way.
+    /// The lowest number of ready nodes during the update.
     pub minimum_available: u32,
-    /// The most attempts that exist at once on the way.
+    /// The highest number of attempts that exist at once during the update.
     pub peak: u32,
-    /// True if nodes serve now, and at some time on the way none does.
+    /// True if nodes are ready now, and none is at some point during the update.
     pub downtime: bool,
 }
 
 impl Impact {
-    /// Why this mode, in a stable word.
+    /// A stable identifier for why this mode is used. It is part of the plan hash.
     pub const fn reason(&self) -> &'static str {
         match self.mode {
             UpdateMode::Rolling => "requested-rolling",
@@ -37,7 +37,7 @@ impl Impact {
         }
     }
 
-    /// The mode that a word stands for.
+    /// The inverse of [`Impact::reason`].
     pub fn mode_of(reason: &str) -> Option<UpdateMode> {
         match reason {
             "requested-rolling" => Some(UpdateMode::Rolling),
@@ -46,17 +46,18 @@ impl Impact {
         }
     }
 
-    /// What it means, in one line.
+    /// A one-line description for display.
     pub fn summary(&self) -> String {
+        let Self { replaced, minimum_available, desired, peak, .. } = self;
         let how = match self.mode {
-            UpdateMode::Rolling | UpdateMode::Recreate if self.replaced == 1 => "node",
-            UpdateMode::Rolling => "a few at a time",
-            UpdateMode::Recreate => "all at once",
+            UpdateMode::Rolling | UpdateMode::Recreate if *replaced == 1 => "node",
+            UpdateMode::Rolling => "nodes in a rolling update",
+            UpdateMode::Recreate => "nodes all at once",
         };
-        let downtime = if self.downtime { ", none for a time" } else { "" };
+        let downtime = if self.downtime { " (causes downtime)" } else { "" };
         format!(
-            "replaces {} {how}: at least {} of {} serve{downtime}, at most {} exist at once",
-            self.replaced, self.minimum_available, self.desired, self.peak
+            "replaces {replaced} {how}: at least {minimum_available} of {desired} \
+             available{downtime}, at most {peak} at a time"
         )
     }
 
@@ -73,7 +74,7 @@ impl Impact {
     }
 }
 
-/// The groups whose nodes give way to another revision, watched from round to round.
+/// Tracks each updated group across the rounds of a dry run, with its initial ready count.
 #[derive(Debug, Default)]
 pub(crate) struct Impacts(BTreeMap<GroupId, (Impact, u32)>);
 
@@ -102,8 +103,8 @@ impl Impacts {
         Self(found)
     }
 
-    /// Takes note of how the groups stand.
-    pub(super) fn note(&mut self, state: &ClusterState) {
+    /// Updates the minimum and the peak from `state`.
+    pub(super) fn observe(&mut self, state: &ClusterState) {
         for (name, (impact, _)) in &mut self.0 {
             let Some(group) = state.group(name) else { continue };
             let serving = group.ready_within(impact.desired);
@@ -112,7 +113,8 @@ impl Impacts {
         }
     }
 
-    /// A slot that did not serve, takes on the wanted revision and is `blocked` then is not replaced.
+    /// Does not count a slot as replaced if it was not ready, took the new revision and then became
+    /// `blocked`.
     pub(super) fn leave_out<'s>(
         &mut self,
         blocked: impl Iterator<Item = &'s LogicalNodeId>,
@@ -129,7 +131,7 @@ impl Impacts {
         }
     }
 
-    /// What was seen, in the order of the groups; nothing of those whose update moves no node in the end.
+    /// The impacts in group order, without groups in which no node was replaced.
     pub(super) fn finish(
         self,
         state: &ClusterState,
@@ -145,9 +147,9 @@ impl Impacts {
     }
 }
 
-/// How many of the wanted nodes are of another revision.
+/// The number of desired slots whose node has another revision.
 fn outdated(group: &GroupState, spec: &RunNodeGroupSpec) -> u32 {
-    let going = group.records_from(spec.count).filter(|r| r.revision != spec.revision);
-    let going = u32::try_from(going.count()).unwrap_or(u32::MAX);
-    group.outdated(spec.revision).0.saturating_sub(going)
+    let surplus = group.records_from(spec.count).filter(|r| r.revision != spec.revision);
+    let surplus = u32::try_from(surplus.count()).unwrap_or(u32::MAX);
+    group.outdated(spec.revision).0.saturating_sub(surplus)
 }

@@ -1,4 +1,4 @@
-//! The name of a step (R79).
+//! The key of a step, such as `web-0.1.CreateLease`.
 
 use alloc::string::{String, ToString};
 use core::{fmt, str::FromStr};
@@ -9,20 +9,21 @@ use crate::{
     id::{AttemptOrdinal, IdError, LogicalNodeId},
 };
 
-/// The name of a step, unique within its plan. Orders by slot, then by attempt.
+/// The key of a step, unique within its plan. Keys sort by slot, then by attempt.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StepKey {
     /// The slot.
     pub slot: LogicalNodeId,
-    /// Which of its attempts.
+    /// The attempt's number within the slot.
     pub ordinal: AttemptOrdinal,
-    /// What is done to it.
+    /// The action.
     pub action: ActionKind,
-    /// How often the plan did that to it before: a node that begins anew and then gives way is stopped twice.
+    /// How often the plan has already applied this action to the attempt. A node that is restarted
+    /// and then replaced is stopped twice.
     pub repeat: u8,
 }
 
-/// What a step's name says, borrowed; orders as the name does.
+/// A borrowed [`StepKey`], with the same ordering.
 pub(crate) type KeyRef<'a> = (&'a LogicalNodeId, AttemptOrdinal, ActionKind, u8);
 
 impl StepKey {
@@ -36,7 +37,7 @@ impl StepKey {
     }
 }
 
-/// Appends what the names of the steps of one attempt begin with.
+/// Appends the prefix that all keys of one attempt share.
 pub(super) fn push_stem(out: &mut String, slot: &LogicalNodeId, ordinal: AttemptOrdinal) {
     slot.push(out);
     out.push('.');
@@ -44,7 +45,7 @@ pub(super) fn push_stem(out: &mut String, slot: &LogicalNodeId, ordinal: Attempt
     out.push('.');
 }
 
-/// Appends what tells them apart.
+/// Appends the rest of the key.
 pub(super) fn push_ending(out: &mut String, action: ActionKind, repeat: u8) {
     out.push_str(action.as_str());
     if repeat > 0 {
@@ -64,8 +65,7 @@ impl fmt::Display for StepKey {
 impl FromStr for StepKey {
     type Err = IdError;
     fn from_str(text: &str) -> Result<Self, IdError> {
-        let rule =
-            "it must be a slot, an attempt's number and an action, such as web-0.1.CreateLease";
+        let rule = "it must be SLOT.ATTEMPT.ACTION, such as web-0.1.CreateLease";
         let bad = || IdError { what: "step", text: text.to_string(), rule };
         let (rest, repeat) = text.split_once('+').unwrap_or((text, "0"));
         let repeat = repeat.parse().map_err(|_bad| bad())?;

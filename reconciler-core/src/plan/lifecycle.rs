@@ -1,4 +1,4 @@
-//! A plan: what would happen, and the hash over all that it was made from, which confirms it (P3).
+//! A complete plan, and the hash that confirms it.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
@@ -15,24 +15,24 @@ use crate::{
     reconcile::Reason,
 };
 
-/// A plan: what would happen, bound to everything that it was made from.
+/// The predicted steps of a change, bound by a hash to the inputs they were computed from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LifecyclePlan {
-    /// What it is bound to.
+    /// The inputs that the plan is bound to.
     pub header: PlanHeader,
-    /// What the attempts of its steps implement, redacted.
+    /// The redacted node spec of each revision that the steps use.
     pub specs: Specs,
-    /// Its steps in a stable topological order: Kahn's, the smallest key first.
+    /// The steps in a stable topological order (Kahn's algorithm, smallest key first).
     pub steps: Vec<PlanStep>,
-    /// What happens to each slot that does not simply stay.
+    /// The change to each slot that does not stay as it is.
     pub changes: Vec<Change>,
-    /// Slots that cannot move, and why.
+    /// The slots that cannot progress, each with the reason.
     pub blocked: Vec<(LogicalNodeId, Reason)>,
-    /// What it does to the availability of the groups whose nodes it replaces.
+    /// The effect on availability, for each group whose nodes are replaced.
     pub impacts: Vec<Impact>,
-    /// Counts per group before and after.
+    /// The node count of each group before and after.
     pub counts: BTreeMap<GroupId, (u32, u32)>,
-    /// The hash of all the above.
+    /// The hash of the header, specs, steps and impacts.
     pub hash: PlanHash,
 }
 
@@ -45,16 +45,17 @@ impl LifecyclePlan {
         text
     }
 
-    /// The wave of each step: at most `parallelism` steps at once, and what a step comes after lies in earlier
-    /// waves.
+    /// The wave of each step. A wave has at most `parallelism` steps, and all predecessors of a
+    /// step are in earlier waves.
     ///
     /// # Errors
-    /// Fails if the steps are no graph, which a plan that was made or read here never is.
+    ///
+    /// Fails if the steps do not form an acyclic graph. That cannot happen for an unmodified plan.
     pub fn waves(&self) -> Result<Vec<u32>, GraphError> {
         Ok(Graph::new(&self.steps)?.waves(self.header.parallelism as usize))
     }
 
-    /// True if it changes nothing at all: no step, no record, no shape.
+    /// True if the plan has no steps and changes no slot.
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty() && self.changes.is_empty()
     }

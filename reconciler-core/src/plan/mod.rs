@@ -1,4 +1,7 @@
-//! The plan of a change: the decider itself, run to its fixpoint on a predicted state (D2).
+//! Plans a change by running the reconciler on a predicted state until nothing is left to do.
+//!
+//! Planning and execution share the same rules, so a plan shows what the driver would do if every
+//! effect succeeded. Start with [`project`].
 
 mod blocked;
 mod change;

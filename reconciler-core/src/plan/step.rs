@@ -1,4 +1,4 @@
-//! One step of a plan: what it does, what must hold first, what holds afterwards, and what undoes it (R81).
+//! One step of a plan: its action, precondition, postcondition and inverse.
 
 use alloc::string::{String, ToString};
 use core::{fmt, str::FromStr};
@@ -15,24 +15,24 @@ use crate::{
     time::Millis,
 };
 
-/// What comes before the name of the hook in a condition.
+/// Precedes the name of the hook in a condition. It is part of the plan hash.
 const HOOK_DONE: &str = ", done ";
 
-/// How an attempt stands, as far as a step depends on it or brings it about.
+/// The state of an attempt that a step requires or produces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Condition {
-    /// Its stage.
+    /// The stage.
     pub stage: StageName,
-    /// True if a provider holds a lease for it.
+    /// True if the attempt has a lease.
     pub lease: bool,
-    /// True if its workload may run.
+    /// True if its workload may be running.
     pub workload: bool,
-    /// The hook that was the last to run on it, if one has.
+    /// The last hook that ran on it, if any.
     pub hook: Option<HookPoint>,
 }
 
 impl Condition {
-    /// How the attempt of `record` stands.
+    /// The current condition of `record`.
     pub fn of(record: &NodeRecord) -> Self {
         let stage = &record.stage;
         Self {
@@ -69,7 +69,7 @@ impl fmt::Display for Condition {
 impl FromStr for Condition {
     type Err = IdError;
     fn from_str(text: &str) -> Result<Self, IdError> {
-        let rule = "it must be a stage, lease or no lease, workload or no workload, and a hook if one is done";
+        let rule = "it must be `STAGE, [no] lease, [no] workload[, done HOOK]`";
         let bad = || IdError { what: "condition", text: text.to_string(), rule };
         let (text, hook) = match text.split_once(HOOK_DONE) {
             Some((rest, name)) => {
@@ -91,35 +91,35 @@ impl FromStr for Condition {
     }
 }
 
-/// One step of a plan's DAG.
+/// One step in the graph of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanStep {
     /// The slot.
     pub slot: LogicalNodeId,
-    /// The attempt that it is for.
+    /// The attempt that the step acts on.
     pub attempt: AttemptId,
-    /// What it does.
+    /// The action.
     pub action: ActionKind,
-    /// How often the plan did that to its attempt before.
+    /// How often the plan has already applied this action to the attempt.
     pub repeat: u8,
     /// Keys of the steps that must have succeeded first, sorted.
     pub after: After,
-    /// How the attempt must stand before it, with nothing under way.
+    /// The precondition. No other effect may be in flight for the attempt.
     pub requires: Condition,
-    /// How the attempt stands after it.
+    /// The postcondition.
     pub brings: Condition,
-    /// How long it may take.
+    /// The time limit.
     pub timeout: Millis,
-    /// What undoes it; `None` says that nothing does.
+    /// The command that undoes the step, if there is one.
     pub inverse: Option<CommandKind>,
-    /// The revision that the attempt implements; what that is stands in the plan once.
+    /// The attempt's revision, which is a key of the plan's `specs`.
     pub revision: RevisionDigest,
-    /// The bootstrap session that it is about, if it is about one.
+    /// The bootstrap session that the step applies to, if any.
     pub session: Option<SessionId>,
 }
 
 impl PlanStep {
-    /// Its name, unique within the plan.
+    /// The step's key, unique within the plan.
     pub fn key(&self) -> StepKey {
         let (slot, ordinal, action, repeat) = self.key_parts();
         StepKey { slot: slot.clone(), ordinal, action, repeat }
@@ -129,13 +129,14 @@ impl PlanStep {
         (&self.slot, self.attempt.ordinal, self.action, self.repeat)
     }
 
-    /// The key by which a provider recognises this request; it follows from attempt, action and session.
+    /// The key by which a provider recognises a repeated request. It is derived from the attempt,
+    /// the action and the session.
     pub fn idempotency_key(&self) -> IdempotencyKey {
         session_key(self.attempt.uuid, self.action, self.session)
     }
 }
 
-/// What undoes a step (clarification of actions and inverses in the design); what a hook did, nothing does.
+/// The command that undoes `action`, if there is one. A hook cannot be undone.
 pub const fn inverse(action: ActionKind) -> Option<CommandKind> {
     let ActionKind::Command(command) = action else { return None };
     match command {
@@ -147,8 +148,8 @@ pub const fn inverse(action: ActionKind) -> Option<CommandKind> {
     }
 }
 
-/// True if a step follows one of its own attempt that waited for the same steps of other groups.
-pub(super) const fn leads_to(before: ActionKind, kind: ActionKind) -> bool {
+/// True if the previous step, `before`, already waited for the same steps of other groups.
+pub(super) const fn shares_dependencies(before: ActionKind, kind: ActionKind) -> bool {
     match kind {
         ActionKind::Command(CommandKind::StartBootstrap)
         | ActionKind::Hook(HookPoint::PreStart) => matches!(

@@ -1,4 +1,4 @@
-//! A plan as it is kept: its one text, and reading it back under its hash (R80).
+//! Writes a plan as canonical text, and reads it back under its hash.
 
 use alloc::{
     collections::BTreeMap,
@@ -24,51 +24,52 @@ use crate::{
     time::Millis,
 };
 
-/// What each revision is, redacted: for people; the revision itself is the digest of what was not redacted.
+/// The redacted node spec of each revision, for display. The revision is the digest of the
+/// unredacted spec.
 pub type Specs = BTreeMap<RevisionDigest, Canon>;
 
-/// A plan that was read back: the part of it that its hash vouches for.
+/// A plan that was read back. It contains the parts that the hash covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredPlan {
-    /// What it is bound to.
+    /// The inputs that the plan is bound to.
     pub header: PlanHeader,
-    /// What the attempts of its steps implement.
+    /// The redacted node spec of each revision that the steps use.
     pub specs: Specs,
-    /// Its steps.
+    /// The steps, in order.
     pub steps: Vec<PlanStep>,
-    /// What it does to the availability of the groups whose nodes it replaces.
+    /// The effect on availability, for each group whose nodes are replaced.
     pub impacts: Vec<Impact>,
 }
 
-/// Why a stored plan is not taken.
+/// The reason that a stored plan is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoredPlanError {
-    /// Its text is not the one that was hashed.
-    #[error("the plan was changed after it was made: its hash is {}, and it is kept as {}", found.short(), expected.short())]
+    /// The text does not match the hash.
+    #[error("the plan was modified after it was made: its hash is {}, expected {}", found.short(), expected.short())]
     Edited {
-        /// The hash under which it is kept.
+        /// The hash that the plan is stored under.
         expected: PlanHash,
-        /// The hash of what is there.
+        /// The hash of the actual text.
         found: PlanHash,
     },
-    /// It is no canonical text.
-    #[error("the plan cannot be read")]
+    /// The text is not canonical.
+    #[error("cannot parse the plan")]
     Text(#[source] ReadError),
-    /// It was made by another version.
-    #[error("the plan has form {0}, this version knows form {PLAN_SCHEMA}")]
+    /// The plan has another format version.
+    #[error("the plan has format version {0}, but this release supports {PLAN_SCHEMA}")]
     Schema(String),
-    /// Something in it is missing or is not what it should be.
-    #[error("`{0}` of the plan is missing or wrong")]
+    /// A field is missing or invalid.
+    #[error("the plan's `{0}` field is missing or invalid")]
     Member(&'static str),
-    /// Its steps are no graph.
-    #[error("the steps of the plan contradict each other")]
+    /// The steps do not form an acyclic graph.
+    #[error("the plan's steps have inconsistent dependencies")]
     Graph(#[source] GraphError),
-    /// Its steps are in another order than the one that follows from them.
-    #[error("the steps of the plan are not in their order")]
+    /// The steps are not in their topological order.
+    #[error("the plan's steps are out of order")]
     Order,
 }
 
-/// Writes the text of a plan in pieces, so that hashing it needs no copy of the whole.
+/// Writes the text of a plan in pieces, so that it can be hashed without a full copy.
 pub(super) fn write_plan(
     header: &PlanHeader,
     specs: &Specs,
@@ -109,11 +110,12 @@ pub(super) fn hash_plan(
 }
 
 impl StoredPlan {
-    /// Reads the text that is kept under `hash`.
+    /// Reads the text that is stored under `hash`.
     ///
     /// # Errors
-    /// Refuses a text with another hash, of another version, with steps that contradict each other, and any
-    /// other than the canonical one.
+    ///
+    /// Fails if the text has another hash or format version, is not canonical, or has inconsistent
+    /// steps.
     pub fn read(text: &str, hash: PlanHash) -> Result<Self, StoredPlanError> {
         let found = PlanHash::of(text.as_bytes());
         if found != hash {
@@ -142,7 +144,7 @@ impl StoredPlan {
         Ok(plan)
     }
 
-    /// Its canonical text.
+    /// The plan's canonical text.
     pub fn canonical(&self) -> String {
         let mut text = String::new();
         let Self { header, specs, steps, impacts } = self;
@@ -150,15 +152,17 @@ impl StoredPlan {
         text
     }
 
-    /// The wave of each step, as [`waves`](super::LifecyclePlan::waves) of the plan that was made.
+    /// The wave of each step; see [`LifecyclePlan::waves`](super::LifecyclePlan::waves).
     ///
     /// # Errors
-    /// Fails if the steps are no graph, which a plan that was read here never is.
+    ///
+    /// Fails if the steps do not form an acyclic graph. That cannot happen for a plan from
+    /// [`StoredPlan::read`].
     pub fn waves(&self) -> Result<Vec<u32>, GraphError> {
         Ok(Graph::new(&self.steps)?.waves(self.header.parallelism as usize))
     }
 
-    /// Checks what a hash alone does not vouch for.
+    /// Checks the graph and the order of the steps, which a matching hash does not prove.
     fn check(&self) -> Result<(), StoredPlanError> {
         let graph = Graph::new(&self.steps).map_err(StoredPlanError::Graph)?;
         let order = graph.order(&self.steps).map_err(StoredPlanError::Graph)?;
@@ -216,7 +220,7 @@ fn read_step(canon: &Canon, revisions: &[RevisionDigest]) -> Result<PlanStep, St
             Some(known.ok_or(StoredPlanError::Member("inverse"))?)
         }
     };
-    // A plan that was kept by an earlier version has no word of sessions.
+    // Plans stored by earlier versions have no `session`.
     let session = match canon.member("session").and_then(Canon::as_text) {
         None => None,
         Some(text) => {

@@ -1,5 +1,7 @@
-//! The steps of a plan as canonical text. There are many and they are much alike: what the steps of one attempt have
-//! in common is put together once, and so is what those of one kind have.
+//! Writes the steps of a plan as canonical text.
+//!
+//! Plans have many similar steps, so the text shared by one attempt or one kind of step is built
+//! only once.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
@@ -13,36 +15,37 @@ use crate::{
     id::{RevisionDigest, SessionId},
 };
 
-/// Bytes that are handed on at once: a digest is quickest over many blocks in a row.
+/// The number of bytes buffered per write. Hashing is fastest on many consecutive blocks.
 const PIECE_LEN: usize = 8192;
 
-/// How many frames are kept: a group has few kinds of steps, unless each of its nodes is in a session of its own.
-const FRAMES_MAX: usize = 16;
+/// The number of cached templates. A group has few kinds of steps, unless its nodes all have
+/// different session numbers.
+const TEMPLATES_MAX: usize = 16;
 
-/// Writes `steps` with commas between them; `specs` has the place of each revision in the plan.
+/// Writes `steps`, separated by commas. `specs` maps each revision to its index in the plan.
 pub(super) fn write_steps(
     steps: &[PlanStep],
     specs: &BTreeMap<RevisionDigest, u64>,
     mut write: impl FnMut(&str),
 ) {
-    let mut frames: Vec<Frame<'_>> = Vec::new();
+    let mut templates: Vec<Template<'_>> = Vec::new();
     let (mut out, mut names) = (String::new(), Names::default());
     for steps in steps.chunk_by(|one, next| one.attempt == next.attempt && one.slot == next.slot) {
         let Some(first) = steps.first() else { continue };
-        names.turn_to(first);
+        names.set(first);
         if out.len() >= PIECE_LEN {
             write(&out);
             out.clear();
         }
         for step in steps {
-            if let Some(frame) = frames.iter().rfind(|frame| frame.fits(step)) {
-                frame.write(&mut out, step, &names);
+            if let Some(template) = templates.iter().rfind(|template| template.fits(step)) {
+                template.write(&mut out, step, &names);
             } else {
-                if frames.len() == FRAMES_MAX {
-                    frames.clear();
+                if templates.len() == TEMPLATES_MAX {
+                    templates.clear();
                 }
                 let spec = specs.get(&step.revision).copied().unwrap_or(u64::MAX);
-                frames.push(Frame::write_first(&mut out, step, &names, spec));
+                templates.push(Template::write_first(&mut out, step, &names, spec));
             }
             out.push(',');
         }
@@ -51,16 +54,16 @@ pub(super) fn write_steps(
     write(&out);
 }
 
-/// What an attempt is called.
+/// The identifiers of the current attempt.
 #[derive(Default)]
 struct Names {
     uuid: String,
-    /// What the keys of its steps begin with.
+    /// The common prefix of its step keys.
     stem: String,
 }
 
 impl Names {
-    fn turn_to(&mut self, step: &PlanStep) {
+    fn set(&mut self, step: &PlanStep) {
         self.uuid.clear();
         step.attempt.uuid.push(&mut self.uuid);
         self.stem.clear();
@@ -68,16 +71,16 @@ impl Names {
     }
 }
 
-/// The text of one kind of step around its names.
-struct Frame<'a> {
+/// The text of one kind of step, without the identifiers.
+struct Template<'a> {
     first: &'a PlanStep,
-    /// Between the UUID and the key.
+    /// The text between the UUID and the key.
     middle: String,
-    /// Behind the stem of the key.
+    /// The text after the key's prefix.
     end: String,
 }
 
-/// All of a step that is in its frame.
+/// The fields of a step that its template contains.
 fn kind(step: &PlanStep) -> impl Eq {
     let PlanStep {
         slot: _,
@@ -95,12 +98,12 @@ fn kind(step: &PlanStep) -> impl Eq {
     (action, repeat, requires, brings, timeout, inverse, session, revision)
 }
 
-impl<'a> Frame<'a> {
+impl<'a> Template<'a> {
     fn fits(&self, step: &PlanStep) -> bool {
         kind(self.first) == kind(step)
     }
 
-    /// Writes every member, and keeps what of the text any other step of this kind has as well.
+    /// Writes the step in full, and keeps the shared text as a template.
     fn write_first(out: &mut String, step: &'a PlanStep, names: &Names, spec: u64) -> Self {
         let (mut middle, mut end) = (0..0, 0);
         write_object(out, |members| {

@@ -196,9 +196,9 @@ fn a_plan_says_why_a_node_goes() {
     };
     let two = shape(&[("db", 0), ("web", 2)]);
     let cases = [
-        (shape(&[("db", 0)]), "its group is no longer declared"),
-        (shape(&[("db", 0), ("web", 0)]), "its group wants no nodes"),
-        (shape(&[("db", 0), ("web", 1)]), "its index is beyond the count"),
+        (shape(&[("db", 0)]), "group removed from the configuration"),
+        (shape(&[("db", 0), ("web", 0)]), "group scaled to zero"),
+        (shape(&[("db", 0), ("web", 1)]), "group scaled down"),
     ];
     for (target, why) in cases {
         let plan = plan_of(&observed(&two), &target, Scope::All, T0);

@@ -54,7 +54,7 @@ fn a_denied_deed_is_refused_with_its_reason() {
     let told = judged(vec![deny.clone()], &[("db", 0)]).unwrap_err();
     assert_eq!(
         told,
-        "a guardrail of group `db` denies to destroy a node, and this plan would do it to db-0: \
+        "a guardrail of group `db` denies `destroy`, but this plan would destroy db-0: \
          because I say so"
     );
     // What it is not about, and what it does not deny, goes its way.
@@ -69,7 +69,7 @@ fn no_plan_destroys_more_than_it_may() {
     let few = Guardrail { max_destroy: Some(1), ..rail(Some("web")) };
     assert_eq!(judged(vec![few.clone()], &[("web", 2)]), Ok(None));
     let told = judged(vec![few.clone()], &[("web", 1)]).unwrap_err();
-    assert!(told.contains("destroy 1 nodes at most, and this one destroys 2"), "{told}");
+    assert!(told.contains("sets max_destroy = 1, but this plan destroys 2"), "{told}");
     assert_eq!(judged(vec![few], &[("db", 0)]), Ok(None), "another group's nodes do not count");
     let none = Guardrail { max_destroy: Some(0), ..rail(None) };
     assert!(judged(vec![none], &[("db", 0)]).is_err());

@@ -38,16 +38,17 @@ fn a_third_revision_ends_a_pause() {
     let [old, new, third] = ["v1", "v2", "v3"].map(|image| web(1, 1, image, &policy(0, 1)));
     let why = |state: &ClusterState| plan_of(state, &third, Scope::All, T0).changes[0].why;
     let state = updating([node(&old, "web-0", Dormant)], &new);
-    assert_eq!(why(&state), "what a node of its group is has changed");
-    assert_eq!(why(&paused(state)), "another revision is wanted, which ends the pause");
+    assert_eq!(why(&state), "configuration changed");
+    assert_eq!(why(&paused(state)), "configuration changed, which ends the pause");
 }
 
 /// R170: of several nodes it is said how they give way.
 #[test]
 fn an_impact_names_its_mode() {
-    for (mode, how) in
-        [(UpdateMode::Rolling, "a few at a time"), (UpdateMode::Recreate, "all at once")]
-    {
+    for (mode, how) in [
+        (UpdateMode::Rolling, "nodes in a rolling update"),
+        (UpdateMode::Recreate, "nodes all at once"),
+    ] {
         let way = update(|update| update.mode = mode);
         let state = state(nodes(&[Dormant; 2], "v1", &way));
         let said = plan_of(&state, &web(2, 2, "v2", &way), Scope::All, T0).impacts[0].summary();

@@ -137,21 +137,21 @@ fn a_plan_foresees_the_workload_that_is_adopted() {
     let on = hooked(ALL).shape;
     let off = powered(&on, "web", |power| power.switched(true));
     let off = with_generation_of(off, &on);
-    let adopted = (ChangeKind::Create, "it is there already, and is adopted");
+    let adopted = (ChangeKind::Create, "already exists and is adopted");
     let revision = Some(LeaseRevision::new(node_spec("v2").revision()));
     let rows = [
         (shown(runs()), &on, adopted, vec![CommandKind::BootstrapConvergenceObserved.into()]),
         (
             shown(runs()),
             &off,
-            (ChangeKind::Stop, "it is adopted, and switched off"),
+            (ChangeKind::Stop, "already running; adopted and then stopped"),
             vec![PRE_STOP, CANCEL, POST_STOP],
         ),
         (shown(WorkloadState::Absent), &off, adopted, vec![]),
         (
             OwnedLease { revision, ..shown(runs()) },
             &on,
-            (ChangeKind::Create, "wanted, and not there"),
+            (ChangeKind::Create, "does not exist yet"),
             vec![],
         ),
     ];

@@ -64,17 +64,17 @@ fn a_plan_says_what_it_means_for_a_node() {
     let going = Some(Deletion { reason: DeleteReason::Failed, since: T0 });
     let rows = [
         (node(StageName::Dormant), None),
-        (node(StageName::New), Some((C::Repair, "it is not ready yet"))),
-        (rests(1), Some((C::Repair, "it is not ready yet"))),
-        (rests(2), Some((C::Start, "it rests, and is switched on"))),
+        (node(StageName::New), Some((C::Repair, "not ready yet"))),
+        (rests(1), Some((C::Repair, "not ready yet"))),
+        (rests(2), Some((C::Start, "start requested"))),
         (
             with(rests(2), |record| record.hold = Some(Box::new(hold(HoldCode::CrashLoop)))),
-            Some((C::Repair, "it is not ready yet")),
+            Some((C::Repair, "not ready yet")),
         ),
-        (node(StageName::Failed), Some((C::Repair, "it is not there any more"))),
+        (node(StageName::Failed), Some((C::Repair, "failed or no longer exists"))),
         (
             with(node(StageName::Dormant), |record| record.deletion = going),
-            Some((C::Repair, "it is being deleted, and wanted again")),
+            Some((C::Repair, "terminating; recreated afterwards")),
         ),
     ];
     for (record, want) in rows {
@@ -82,7 +82,7 @@ fn a_plan_says_what_it_means_for_a_node() {
         assert_eq!(said(record, &target), want, "{what}");
     }
     let created = plan(&state([]), &target).changes;
-    assert_eq!((created[0].kind, created[0].why), (C::Create, "wanted, and not there"));
+    assert_eq!((created[0].kind, created[0].why), (C::Create, "does not exist yet"));
 }
 
 /// C10: what a plan means for a job's node: one that is done is left alone until it is to run again.
@@ -102,11 +102,11 @@ fn a_plan_says_what_it_means_for_a_job() {
     let (done, runs) = (|| ended(Some(T0)), || ended(None));
     let rows = [
         (done(), &job, None),
-        (runs(), &job, Some((C::Repair, "its job runs, and is not completed yet"))),
-        (done(), &again, Some((C::Restart, "its job is to run again"))),
-        (runs(), &again, Some((C::Restart, "it is to begin anew"))),
+        (runs(), &job, Some((C::Repair, "job is still running"))),
+        (done(), &again, Some((C::Restart, "job rerun requested"))),
+        (runs(), &again, Some((C::Restart, "restart requested"))),
         (done(), &off, None),
-        (runs(), &off, Some((C::Stop, "it is switched off"))),
+        (runs(), &off, Some((C::Stop, "stop requested"))),
     ];
     for (n, (record, target, want)) in rows.into_iter().enumerate() {
         assert_eq!(said(record, target), want, "row {n}");
@@ -125,7 +125,7 @@ fn a_plan_says_that_a_candidate_ends() {
         second.record.deletion = deletion.filter(|_| going);
         record
     };
-    let ends = Some((ChangeKind::Repair, "it stays, and the candidate beside it is ended"));
+    let ends = Some((ChangeKind::Repair, "kept; its surge replacement is removed"));
     assert_eq!(said(candidate(&new, false), &old), ends);
     assert_eq!(said(candidate(&new, true), &old), None);
     assert_eq!(said(candidate(&old, false), &old), None);

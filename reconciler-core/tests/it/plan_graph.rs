@@ -160,7 +160,7 @@ fn a_changed_byte_is_refused() {
         let refused = StoredPlan::read(&changed, plan.hash).expect_err("it was changed");
         let found = PlanHash::of(changed.as_bytes());
         assert_eq!(refused, StoredPlanError::Edited { expected: plan.hash, found });
-        assert!(refused.to_string().contains("changed after it was made"));
+        assert!(refused.to_string().contains("modified after it was made"));
     }
 }
 
@@ -186,7 +186,7 @@ fn bad_graphs_are_named() {
     assert_eq!(circle, [create, key("web-0.1.StartBootstrap"), lookup]);
     let told = GraphError::Cycle(circle).to_string();
     let way = "web-0.1.CreateLease -> web-0.1.StartBootstrap -> web-0.1.LookupEndpoint";
-    let want = format!("steps wait for each other in a circle: {way} -> web-0.1.CreateLease");
+    let want = format!("steps form a dependency cycle: {way} -> web-0.1.CreateLease");
     assert_eq!(told, want);
     // Who stands beside a circle is no part of it.
     let text = plan_to(&state([]), &shape(&[("api", 1), ("web", 1)]), 2).canonical();

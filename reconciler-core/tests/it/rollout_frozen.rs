@@ -90,7 +90,7 @@ fn a_restart_in_a_pause_moves_nothing() {
     let plan = plan_of(&world.state, &shape, Scope::All, world.now);
     let (kind, why) = only(&plan.changes, "web-2").expect("a change");
     assert_eq!(kind, ChangeKind::Restart);
-    assert!(why.contains("as it was"), "{why}");
+    assert!(why.contains("at its old revision"), "{why}");
     let blocked: Vec<_> = plan.blocked.iter().map(|(at, _)| at.to_string()).collect();
     assert_eq!(blocked, ["web-1"], "who begins anew is not held");
     assert!(plan.steps.iter().all(|step| step.attempt == before && step.revision == first));

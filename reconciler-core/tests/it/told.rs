@@ -171,7 +171,7 @@ fn an_impact_says_what_serves_meanwhile() {
         let [impact] = plan.impacts.as_slice() else { panic!("one group is updated") };
         assert_eq!((impact.reason(), Impact::mode_of(word)), (word, Some(impact.mode)));
         let line = impact.summary();
-        let want = format!("at least {} of 3 serve", impact.minimum_available);
+        let want = format!("at least {} of 3 available", impact.minimum_available);
         assert!(line.starts_with("replaces 3 ") && line.contains(&want), "{line}");
     }
     assert_eq!(Impact::mode_of("requested"), None);

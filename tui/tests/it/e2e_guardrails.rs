@@ -27,7 +27,7 @@ fn the_command_line_meets_the_guardrails_of_the_file() {
     world.expect(71, &wrong);
     assert_eq!(world.pids(), pids);
     let shown = world.expect(0, &["scale", "db=1", "--dry-run", "--file", "FILE"]);
-    assert!(shown.out.contains("guardrail wants the name `db`, typed: it holds the accounts"));
+    assert!(shown.out.contains("guardrail requires typing the name `db`: it holds the accounts"));
     // The command that is told works as it is told, also after one that said too little.
     let next = shown.out.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
     let bare = next.replace(" --typed db", "");

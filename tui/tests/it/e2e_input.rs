@@ -39,7 +39,7 @@ fn a_kept_plan_is_done_and_a_changed_one_refused() {
         ("\"to\":2", "\"to\":1"),
         ("\"create\":2", "\"create\":1"),
         ("\"kind\":\"create\"", "\"kind\":\"destroy\""),
-        ("wanted, and not there", "nothing happens"),
+        ("does not exist yet", "nothing happens"),
         ("\"unchanged\":0", "\"unchanged\":7"),
         ("\"observed\":\"", "\"observed\":\"{}"),
     ] {

@@ -98,7 +98,7 @@ fn an_update_that_fails_is_taken_back() {
     let before = world.pids();
     world.write(&unsettled(&web(r#"["false"]"#, BESIDE)));
     let plan = world.expect(0, &["plan", "FILE"]);
-    assert!(plan.out.contains("at least 3 of 3 serve, at most 4 exist at once"), "{plan:?}");
+    assert!(plan.out.contains("at least 3 of 3 available, at most 4 at a time"), "{plan:?}");
     let done = world.expect(72, &["up", "--yes", "--json", "FILE"]);
     let failed = "has failed: web-0: the workload exited with status 1";
     let told: Value = serde_json::from_str(&done.out).unwrap();

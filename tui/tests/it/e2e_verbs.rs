@@ -173,7 +173,7 @@ fn an_offline_plan_looks_at_nothing_and_says_so() {
     let seen = world.json(&["plan", "FILE"]);
     assert_eq!((&seen["offline"], &seen["empty"]), (&Value::Bool(false), &Value::Bool(false)));
     let told = world.expect(0, &["plan", "--offline", "FILE"]);
-    assert!(told.out.contains("offline: this is what the journal says; nobody looked"), "{told:?}");
+    assert!(told.out.contains("offline: based on the journal only"), "{told:?}");
     assert!(!told.out.contains("--confirm"), "{told:?}");
     world.write(&servers("web", 3));
     let wider = world.json(&["plan", "--offline", "FILE"]);

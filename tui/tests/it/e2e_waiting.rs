@@ -62,7 +62,7 @@ fn a_restart_in_a_pause_keeps_the_revision() {
     let (view, pids) = (world.status(), world.pids());
     let rows = |view: &Value| node(view, "web-2")["attempt"].clone();
     let dry = world.expect(0, &["restart", "web-2", "--dry-run", "--file", "FILE"]);
-    assert!(dry.out.contains("restart  web-2  (it begins anew as it was"), "{dry:?}");
+    assert!(dry.out.contains("restart web-2  (restarted at its old revision"), "{dry:?}");
     world.expect(0, &["restart", "web-2", "--yes", "--file", "FILE"]);
     assert_eq!(rows(&world.status()), rows(&view));
     assert_ne!(world.pids()["web-2"], pids["web-2"]);

@@ -53,6 +53,7 @@ mod e2e_next;
 mod e2e_options;
 mod e2e_orphans;
 mod e2e_ownership;
+mod e2e_plan_diff;
 mod e2e_power;
 mod e2e_probes;
 mod e2e_race;

@@ -1,5 +1,6 @@
 //! Turns an edit into a plan, and confirms it.
 
+pub(crate) mod diff;
 pub(crate) mod edit;
 pub(crate) mod guardrails;
 pub(crate) mod images;

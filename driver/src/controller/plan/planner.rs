@@ -30,6 +30,7 @@ use reconciler_core::{
 };
 
 use super::{
+    diff::compare::config_changes,
     guardrails,
     images::Images,
     prerequisites::{Checks, MissingPrerequisite},
@@ -164,7 +165,8 @@ impl Planner {
     fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
         let drift = classify(&self.cluster, &self.target, None);
         let warnings = warnings::as_drift(&self.warnings, &self.cluster, &self.target);
-        let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
+        let keys = config_changes(plan, &self.cluster, &self.base, &self.target);
+        let drift = drift.iter().map(DriftView::from).chain(warnings).chain(keys).collect();
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);

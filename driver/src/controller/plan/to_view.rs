@@ -1,4 +1,4 @@
-//! A plan as faces see it: what happens to each node, in which steps, and what its hash is bound to.
+//! Converts a [`LifecyclePlan`] into the [`PlanView`] that front ends display.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::view::{
     BoundView, ChangeKind, ChangeView, ImpactView, PlanGroupView, PlanView, StepView, VIEW_SCHEMA,
 };
 
-/// A plan as it is shown.
+/// Converts a plan. The planner fills in drift, changed keys, images and guardrails.
 pub(crate) fn plan_view(plan: &LifecyclePlan) -> PlanView {
     let mut groups: BTreeMap<GroupId, PlanGroupView> = BTreeMap::new();
     for (group, (from, to)) in &plan.counts {
@@ -72,12 +72,12 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> PlanView {
     view
 }
 
-/// Says of each surge replacement in the groups `with_data` which data the new node gets.
+/// Notes which data the new node gets, for each surge replacement in the groups `with_data`.
 pub(crate) fn note_surge_data(
     view: &mut PlanView,
     plan: &LifecyclePlan,
     with_data: &BTreeSet<GroupId>,
-    goes_back: bool,
+    is_rollback: bool,
 ) {
     // In a surge the new lease is created while the old one still exists.
     let (mut created, mut surging) = (BTreeMap::new(), BTreeSet::new());
@@ -90,7 +90,7 @@ pub(crate) fn note_surge_data(
             surging.insert(&step.slot);
         }
     }
-    let note = if goes_back {
+    let note = if is_rollback {
         "; surge: the restored node gets its earlier data back, and the newer data is set aside"
     } else {
         "; surge: the new node starts with empty data, and any old data is set aside"
@@ -101,7 +101,7 @@ pub(crate) fn note_surge_data(
     }
 }
 
-/// What is held or waits stands in place of what would be done.
+/// Replaces the change of a blocked slot with the reason that it waits or is held.
 fn show_blocked(plan: &LifecyclePlan, groups: &mut BTreeMap<GroupId, PlanGroupView>) {
     for (slot, reason) in &plan.blocked {
         if let Some(group) = groups.get_mut(&slot.group) {
@@ -128,8 +128,8 @@ fn count(view: &mut PlanView, group: &mut PlanGroupView) {
     view.held += of(ChangeKind::Held);
     let staying = group.to.saturating_sub(of(ChangeKind::Create) + of(ChangeKind::Replace));
     let powered = of(ChangeKind::Stop) + of(ChangeKind::Start) + of(ChangeKind::Restart);
-    let stands = of(ChangeKind::Waits) + of(ChangeKind::Held);
-    let moved = powered + of(ChangeKind::Repair) + stands;
+    let blocked = of(ChangeKind::Waits) + of(ChangeKind::Held);
+    let moved = powered + of(ChangeKind::Repair) + blocked;
     group.unchanged = staying.saturating_sub(moved);
 }
 
@@ -161,12 +161,12 @@ fn bound_view(plan: &LifecyclePlan) -> BoundView {
 }
 
 fn spec_view(spec: &Canon) -> serde_json::Value {
-    // Canonical text is JSON, so it always reads.
+    // Canonical text is JSON, so parsing cannot fail.
     serde_json::from_str(&spec.write()).unwrap_or_default()
 }
 
 fn step_views(plan: &LifecyclePlan) -> Vec<StepView> {
-    // The steps of a plan that was made here are a graph.
+    // The steps of a fresh plan always form an acyclic graph.
     let mut waves = plan.waves().unwrap_or_default().into_iter();
     let view = |step: &PlanStep| StepView {
         key: step.key().to_string(),

@@ -1,7 +1,8 @@
-//! The edges that gates make in a plan: which steps of other groups come before a step.
+//! Adds the edges that dependencies between groups imply.
 //!
-//! A step that a gate held back follows the steps that opened it; one that had to wait for those that depend on it
-//! follows their last ones. Both are kept per group, so that a plan stays linear in its steps.
+//! A step that waited for a dependency follows the steps that satisfied it. A step that waited for
+//! dependents to stop follows their last steps. Both are tracked per group, so that the size of a
+//! plan stays linear in its steps.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
@@ -15,53 +16,53 @@ use crate::{
     plan::{key::StepKey, step::PlanStep},
 };
 
-/// What a step does for those that wait.
+/// The condition that a step brings about for other groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Opens {
-    /// A workload runs.
+enum Milestone {
+    /// A workload is running.
     Started,
     /// A node is ready.
     Ready,
-    /// A workload is gone.
+    /// A workload has stopped.
     Gone,
 }
 
-/// The steps of a plan so far that may open a gate, by group.
+/// The steps so far that other groups may wait for, by group.
 #[derive(Debug)]
-pub(crate) struct Openers<'a> {
-    /// Who waits for whom: without gates nothing needs to be remembered.
+pub(crate) struct DependencyEdges<'a> {
+    /// The dependency graph. If it is empty, no steps are recorded.
     waiters: Waiters<'a>,
-    steps: BTreeMap<(GroupId, Opens), Vec<StepKey>>,
+    steps: BTreeMap<(GroupId, Milestone), Vec<StepKey>>,
 }
 
-impl<'a> Openers<'a> {
-    /// No step was taken on the way from `base` to `target` yet.
+impl<'a> DependencyEdges<'a> {
+    /// An empty tracker for a plan from `base` to `target`.
     pub(crate) fn new(base: &'a ClusterShape, target: &'a ClusterShape) -> Self {
         let dropped = base.groups().filter(|spec| target.group(&spec.group).is_none());
         let gates = target.groups().chain(dropped).map(|spec| (&spec.group, &spec.policy.after));
         Self { waiters: Waiters::of(gates), steps: BTreeMap::new() }
     }
 
-    /// Notes a step that was taken.
-    pub(crate) fn note(&mut self, step: &PlanStep) {
+    /// Records a step.
+    pub(crate) fn record(&mut self, step: &PlanStep) {
         if self.waiters.is_empty() {
             return;
         }
         let ActionKind::Command(command) = step.action else { return };
-        let opens = match command {
-            CommandKind::StartBootstrap => Opens::Started,
-            CommandKind::BootstrapConvergenceObserved => Opens::Ready,
-            CommandKind::CancelBootstrap => Opens::Gone,
+        let milestone = match command {
+            CommandKind::StartBootstrap => Milestone::Started,
+            CommandKind::BootstrapConvergenceObserved => Milestone::Ready,
+            CommandKind::CancelBootstrap => Milestone::Gone,
             CommandKind::CreateLease | CommandKind::LookupEndpoint | CommandKind::DestroyLease => {
                 return;
             }
         };
-        self.steps.entry((step.slot.group.clone(), opens)).or_default().push(step.key());
+        self.steps.entry((step.slot.group.clone(), milestone)).or_default().push(step.key());
     }
 
-    /// The steps of other groups that the step of `record` waited for, sorted.
+    /// The sorted steps of other groups that the step of `record` waited for.
     ///
-    /// Of a larger group the last ones are named: in the order of a plan the others come before them.
+    /// Only the last steps of a large group are listed; its other steps precede them in plan order.
     pub(crate) fn edges(
         &self,
         record: &NodeRecord,
@@ -72,8 +73,8 @@ impl<'a> Openers<'a> {
             return After::default();
         }
         let mut after = Vec::new();
-        let mut add = |group: &GroupId, opens| {
-            let steps = self.steps.get(&(group.clone(), opens)).into_iter().flatten().rev();
+        let mut add = |group: &GroupId, milestone| {
+            let steps = self.steps.get(&(group.clone(), milestone)).into_iter().flatten().rev();
             after.extend(steps.take(limits::GATE_EDGES_MAX).cloned());
         };
         let (starts, ends) = match kind {
@@ -88,22 +89,23 @@ impl<'a> Openers<'a> {
             )
             | ActionKind::Hook(HookPoint::PostStart | HookPoint::PostStop) => (false, false),
         };
-        let (slot, goes) = (&record.slot, record.deletion.as_ref().map(|going| going.reason));
-        if starts || (ends && goes == Some(DeleteReason::Replaced)) {
+        let (slot, deletion) = (&record.slot, record.deletion.as_ref().map(|going| going.reason));
+        if starts || (ends && deletion == Some(DeleteReason::Replaced)) {
             let gates = target.group(&slot.group).map(|spec| &spec.policy.after);
             for (on, condition) in gates.into_iter().flatten() {
-                let opens = match condition {
-                    GateCondition::Started => Opens::Started,
-                    GateCondition::Ready | GateCondition::Completed => Opens::Ready,
+                let milestone = match condition {
+                    GateCondition::Started => Milestone::Started,
+                    GateCondition::Ready | GateCondition::Completed => Milestone::Ready,
                 };
-                add(on, opens);
+                add(on, milestone);
             }
         }
-        let rests = |spec: &Arc<RunNodeGroupSpec>| goes.is_none() && spec.power.is_off(slot.index);
-        if ends && target.wanted(slot).is_none_or(rests) {
-            let ended = |name: &GroupId| self.steps.contains_key(&(name.clone(), Opens::Gone));
+        let is_stopped =
+            |spec: &Arc<RunNodeGroupSpec>| deletion.is_none() && spec.power.is_off(slot.index);
+        if ends && target.wanted(slot).is_none_or(is_stopped) {
+            let ended = |name: &GroupId| self.steps.contains_key(&(name.clone(), Milestone::Gone));
             for name in self.waiters.nearest(&slot.group, ended) {
-                add(name, Opens::Gone);
+                add(name, Milestone::Gone);
             }
         }
         after.sort();

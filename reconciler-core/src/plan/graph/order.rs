@@ -1,4 +1,4 @@
-//! The steps of a projection in order, each behind the one before it of its slot.
+//! Links each step of a dry run to the previous step of its slot, and sorts the steps.
 
 use alloc::vec::Vec;
 
@@ -6,9 +6,9 @@ use super::{
     predecessors::After,
     steps::{Graph, GraphError},
 };
-use crate::plan::step::{PlanStep, leads_to};
+use crate::plan::step::{PlanStep, shares_dependencies};
 
-/// The steps of a projection as a plan has them: linked, and in Kahn's order.
+/// Links the steps and sorts them topologically (Kahn's algorithm, smallest key first).
 pub(crate) fn in_order(mut steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, GraphError> {
     link(&mut steps);
     if !are_chains(&steps) {
@@ -18,7 +18,8 @@ pub(crate) fn in_order(mut steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, GraphE
     Ok(steps)
 }
 
-/// True if keys ascend and each step waits for its neighbour at most: then the next one is always the smallest free one.
+/// True if keys ascend and each step waits at most for the one before it. Such a list is already in
+/// order.
 fn are_chains(steps: &[PlanStep]) -> bool {
     let follows = |before: &PlanStep, step: &PlanStep| {
         let before = before.key_parts();
@@ -27,13 +28,12 @@ fn are_chains(steps: &[PlanStep]) -> bool {
     steps.first().is_none_or(|first| first.after.is_empty()) && steps.is_sorted_by(follows)
 }
 
-/// Brings steps, which come in the order in which they were taken, into the order of their slots, and lets each
-/// follow the one before it of its slot.
+/// Sorts steps from execution order into slot order, and links each to its slot's previous step.
 fn link(steps: &mut [PlanStep]) {
-    let mut places: Vec<usize> = (0..steps.len()).collect();
-    // Stable: within a slot the order stays that of the projection.
-    places.sort_by_key(|at| steps.get(*at).map(|step| &step.slot));
-    rearrange(steps, places);
+    let mut indices: Vec<usize> = (0..steps.len()).collect();
+    // A stable sort keeps the execution order within a slot.
+    indices.sort_by_key(|at| steps.get(*at).map(|step| &step.slot));
+    rearrange(steps, indices);
     for of_slot in steps.chunk_by_mut(|one, other| one.slot == other.slot) {
         for at in 1..of_slot.len() {
             if let (earlier, [step, ..]) = of_slot.split_at_mut(at) {
@@ -47,26 +47,26 @@ fn follow(step: &mut PlanStep, earlier: &[PlanStep]) {
     let same = earlier.iter().rfind(|it| (it.action, it.attempt) == (step.action, step.attempt));
     step.repeat = same.map_or(0, |same| same.repeat.saturating_add(1));
     let Some(before) = earlier.last() else { return };
-    if leads_to(before.action, step.action) {
+    if shares_dependencies(before.action, step.action) {
         step.after = After::default();
     }
     step.after.insert(before.key());
 }
 
-/// Brings to each place the step from the one that `sources` names for it. A step is large, so no second list is made.
+/// Moves the step at `sources[i]` to index `i`, in place because steps are large.
 fn rearrange(steps: &mut [PlanStep], mut sources: Vec<usize>) {
     for first in 0..steps.len() {
-        let mut place = first;
-        while let Some(source) = sources.get_mut(place) {
-            let source = core::mem::replace(source, place);
+        let mut index = first;
+        while let Some(source) = sources.get_mut(index) {
+            let source = core::mem::replace(source, index);
             if source == first {
                 break;
             }
-            // `swap` of a slice allows for one place twice, and copies three times for that.
-            if let Ok([here, there]) = steps.get_disjoint_mut([place, source]) {
+            // `slice::swap` must allow equal indices, which costs it three copies.
+            if let Ok([here, there]) = steps.get_disjoint_mut([index, source]) {
                 core::mem::swap(here, there);
             }
-            place = source;
+            index = source;
         }
     }
 }

@@ -1,11 +1,11 @@
-//! What comes before a step: the one before it of its own slot, and those of other groups that opened its gates.
+//! The predecessors of a step: the previous step of its slot, and steps of its dependencies.
 
 use alloc::{vec, vec::Vec};
 use core::{ops::Deref, slice};
 
 use crate::plan::key::StepKey;
 
-/// The keys of the steps that come before one, in order; mostly it is a single one, which takes no memory of its own.
+/// The sorted keys of a step's predecessors. A single key, the usual case, needs no allocation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct After(Keys);
 
@@ -18,7 +18,7 @@ enum Keys {
 }
 
 impl After {
-    /// Adds a key in its place.
+    /// Inserts a key, keeping the order.
     pub(crate) fn insert(&mut self, key: StepKey) {
         self.0 = match core::mem::take(&mut self.0) {
             Keys::None => Keys::One(key),

@@ -1,4 +1,4 @@
-//! What the effects of a projection bring: each succeeds.
+//! The outcomes that a dry run assumes: every effect succeeds.
 
 use crate::{
     effect::{ActionKind, CommandKind, EffectOutcome},
@@ -6,7 +6,7 @@ use crate::{
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
 };
 
-/// What providers give in a predicted state: the same to everyone, because nobody looks at it.
+/// Placeholder provider responses. All nodes share them, because no rule reads their content.
 pub(crate) struct Predicted {
     lease: LeaseFacts,
     endpoint: Endpoint,
@@ -20,7 +20,7 @@ impl Predicted {
         Self { lease, endpoint: Endpoint::default(), workload: handle }
     }
 
-    /// What a step brings when it succeeds.
+    /// The outcome of a successful step.
     pub(crate) fn outcome(&self, kind: ActionKind) -> EffectOutcome {
         let command = match kind {
             ActionKind::Hook(point) => return EffectOutcome::Hooked(point),

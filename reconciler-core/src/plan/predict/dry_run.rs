@@ -1,5 +1,5 @@
-//! The projection: `reconcile` on a predicted state in which every effect succeeds and time jumps to the next
-//! due moment, until nothing is left to do.
+//! The dry run behind a plan. It reconciles a predicted state in which every effect succeeds and
+//! time jumps to the next deadline, until nothing is left to do.
 
 use alloc::{
     collections::BTreeMap,
@@ -10,7 +10,7 @@ use alloc::{
 
 use super::{
     assumptions::Predicted,
-    probes::{any_awaits, awaits_word, words},
+    probes::{any_awaits, awaits_agent_or_probe, success_facts},
 };
 use crate::{
     desired::{GroupKind, Policy},
@@ -21,10 +21,10 @@ use crate::{
     limits,
     observed::{AttemptSide, ClusterState, NodeRecord, Pending, ProviderMetadata, Slots},
     plan::{
-        blocked::{did_as_asked, is_blocking},
+        blocked::{finished_at_old_revision, is_blocking},
         change,
         change::Change,
-        graph::{dependency_edges::Openers, order::in_order, steps::GraphError},
+        graph::{dependency_edges::DependencyEdges, order::in_order, steps::GraphError},
         header::{PlanHeader, PlanInput, Scope, counts, slots},
         impact::{Impact, Impacts},
         lifecycle::LifecyclePlan,
@@ -36,29 +36,29 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// Why a plan could not be made.
+/// A plan could not be made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProjectError {
-    /// The predicted state never settles.
-    #[error("the plan does not settle within {rounds} rounds; last moved: {slot}")]
+    /// The predicted state never converges.
+    #[error("planning did not converge in {rounds} rounds ({slot} kept changing); this is a bug")]
     NeverSettles {
-        /// How many rounds were tried.
+        /// The number of rounds that were run.
         rounds: u64,
-        /// A slot that still moved.
+        /// A slot that was still changing.
         slot: String,
     },
-    /// The steps contradict each other.
-    #[error("the steps of the plan contradict each other")]
+    /// The steps do not form an acyclic graph.
+    #[error("the plan's steps have inconsistent dependencies")]
     Graph(#[source] GraphError),
-    /// The plan would act on groups in which something must not be guessed at (R160, R161, R164).
-    #[error("{}", told(drifts))]
+    /// The plan would change a group with drift that an operator must resolve first.
+    #[error("{}", first_drift(drifts))]
     Refused {
-        /// What stands against it, in order; never empty.
+        /// The blocking drift, sorted. Never empty.
         drifts: Vec<Drift>,
     },
 }
 
-fn told(drifts: &[Drift]) -> String {
+fn first_drift(drifts: &[Drift]) -> String {
     let first = drifts.first().map(ToString::to_string).unwrap_or_default();
     match drifts.len().saturating_sub(1) {
         0 => first,
@@ -66,12 +66,13 @@ fn told(drifts: &[Drift]) -> String {
     }
 }
 
-/// Plans the way from `observed` to the target shape.
+/// Plans the change from `observed` to the target shape.
 ///
 /// # Errors
-/// Refuses to act on a group in which identity, state or fence of a slot is in doubt, unless the whole group goes:
-/// then that slot stays and the others go. Fails if the predicted state does not settle, which would be a fault of
-/// the decider.
+///
+/// Refuses to change a group in which a slot's identity, state or fence is uncertain. The exception
+/// is a group that is removed entirely: that slot is then left alone and the others are destroyed.
+/// Also fails if the predicted state does not converge, which is a bug in the reconciler.
 pub fn project(
     observed: &ClusterState,
     input: &PlanInput<'_>,
@@ -79,26 +80,26 @@ pub fn project(
     now: Timestamp,
 ) -> Result<LifecyclePlan, ProjectError> {
     let slots = slots(observed, input, scope);
-    let meant = slots.iter().filter_map(|slot| change::of_slot(&slot, observed, input.target));
-    let mut changes: Vec<Change> = meant.collect();
-    let mut projection = Projection::new(observed, input, slots);
-    projection.run(now)?;
+    let implied = slots.iter().filter_map(|slot| change::of_slot(&slot, observed, input.target));
+    let mut changes: Vec<Change> = implied.collect();
+    let mut dry_run = DryRun::new(observed, input, slots);
+    dry_run.run(now)?;
     if let Scope::All = scope {
-        refuse_doubt(observed, input, &projection.steps)?;
+        refuse_blocking_drift(observed, input, &dry_run.steps)?;
     }
     let header = PlanHeader::new(observed, input, scope);
-    projection.forget_who_did_as_asked(observed, &mut changes);
-    projection.impacts.leave_out(projection.blocked.keys(), observed, &projection.state);
-    let specs = projection.specs;
-    let steps = in_order(projection.steps).map_err(ProjectError::Graph)?;
-    let impacts: Vec<Impact> = projection.impacts.finish(&projection.state, input.target).collect();
+    dry_run.unblock_finished(observed, &mut changes);
+    dry_run.impacts.leave_out(dry_run.blocked.keys(), observed, &dry_run.state);
+    let specs = dry_run.specs;
+    let steps = in_order(dry_run.steps).map_err(ProjectError::Graph)?;
+    let impacts: Vec<Impact> = dry_run.impacts.finish(&dry_run.state, input.target).collect();
     let hash = hash_plan(&header, &specs, &steps, &impacts);
-    let blocked = projection.blocked.into_iter().collect();
+    let blocked = dry_run.blocked.into_iter().collect();
     let counts = counts(input);
     Ok(LifecyclePlan { header, specs, steps, changes, blocked, impacts, counts, hash })
 }
 
-fn refuse_doubt(
+fn refuse_blocking_drift(
     observed: &ClusterState,
     input: &PlanInput<'_>,
     steps: &[PlanStep],
@@ -106,57 +107,57 @@ fn refuse_doubt(
     let stepped = |group: &GroupId| steps.iter().any(|step| step.slot.group == *group);
     let edited = |group: &GroupId| input.base.group(group) != input.target.group(group);
     let stays = |group: &GroupId| input.target.group(group).is_some_and(|spec| spec.count > 0);
-    // A driver that waits for its first plan works under the fence after the one that the plan is bound to.
+    // A driver that waits for its first plan already holds the fence after the plan's.
     let fence = input.fence.next();
-    let against = refusals(observed, Some(fence)).into_iter();
-    let against = against.filter(|(group, _)| stays(group) && (edited(group) || stepped(group)));
-    let drifts: Vec<Drift> = against.map(|(_, drift)| drift).collect();
+    let blocking = refusals(observed, Some(fence)).into_iter();
+    let blocking = blocking.filter(|(group, _)| stays(group) && (edited(group) || stepped(group)));
+    let drifts: Vec<Drift> = blocking.map(|(_, drift)| drift).collect();
     if drifts.is_empty() { Ok(()) } else { Err(ProjectError::Refused { drifts }) }
 }
 
-/// The key of a request that is only predicted: nothing is sent, so nothing needs to recognise it.
+/// The idempotency key of a predicted request, which is never sent.
 const UNSENT: IdempotencyKey = IdempotencyKey::from_bytes([0; 32]);
 
-/// The steps that bring a node from nothing to readiness: the most frequent number, and so how many get room.
-const STEPS_OF_A_LIFE: usize = 4;
+/// The usual number of steps from an empty slot to a ready node. Used to reserve capacity.
+const STEPS_PER_NODE: usize = 4;
 
-struct Projection<'a> {
+struct DryRun<'a> {
     state: ClusterState,
     input: &'a PlanInput<'a>,
     work: Slots,
-    /// True if any node here is of a job; without one, none needs to be looked for.
+    /// False if no node belongs to a job, which skips the search for jobs.
     has_jobs: bool,
-    /// Slots whose job may end well.
+    /// Slots whose job is running.
     jobs: Slots,
-    /// True if a word of an agent or a probe may be awaited; without any, none is looked for.
+    /// False if no node waits for an agent or a probe, which skips the search for them.
     has_probes: bool,
-    /// Slots with a probe that is to pass.
+    /// Slots that wait for an agent or a probe.
     probed: Slots,
     parked: Parked,
     steps: Vec<PlanStep>,
     specs: Specs,
-    openers: Openers<'a>,
+    dependencies: DependencyEdges<'a>,
     blocked: BTreeMap<LogicalNodeId, Reason>,
     predicted: Predicted,
     impacts: Impacts,
 }
 
-impl<'a> Projection<'a> {
+impl<'a> DryRun<'a> {
     fn new(observed: &ClusterState, input: &'a PlanInput<'a>, work: Slots) -> Self {
         let job = |policy: &Policy| policy.kind == GroupKind::Job;
         Self {
             has_jobs: input.target.groups().any(|group| job(&group.policy))
                 || observed.records_of(&work).any(|record| job(&record.policy)),
-            jobs: those(observed, &work, ends_well),
+            jobs: matching(observed, &work, is_running_job),
             has_probes: any_awaits(observed, input.target, &work),
-            probed: those(observed, &work, awaits_word),
+            probed: matching(observed, &work, awaits_agent_or_probe),
             state: observed.predicted(&work),
-            steps: Vec::with_capacity(work.len().saturating_mul(STEPS_OF_A_LIFE)),
+            steps: Vec::with_capacity(work.len().saturating_mul(STEPS_PER_NODE)),
             work,
             input,
             parked: Parked::default(),
             specs: Specs::new(),
-            openers: Openers::new(input.base, input.target),
+            dependencies: DependencyEdges::new(input.base, input.target),
             blocked: BTreeMap::new(),
             predicted: Predicted::new(input.fence),
             impacts: Impacts::new(observed, input.target),
@@ -165,7 +166,7 @@ impl<'a> Projection<'a> {
 
     fn run(&mut self, start: Timestamp) -> Result<(), ProjectError> {
         let slots = u64::try_from(self.work.len()).unwrap_or(u64::MAX).saturating_add(1);
-        // A slot may bring up a candidate and take down what it replaces.
+        // A slot may start a candidate and also remove the attempt that it replaces.
         let attempts = slots.saturating_mul(2);
         let rounds = attempts.saturating_mul(limits::PROJECTION_ROUNDS_PER_SLOT);
         let mut now = start;
@@ -174,43 +175,43 @@ impl<'a> Projection<'a> {
             if self.round(now) || self.finish_probes(now) || self.finish_jobs(now) {
                 continue;
             }
-            // Nothing moved: time jumps to the next moment at which something falls due.
-            let Some(due) = self.state.next_due().filter(|_| !self.has_arrived()) else {
+            // Nothing changed, so jump to the next deadline.
+            let Some(due) = self.state.next_due().filter(|_| !self.has_converged()) else {
                 return Ok(());
             };
             now = now.max(due);
             self.state.mark_due(now);
-            self.go_on();
+            self.queue_changed();
         }
         let slot = self.work.iter().next().map(|slot| slot.to_string()).unwrap_or_default();
         Err(ProjectError::NeverSettles { rounds, slot })
     }
 
-    /// True if all serve as wanted: time only makes them stable, which takes no step.
-    fn has_arrived(&self) -> bool {
+    /// True if the run has converged. After that nodes only become stable, which takes no step.
+    fn has_converged(&self) -> bool {
         let target = self.input.target;
         target.groups().all(|group| group.power.is_plain())
             && standing(&self.state, target).converged
     }
 
-    /// Who took steps and then stays as it was did as it was asked, and is not blocked.
-    fn forget_who_did_as_asked(&mut self, observed: &ClusterState, changes: &mut [Change]) {
+    /// Unblocks the slots that took their steps and only keep an outdated revision.
+    fn unblock_finished(&mut self, observed: &ClusterState, changes: &mut [Change]) {
         if self.blocked.is_empty() {
             return;
         }
-        let kept = did_as_asked(&self.steps, &self.state, self.input.target);
+        let kept = finished_at_old_revision(&self.steps, &self.state, self.input.target);
         self.blocked.retain(|slot, _| !kept.contains(slot));
         for change in changes.iter_mut().filter(|change| kept.contains(&change.slot)) {
             change.keep_revision(observed, self.input.target);
         }
     }
 
-    /// What changed is decided next, and what waits for something outside its own record.
-    fn go_on(&mut self) {
+    /// Queues the slots that changed for the next round.
+    fn queue_changed(&mut self) {
         self.work.merge(self.state.take_dirty());
     }
 
-    /// One pass on the predicted state; true if anything moved.
+    /// Runs one pass on the predicted state. Returns true if anything changed.
     fn round(&mut self, now: Timestamp) -> bool {
         self.parked.release(&self.state, self.input.target, &mut self.work);
         let mut plan = reconcile_some(&self.state, self.input.target, now, &self.work);
@@ -236,25 +237,26 @@ impl<'a> Projection<'a> {
         for (slot, side, command) in present.chain(second) {
             self.succeed(slot, side, command, now);
         }
-        self.impacts.note(&self.state);
-        let looked = !plan.second_looks.is_empty();
-        plan.second_looks.iter().for_each(|slot| self.sees(slot, now));
+        self.impacts.observe(&self.state);
+        let inspected = !plan.second_looks.is_empty();
+        plan.second_looks.iter().for_each(|slot| self.inspect_surge(slot, now));
         self.state.forget_deadlines();
         let changed = self.state.take_dirty();
-        // Also where no slot decided anything: an update that begins or ends may have lifted a hold.
+        // This can be true although no slot acted: the start or end of an update may release a
+        // hold.
         let moved = !changed.is_empty();
         if self.has_probes {
-            self.probed.merge(those(&self.state, &changed, awaits_word));
+            self.probed.merge(matching(&self.state, &changed, awaits_agent_or_probe));
         }
         if self.has_jobs {
-            self.jobs.merge(those(&self.state, &changed, ends_well));
+            self.jobs.merge(matching(&self.state, &changed, is_running_job));
         }
         self.work.merge(changed);
-        moved || looked
+        moved || inspected
     }
 
-    /// A look at the second attempt of a slot, which shows what should be there.
-    fn sees(&mut self, slot: &LogicalNodeId, now: Timestamp) {
+    /// Predicts a successful inspection of a slot's surge attempt.
+    fn inspect_surge(&mut self, slot: &LogicalNodeId, now: Timestamp) {
         let second = self.state.record(slot).and_then(|record| record.side(AttemptSide::Second));
         let Some((attempt, lease)) =
             second.and_then(|r| Some((r.attempt, r.stage.lease()?.clone())))
@@ -269,29 +271,29 @@ impl<'a> Projection<'a> {
         let _seen = self.state.fold(fact, now);
     }
 
-    /// Agents join and probes pass, once nothing else is left to do; true if there were any to do so.
+    /// Lets agents join and probes pass, once nothing else is left to do. Returns true if any did.
     fn finish_probes(&mut self, now: Timestamp) -> bool {
         let slots = core::mem::take(&mut self.probed);
-        let passed = words(&self.state, &slots);
+        let passed = success_facts(&self.state, &slots);
         for fact in &passed {
             self.fold(fact.clone(), now);
         }
-        self.go_on();
+        self.queue_changed();
         !passed.is_empty()
     }
 
-    /// Jobs whose node serves end well, once nothing else is left to do; true if there were any.
+    /// Lets running jobs succeed, once nothing else is left to do. Returns true if any did.
     fn finish_jobs(&mut self, now: Timestamp) -> bool {
         let jobs = core::mem::take(&mut self.jobs);
         let records = self.state.records_of(&jobs).cloned();
-        let done: Vec<_> = records.filter(|record| ends_well(record)).collect();
+        let done: Vec<_> = records.filter(|record| is_running_job(record)).collect();
         for record in &done {
             let Some(workload) = record.stage.workload().cloned() else { continue };
             let (slot, attempt) = (record.slot.clone(), record.attempt);
             let (status, tail) = (ExitStatus::Code(0), Redacted::default());
             self.fold(Fact::Exited { slot, attempt, workload, status, tail }, now);
         }
-        self.go_on();
+        self.queue_changed();
         !done.is_empty()
     }
 
@@ -300,7 +302,7 @@ impl<'a> Projection<'a> {
         debug_assert_eq!(verdict, Verdict::Applied);
     }
 
-    /// Records the step, and folds the outcome that it would have.
+    /// Records the step and folds its predicted outcome.
     fn succeed(
         &mut self,
         slot: &LogicalNodeId,
@@ -308,7 +310,7 @@ impl<'a> Projection<'a> {
         command: &Action,
         now: Timestamp,
     ) {
-        // What is needed of the record is taken out of it: a reference held over the folds would copy it.
+        // Copy out the needed fields: holding the shared record across the fold would clone it.
         let Some(record) = self.state.record(slot).and_then(|record| record.side(side)) else {
             return;
         };
@@ -338,7 +340,7 @@ impl<'a> Projection<'a> {
             attempt,
             action,
             repeat: 0,
-            after: self.openers.edges(record, action, self.input.target),
+            after: self.dependencies.edges(record, action, self.input.target),
             requires,
             brings: Condition::of(record),
             timeout,
@@ -346,15 +348,15 @@ impl<'a> Projection<'a> {
             revision,
             session: command.session(),
         };
-        self.openers.note(&planned);
+        self.dependencies.record(&planned);
         self.steps.push(planned);
     }
 
-    /// Effects that are on their way already succeed as well; they are no steps of this plan.
+    /// Lets the effects already in flight succeed. They are not steps of this plan.
     fn finish_pending(&mut self, now: Timestamp) {
         let attempts = self.state.records_of(&self.work).flat_map(|record| record.attempts());
-        let on_the_way: Vec<_> = attempts.filter(|one| one.pending.is_some()).cloned().collect();
-        for record in on_the_way {
+        let in_flight: Vec<_> = attempts.filter(|one| one.pending.is_some()).cloned().collect();
+        for record in in_flight {
             if let Some(pending) = &record.pending {
                 let (command, step) = (pending.command, pending.step);
                 let (slot, attempt) = (record.slot.clone(), record.attempt);
@@ -367,13 +369,17 @@ impl<'a> Projection<'a> {
     }
 }
 
-/// Those of `slots` whose record `is` so.
-fn those(state: &ClusterState, slots: &Slots, is: fn(&NodeRecord) -> bool) -> Slots {
-    state.records_of(slots).filter(|record| is(record)).map(|record| record.slot.clone()).collect()
+/// The `slots` whose record satisfies `predicate`.
+fn matching(state: &ClusterState, slots: &Slots, predicate: fn(&NodeRecord) -> bool) -> Slots {
+    state
+        .records_of(slots)
+        .filter(|record| predicate(record))
+        .map(|record| record.slot.clone())
+        .collect()
 }
 
-/// True for the node of a job that serves: a fault-free future ends it well.
-fn ends_well(record: &NodeRecord) -> bool {
+/// True for a running job, which the dry run assumes to succeed.
+fn is_running_job(record: &NodeRecord) -> bool {
     let free = !record.is_open() && record.blocking_hold().is_none();
     free && record.is_working() && record.ends_by_itself()
 }

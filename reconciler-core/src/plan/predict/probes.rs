@@ -1,5 +1,4 @@
-//! Probes and agents on a predicted state: whatever is asked passes and whoever is awaited joins, as everything else
-//! succeeds.
+//! Predicts probes and agents for a dry run: every probe passes and every agent joins.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -12,25 +11,25 @@ use crate::{
     },
 };
 
-/// True if any node of `slots`, as it is or as `target` wants it, may wait for a word of an agent or a probe.
+/// True if a node of `slots` may wait for an agent or a probe, now or under `target`.
 pub(crate) fn any_awaits(state: &ClusterState, target: &ClusterShape, slots: &Slots) -> bool {
     let by_agent = |join: JoinMode| join == JoinMode::Agent;
     let wanted =
         |group: &RunNodeGroupSpec| by_agent(group.spec.join) || !group.policy.probes.is_empty();
-    // A node of another revision keeps the probes that it has.
+    // An outdated node keeps the probes of its own revision.
     let known = |one: &NodeRecord| by_agent(one.spec.join) || !one.policy.probes.is_empty();
     target.groups().any(|group| wanted(group))
         || state.records_of(slots).any(|record| record.attempts().any(known))
 }
 
-/// True if an attempt of the slot waits for its agent, or has a probe that is asked and does not pass.
-pub(crate) fn awaits_word(record: &NodeRecord) -> bool {
-    let asked = |one: &NodeRecord| !one.policy.probes.is_empty() && awaited(one).next().is_some();
-    record.attempts().any(|one| one.awaits_agent() || asked(one))
+/// True if an attempt of the slot waits for its agent, or has an active probe that is not passing.
+pub(crate) fn awaits_agent_or_probe(record: &NodeRecord) -> bool {
+    let active = |one: &NodeRecord| !one.policy.probes.is_empty() && awaited(one).next().is_some();
+    record.attempts().any(|one| one.awaits_agent() || active(one))
 }
 
-/// What is heard of agents that are awaited, and the answers after which the probes that are asked now pass.
-pub(crate) fn words(state: &ClusterState, slots: &Slots) -> Vec<Fact> {
+/// The facts that make awaited agents join and active probes pass.
+pub(crate) fn success_facts(state: &ClusterState, slots: &Slots) -> Vec<Fact> {
     let attempts = state.records_of(slots).flat_map(|record| record.attempts());
     attempts
         .flat_map(|one| {
@@ -39,7 +38,7 @@ pub(crate) fn words(state: &ClusterState, slots: &Slots) -> Vec<Fact> {
         .collect()
 }
 
-/// An agent that is awaited joins, and says that its workload runs.
+/// The facts of an awaited agent that joins and reports its workload as running.
 fn joins(record: &NodeRecord) -> Vec<Fact> {
     let Some(session) = record.stage.session().filter(|_| record.awaits_agent()) else {
         return Vec::new();
@@ -53,15 +52,15 @@ fn joins(record: &NodeRecord) -> Vec<Fact> {
     (!known).then_some(joined).into_iter().chain([runs]).collect()
 }
 
-/// The probes that are asked and do not pass; one that ends the attempt is no more to be asked.
+/// The active probes that are not passing yet. None if the attempt is held or about to fail.
 fn awaited(record: &NodeRecord) -> impl Iterator<Item = (ProbeKind, &Arc<Probe>)> {
-    let lacks = |kind: ProbeKind| record.verdict(kind) != ProbeVerdict::Passing;
-    let asked = record.probes().filter(move |(kind, ..)| lacks(*kind));
-    let asked = asked.filter(|_| record.gives_up().is_none() && record.blocking_hold().is_none());
-    asked.map(|(kind, probe, _)| (kind, probe))
+    let is_pending = |kind: ProbeKind| record.verdict(kind) != ProbeVerdict::Passing;
+    let active = record.probes().filter(move |(kind, ..)| is_pending(*kind));
+    let active = active.filter(|_| record.gives_up().is_none() && record.blocking_hold().is_none());
+    active.map(|(kind, probe, _)| (kind, probe))
 }
 
-/// As many passes as count.
+/// As many successes as the probe still needs to pass.
 fn pass<'a>(
     record: &'a NodeRecord,
     (kind, probe): (ProbeKind, &'a Arc<Probe>),

@@ -1,106 +1,69 @@
-//! A plan in words: a line per change, a line that counts, the hash.
+//! Formats a plan as text: a section per changed group, then the totals and the hash.
+//!
+//! ```text
+//! ~ group web
+//!     ~ count: 1 -> 2
+//!     ~ boot.env.VERSION: "1" -> "2" (forces replacement)
+//!
+//!   -/+ replace web-0  (configuration changed; currently ready)
+//!     + create  web-1  (does not exist yet)
+//!
+//! Plan: 1 to create, 1 to replace, 0 to repair, 0 to destroy, 0 unchanged, 0 held.
+//! ```
 
 use std::collections::BTreeMap;
 
-use driver::view::{ChangeKind, PlanGroupView, PlanView};
+use driver::view::{ChangeKind, ChangeView, PlanGroupView, PlanView};
 use reconciler_core::effect::ActionKind;
 
-/// The lines of a plan, without the one that says what to type next.
+/// The lines of a plan, without the final `next:` line.
 pub(crate) fn lines(plan: &PlanView) -> Vec<String> {
-    let mut lines = Vec::new();
-    for group in plan.groups.iter().filter(|g| !g.changes.is_empty() || g.from != g.to) {
-        lines.push(format!("{}  {} -> {} nodes", group.group, group.from, group.to));
-        if let Some(impact) = &group.impact {
-            lines.push(format!("  {}", impact.summary));
-        }
-        lines.extend(plan.images.get(&group.group).map(|id| format!("  image {id}")));
-        lines.extend(hooks(plan, group));
-        for change in &group.changes {
-            let (mark, word) = words(change.kind);
-            let ready = if change.ready { ", ready now" } else { "" };
-            lines.push(format!("  {mark:<3} {word:<8} {}  ({}{ready})", change.slot, change.why));
-        }
-    }
-    // What the driver mends by itself is in the changes above.
-    let told = plan.drift.iter().filter(|drift| drift.needs_a_person());
-    lines.extend(told.map(|drift| format!("drift: {}", drift.line())));
-    lines.extend(demand(plan));
-    lines.push(summary(plan));
-    lines.push(if plan.offline {
-        let way = format!("generation {} -> {}", plan.base, plan.target);
-        format!("offline: this is what the journal says; nobody looked, and nothing is confirmed by it  {way}")
-    } else {
-        format!("plan {}  generation {} -> {}", plan.hash, plan.base, plan.target)
-    });
-    lines
+    let mut paragraphs: Vec<_> = plan.groups.iter().flat_map(|it| group(plan, it)).collect();
+    paragraphs.push(plan.config_changes(None));
+    // Drift that the driver repairs by itself is already listed as changes.
+    let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
+    let drift = drift.map(|drift| format!("drift: {}", drift.line()));
+    paragraphs.push(drift.chain(guardrails(plan)).collect());
+    paragraphs.push(vec![summary(plan), footer(plan)]);
+    paragraphs.retain(|paragraph| !paragraph.is_empty());
+    paragraphs.join(&String::new())
 }
 
-/// The options that confirm this plan: its hash, and the word that guardrails want said.
+/// The flags that confirm this plan: its hash, and the word that a guardrail requires.
 pub(crate) fn confirmation(plan: &PlanView) -> String {
     let typed = plan.demand.as_ref().map(|demand| format!(" --typed {}", demand.word()));
     format!("--confirm {}{}", plan.hash, typed.unwrap_or_default())
 }
 
-/// What guardrails want said, with their reasons as they are declared.
-fn demand(plan: &PlanView) -> Vec<String> {
-    let Some(demand) = &plan.demand else { return Vec::new() };
-    let wants = if demand.confirm == "name" {
-        format!("the name `{}`, typed", demand.name)
-    } else {
-        "an explicit yes".to_owned()
-    };
-    demand.reasons.iter().map(|reason| format!("guardrail wants {wants}: {reason}")).collect()
-}
-
-/// Which hooks the plan runs in a group, and how often: what they do cannot be taken back.
-fn hooks(plan: &PlanView, group: &PlanGroupView) -> Option<String> {
-    let mut times: BTreeMap<_, u32> = BTreeMap::new();
-    for step in plan.steps.iter().filter(|step| step.slot.group == group.group) {
-        if let Some(ActionKind::Hook(point)) = ActionKind::from_name(&step.action) {
-            *times.entry(point).or_default() += 1;
-        }
+/// The paragraphs of one group: changed keys, nodes and notes. Empty if the group is unchanged.
+fn group(plan: &PlanView, group: &PlanGroupView) -> Vec<Vec<String>> {
+    let (from, to) = (group.from, group.to);
+    let count = (from != to).then(|| format!("~ count: {from} -> {to}"));
+    let keys: Vec<_> = count.into_iter().chain(plan.config_changes(Some(&group.group))).collect();
+    if keys.is_empty() && group.changes.is_empty() {
+        return Vec::new();
     }
-    let each = times.iter().map(|(point, n)| format!("{} x{n}", point.as_str()));
-    let each: Vec<String> = each.collect();
-    (!each.is_empty())
-        .then(|| format!("  runs hooks, which nothing takes back: {}", each.join(", ")))
-}
-
-/// What a plan without a step says; nodes that wait or are held are neither changed by it nor as they should be.
-fn nothing(plan: &PlanView) -> String {
-    let stands = [(plan.waits, "wait"), (plan.held, "held")];
-    let stands = stands.iter().filter(|(n, _)| *n > 0).map(|(n, word)| format!(", {n} {word}"));
-    let stands: String = stands.collect();
-    format!("Nothing to do: {} nodes are as they should be{stands}.", plan.unchanged)
-}
-
-/// The counts of a plan in one sentence.
-pub(crate) fn summary(plan: &PlanView) -> String {
-    if plan.empty {
-        return nothing(plan);
-    }
-    let powered = [(plan.stop, "stop"), (plan.start, "start"), (plan.restart, "restart")];
-    let waits = match plan.waits {
-        0 => String::new(),
-        waits => format!("{waits} wait, "),
+    let mark = match (from, to) {
+        (0, 1..) => '+',
+        (1.., 0) => '-',
+        _ => '~',
     };
-    let powered =
-        powered.iter().filter(|(n, _)| *n > 0).map(|(n, word)| format!("{n} to {word}, "));
-    format!(
-        "Plan: {} to create, {} to replace, {} to repair, {} to destroy, {}{} unchanged, {}{} held.",
-        plan.create,
-        plan.replace,
-        plan.repair,
-        plan.destroy,
-        powered.collect::<String>(),
-        plan.unchanged,
-        waits,
-        plan.held
-    )
+    let mut head = vec![format!("{mark} group {}", group.group)];
+    head.extend(keys.iter().map(|key| format!("    {key}")));
+    let mut nodes: Vec<_> = group.changes.iter().map(node).collect();
+    if keys.is_empty() {
+        head.append(&mut nodes);
+    }
+    let notes = [
+        group.impact.as_ref().map(|impact| format!("This {}.", impact.summary)),
+        plan.images.get(&group.group).map(|id| format!("New nodes run image {id}")),
+        hooks(plan, group),
+    ];
+    vec![head, nodes, notes.into_iter().flatten().map(|note| format!("    {note}")).collect()]
 }
 
-const fn words(kind: ChangeKind) -> (&'static str, &'static str) {
-    match kind {
+fn node(change: &ChangeView) -> String {
+    let (mark, action) = match change.kind {
         ChangeKind::Create => ("+", "create"),
         ChangeKind::Replace => ("-/+", "replace"),
         ChangeKind::Repair => ("~", "repair"),
@@ -108,7 +71,77 @@ const fn words(kind: ChangeKind) -> (&'static str, &'static str) {
         ChangeKind::Stop => (".", "stop"),
         ChangeKind::Start => (">", "start"),
         ChangeKind::Restart => ("~", "restart"),
-        ChangeKind::Waits => ("..", "waits"),
+        ChangeKind::Waits => ("..", "waiting"),
         ChangeKind::Held => ("!", "held"),
+    };
+    let ready = if change.ready { "; currently ready" } else { "" };
+    format!("  {mark:>3} {action:<7} {}  ({}{ready})", change.slot, change.why)
+}
+
+/// The hooks that the plan runs in a group, and how often.
+fn hooks(plan: &PlanView, group: &PlanGroupView) -> Option<String> {
+    let mut runs: BTreeMap<_, u32> = BTreeMap::new();
+    for step in plan.steps.iter().filter(|step| step.slot.group == group.group) {
+        if let Some(ActionKind::Hook(point)) = ActionKind::from_name(&step.action) {
+            *runs.entry(point).or_default() += 1;
+        }
+    }
+    let runs: Vec<_> = runs.iter().map(|(point, n)| format!("{} x{n}", point.as_str())).collect();
+    (!runs.is_empty()).then(|| format!("Runs hooks that cannot be undone: {}", runs.join(", ")))
+}
+
+/// The confirmation that guardrails require, with the reasons from the config file.
+fn guardrails(plan: &PlanView) -> Vec<String> {
+    let Some(demand) = &plan.demand else { return Vec::new() };
+    let required = if demand.confirm == "name" {
+        format!("typing the name `{}`", demand.name)
+    } else {
+        "an explicit yes".to_owned()
+    };
+    demand.reasons.iter().map(|reason| format!("guardrail requires {required}: {reason}")).collect()
+}
+
+/// The totals of a plan in one line.
+pub(crate) fn summary(plan: &PlanView) -> String {
+    // The count, its label, and whether it is shown when it is zero.
+    let totals = [
+        (plan.create, "to create", true),
+        (plan.replace, "to replace", true),
+        (plan.repair, "to repair", true),
+        (plan.destroy, "to destroy", true),
+        (plan.stop, "to stop", false),
+        (plan.start, "to start", false),
+        (plan.restart, "to restart", false),
+        (plan.unchanged, "unchanged", true),
+        (plan.waits, "waiting", false),
+        (plan.held, "held", true),
+    ];
+    if plan.empty {
+        return no_changes(plan);
+    }
+    let shown = totals.iter().filter(|(count, _, always)| *always || *count > 0);
+    let shown: Vec<_> = shown.map(|(count, label, _)| format!("{count} {label}")).collect();
+    format!("Plan: {}.", shown.join(", "))
+}
+
+/// The summary of an empty plan. Waiting and held nodes are not up to date, so they are listed.
+fn no_changes(plan: &PlanView) -> String {
+    let nodes = if plan.unchanged == 1 { "node is" } else { "nodes are" };
+    let mut parts = vec![format!("{} {nodes} up to date", plan.unchanged)];
+    for (count, label) in [(plan.waits, "waiting"), (plan.held, "held")] {
+        parts.extend((count > 0).then(|| format!("{count} {label}")));
+    }
+    format!("No changes: {}.", parts.join(", "))
+}
+
+fn footer(plan: &PlanView) -> String {
+    let generations = format!("generation {} -> {}", plan.base, plan.target);
+    if plan.offline {
+        format!(
+            "offline: based on the journal only ({generations}); the nodes were not inspected, \
+             so this plan cannot be applied"
+        )
+    } else {
+        format!("plan {}  {generations}", plan.hash)
     }
 }

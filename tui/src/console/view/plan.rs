@@ -26,11 +26,15 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     body.extend(identity(model, plan, width));
     body.extend(demanded(ink, plan, width));
     let mut room = CHANGES_MAX;
-    for group in
-        plan.groups.iter().filter(|group| group.from != group.to || !group.changes.is_empty())
-    {
+    body.extend(changed_keys(ink, &plan.config_changes(None), width));
+    for group in &plan.groups {
+        let keys = plan.config_changes(Some(&group.group));
+        if group.from == group.to && group.changes.is_empty() && keys.is_empty() {
+            continue;
+        }
         body.push(Line::default());
         body.push(heading(group));
+        body.extend(changed_keys(ink, &keys, width));
         if let Some(impact) = &group.impact {
             let lines = text::wrap(&impact.summary, width.saturating_sub(2));
             body.extend(lines.into_iter().map(|it| Line::of(Role::Plain, format!("  {it}"))));
@@ -106,6 +110,15 @@ fn demanded(ink: Ink, plan: &PlanView, width: usize) -> Vec<Line> {
     let reasons = plan.demand.iter().flat_map(|demand| &demand.reasons);
     let text = |reason: &String| text::wrap(&format!("guardrail: {}", ink.clean(reason)), width);
     reasons.flat_map(text).map(|line| Line::of(Role::Strong, line)).collect()
+}
+
+/// The changed config keys, wrapped so that the new value is never cut off.
+fn changed_keys(ink: Ink, keys: &[String], width: usize) -> Vec<Line> {
+    let lines = keys.iter().flat_map(|key| {
+        text::wrap(&ink.clean(key), width.saturating_sub(4)).into_iter().enumerate()
+    });
+    let indent = |row| if row == 0 { "  " } else { "    " };
+    lines.map(|(row, line)| Line::of(Role::Draft, format!("{}{line}", indent(row)))).collect()
 }
 
 fn heading(group: &PlanGroupView) -> Line {

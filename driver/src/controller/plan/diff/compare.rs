@@ -1,0 +1,142 @@
+//! Compares the live configuration with the target of a plan, key by key.
+
+use std::collections::BTreeSet;
+
+use reconciler_core::{
+    desired::{ClusterShape, Guardrail, RunNodeGroupSpec},
+    drift::DriftKind,
+    id::GroupId,
+    observed::ClusterState,
+    plan::{ChangeKind, LifecyclePlan},
+};
+
+use super::{
+    keys::Keys,
+    value::{Value, format_pair, quoted},
+};
+use crate::view::DriftView;
+
+/// The keys that differ between `base` and `target`, as entries of the plan's drift list.
+///
+/// The keys of an added or removed group are not listed. Counts are in the plan's groups.
+pub(crate) fn config_changes(
+    plan: &LifecyclePlan,
+    cluster: &ClusterState,
+    base: &ClusterShape,
+    target: &ClusterShape,
+) -> Vec<DriftView> {
+    let mut changes = Vec::new();
+    for new in target.groups() {
+        let name = &new.group;
+        let Some(old) = base.group(name) else { continue };
+        // If an update is resumed, only the nodes that it replaces still have the old values.
+        let spec = if old.revision == new.revision {
+            let replaced = plan
+                .changes
+                .iter()
+                .find(|change| change.kind == ChangeKind::Replace && change.slot.group == *name);
+            replaced.and_then(|change| cluster.record(&change.slot)).map(|record| &record.spec)
+        } else {
+            Some(&old.spec)
+        };
+        if let Some(spec) = spec {
+            let has_nodes = old.count > 0 && new.count > 0;
+            let kind = if has_nodes { DriftKind::Revision } else { DriftKind::Policy };
+            changes.extend(compare(name, kind, &Keys::of_spec(spec), &Keys::of_spec(&new.spec)));
+        }
+        let policy = |group: &RunNodeGroupSpec, shape: &ClusterShape| {
+            Keys::of_policy(group, shape.settings(name))
+        };
+        if old != new || base.settings(name) != target.settings(name) {
+            let (old, new) = (policy(old, base), policy(new, target));
+            changes.extend(compare(name, DriftKind::Policy, &old, &new));
+        }
+    }
+    changes.extend(guardrails(base.guardrails(), target.guardrails()));
+    changes
+}
+
+fn compare(group: &GroupId, kind: DriftKind, old: &Keys, new: &Keys) -> Vec<DriftView> {
+    let keys: BTreeSet<&String> = old.0.keys().chain(new.0.keys()).collect();
+    let change = |key: &String| {
+        let (old, new) = (old.0.get(key), new.0.get(key));
+        let differs = match old.zip(new) {
+            Some((old, new)) => old.value != new.value,
+            None => !old.or(new)?.is_default,
+        };
+        differs.then(|| {
+            let values = format_pair(old.map(|entry| &entry.value), new.map(|entry| &entry.value));
+            DriftView::config_change(Some(group), key, kind, values)
+        })
+    };
+    keys.into_iter().filter_map(change).collect()
+}
+
+/// Guardrails have no name, so an edited one is listed as removed and added.
+fn guardrails(old: &[Guardrail], new: &[Guardrail]) -> Vec<DriftView> {
+    let removed = old.iter().filter(|rail| !new.contains(rail));
+    let removed = removed.map(|rail| format_pair(Some(&guardrail(rail)), None));
+    let added = new.iter().filter(|rail| !old.contains(rail));
+    let added = added.map(|rail| format_pair(None, Some(&guardrail(rail))));
+    let change = |values| DriftView::config_change(None, "guardrail", DriftKind::Policy, values);
+    removed.chain(added).map(change).collect()
+}
+
+fn guardrail(rail: &Guardrail) -> Value {
+    let Guardrail { group, deny, confirm, max_destroy, reason } = rail;
+    let deny: Vec<_> = deny.iter().map(|action| quoted(action.as_str())).collect();
+    let members = [
+        group.as_ref().map(|group| format!("group = \"{group}\"")),
+        (!deny.is_empty()).then(|| format!("deny = [{}]", deny.join(", "))),
+        confirm.map(|confirm| format!("confirm = \"{}\"", confirm.as_str())),
+        max_destroy.map(|max| format!("max_destroy = {max}")),
+        Some(format!("reason = {}", quoted(reason))),
+    ];
+    let members: Vec<_> = members.into_iter().flatten().collect();
+    Value::Literal(format!("{{ {} }}", members.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use reconciler_core::desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec};
+
+    use super::*;
+
+    fn keys(shape: DesiredNodeShape) -> Keys {
+        let (role, provider) = ("web".to_owned(), "box".parse().unwrap());
+        let (boot, join) = (BootSpec::default(), JoinMode::None);
+        Keys::of_spec(&NodeSpec { role, provider, shape, boot, join })
+    }
+
+    #[test]
+    fn images_resources_and_labels_use_the_syntax_of_the_file() {
+        let old = keys(DesiredNodeShape {
+            image: Some("auth-server:1".into()),
+            cpu_millis: Some(500),
+            memory_mib: Some(512),
+            gpus: Some(1),
+            labels: [("api-token".into(), "old".into())].into(),
+            disk_gib: None,
+        });
+        let new = keys(DesiredNodeShape {
+            image: Some("auth-server:2".into()),
+            cpu_millis: Some(2000),
+            memory_mib: Some(2048),
+            gpus: None,
+            labels: [("api-token".into(), "new".into()), ("a.io/tier".into(), "db".into())].into(),
+            disk_gib: Some(10),
+        });
+        let changes = compare(&"web".parse().unwrap(), DriftKind::Policy, &old, &new);
+        let lines: Vec<_> = changes.iter().map(|change| change.detail.as_str()).collect();
+        let expected = [
+            r#"~ shape.cpus: "0.5" -> "2""#,
+            r#"+ shape.disk: "10 GiB""#,
+            "- shape.gpus: 1",
+            r#"~ shape.image: "auth-server:1" -> "auth-server:2""#,
+            r#"+ shape.labels."a.io/tier": "db""#,
+            r#"~ shape.labels.api-token: "[redacted]" -> "[redacted]""#,
+            r#"~ shape.memory: "512 MiB" -> "2 GiB""#,
+        ];
+        assert_eq!(lines, expected);
+    }
+}
