@@ -7,6 +7,10 @@ pub(crate) mod root {
     pub use crate::plugin as seam;
 }
 
+pub(crate) mod agent {
+    pub use crate::agent::exec_as_agent_child as become_below;
+}
+
 pub(crate) mod conformance {
     pub use crate::conformance::SuiteOptions as BatteryOptions;
 }

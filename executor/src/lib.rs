@@ -6,6 +6,7 @@
 //! is `reconciler-core`.
 
 pub mod agent;
+mod agent_api;
 mod compat;
 pub mod conformance;
 mod descendants;
@@ -19,6 +20,8 @@ mod probe;
 mod program;
 pub mod provider;
 pub mod secret;
+#[doc(hidden)]
+pub mod token_bucket;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

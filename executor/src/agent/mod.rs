@@ -6,16 +6,16 @@
 
 mod children;
 mod connection;
-mod join_token;
 mod options;
 mod output;
-pub mod protocol;
 mod run;
 mod settings;
 mod workload;
 
-pub use join_token::Grants;
-pub(crate) use options::settings_env;
 pub use run::{AgentError, Ended, run};
 pub use settings::{Settings, SettingsError};
-pub use workload::become_below;
+pub use workload::exec_as_agent_child;
+
+pub use crate::agent_api::{join_token::Grants, protocol};
+#[doc(hidden)]
+pub use crate::compat::agent::*;

@@ -2,16 +2,10 @@
 //!
 //! Providers always stop an agent with SIGTERM, and the agent sends the configured signal in its place.
 
-use reconciler_core::desired::{NodeSpec, StopSignal, StopTarget};
+use reconciler_core::desired::{StopSignal, StopTarget};
 use rustix::process::Signal;
 
-use crate::provider::process::signal_from;
-
-const STOP_SIGNAL_VAR: &str = "LEVELHEAD_AGENT_STOP_SIGNAL";
-const STOP_TARGET_VAR: &str = "LEVELHEAD_AGENT_STOP_TARGET";
-const STDIN_VAR: &str = "LEVELHEAD_AGENT_STDIN";
-/// The workload does not inherit these.
-pub(super) const VARS: [&str; 3] = [STOP_SIGNAL_VAR, STOP_TARGET_VAR, STDIN_VAR];
+use crate::{agent_api::workload_env::{STDIN_VAR, STOP_SIGNAL_VAR, STOP_TARGET_VAR}, provider::process::signal_from};
 
 /// How the workload is started and stopped.
 #[derive(Clone, Copy, Debug)]
@@ -20,19 +14,6 @@ pub(super) struct Options {
     /// True if signals go to the main process and not to its process group.
     pub(super) main_only: bool,
     pub(super) open_stdin: bool,
-}
-
-/// The variables for the agent of a node with `spec`.
-pub(crate) fn settings_env(
-    spec: &NodeSpec,
-) -> impl Iterator<Item = (&'static str, String)> + use<> {
-    let settings = spec.settings();
-    let values = [
-        settings.stop_signal.map(|signal| signal.to_string()),
-        settings.stop_target.map(|target| target.as_str().to_owned()),
-        settings.open_stdin.then(|| "open".to_owned()),
-    ];
-    VARS.into_iter().zip(values).filter_map(|(name, value)| Some((name, value?)))
 }
 
 impl Options {

@@ -19,7 +19,6 @@ use tokio_rustls::rustls::{
 };
 
 use super::{
-    join_token::{bytes, hex},
     options::Options,
     protocol::{
         ATTEMPT_VAR, CERT_VAR, DRIVER_NAME, DRIVER_VAR, FENCE_VAR, Hello, PORTS_VAR, RUN_VAR,
@@ -98,7 +97,7 @@ impl Settings {
     /// Names the first variable that lacks or makes no sense.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, SettingsError> {
         let var = |name| variable(name).ok_or(SettingsError::Unset(name));
-        let cert = bytes(&var(CERT_VAR)?).ok_or(SettingsError::Bad(CERT_VAR))?;
+        let cert = hex::decode(var(CERT_VAR)?).map_err(|_not_hex| SettingsError::Bad(CERT_VAR))?;
         let slot: LogicalNodeId = parsed(SLOT_VAR, &var(SLOT_VAR)?)?;
         let fence: u64 = parsed(FENCE_VAR, &var(FENCE_VAR)?)?;
         let mut instance = [0; 32];
@@ -121,7 +120,7 @@ impl Settings {
                 slot: slot.clone(),
                 attempt,
                 token: var(TOKEN_VAR)?,
-                instance: hex(&instance),
+                instance: hex::encode(instance),
                 session: None,
             },
             fence: Fence::new(fence),

@@ -19,6 +19,7 @@ use super::{
     settings::Place,
 };
 use crate::{
+    agent_api::workload_env,
     descendants::descendants,
     pause,
     probe::{Route, over_network, with_secrets},
@@ -98,7 +99,7 @@ impl Workload {
 ///
 /// # Errors
 /// Comes back only if it fails.
-pub fn become_below(agent: u32, argv: &[OsString]) -> io::Error {
+pub fn exec_as_agent_child(agent: u32, argv: &[OsString]) -> io::Error {
     use std::os::unix::process::{CommandExt as _, parent_id};
     let become_it = || -> io::Result<io::Error> {
         set_parent_process_death_signal(Some(Signal::KILL))?;
@@ -215,7 +216,7 @@ fn command(argv: &[OsString]) -> io::Result<Command> {
     for own in [DRIVER_VAR, CERT_VAR, TOKEN_VAR, FENCE_VAR, PORTS_VAR, DIRS_VAR] {
         command.env_remove(own);
     }
-    for own in super::options::VARS {
+    for own in workload_env::VARS {
         command.env_remove(own);
     }
     Ok(command)

@@ -22,6 +22,7 @@ use reconciler_core::{
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 use super::{
+    redact::redact_report,
     dedup::{Admission, Identity},
     inspect,
     job::{Job, LaneKind},
@@ -85,7 +86,7 @@ impl Dispatcher {
         let shared = Shared {
             run: settings.run,
             fence,
-            report: Arc::new(move |given| report(secrets.report(given))),
+            report: Arc::new(move |given| report(redact_report(&secrets, given))),
             preflights: built_in(settings.secrets, settings.metered, settings.now),
             grounds,
             watched: Mutex::default(),
@@ -201,10 +202,10 @@ impl Shared {
     /// Starts the jobs of one lane in order until none is left.
     async fn pump(self: &Arc<Self>, ground: &Arc<ThrottledProvider>, kind: LaneKind) {
         while ground.lane(kind).goes_on() {
-            ground.bucket.take().await;
+            ground.rate_limit.take().await;
             let permits = self.permit(ground, kind).await;
             // The wait for a permit may have been long; a pause that began meanwhile holds.
-            if ground.bucket.is_paused() {
+            if ground.rate_limit.is_paused() {
                 continue;
             }
             if let Some(job) = ground.lane(kind).pop() {

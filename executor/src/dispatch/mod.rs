@@ -10,6 +10,7 @@ mod observe;
 mod perform;
 mod preflights;
 mod probe;
+mod redact;
 mod report;
 mod shared;
 pub(crate) mod throttle;

@@ -44,12 +44,12 @@ pub(super) async fn perform(
     let kind = intent.action.kind();
     let result = normalised(kind, effect(shared, ground, Arc::clone(intent)).await);
     if let Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) = &result {
-        ground.bucket.pause(Duration::from_millis(retry_after.get()));
+        ground.rate_limit.pause(Duration::from_millis(retry_after.get()));
     }
     if !wants_look(kind, &result) {
         return (result, None);
     }
-    ground.bucket.charge();
+    ground.rate_limit.charge();
     let look = look(shared, ground, Arc::clone(intent)).await;
     (result, Some(look))
 }

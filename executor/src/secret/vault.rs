@@ -17,7 +17,7 @@ use super::{
     source,
     source::Secret,
 };
-use crate::agent::Grants;
+use crate::agent_api::join_token::Grants;
 
 /// Most values that are kept out of texts; with another one, that which was read longest ago is forgotten.
 ///

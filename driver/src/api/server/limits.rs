@@ -5,6 +5,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use executor::token_bucket::TokenBucket;
+
 /// Connections at once on one listener: hundreds of idle clients, and half of the files that a process may usually open.
 pub(crate) const CONNECTIONS: usize = 512;
 /// Agents at once, those that were not let in yet included: each costs a file and a task.
@@ -39,36 +41,19 @@ const PER_SECOND: u32 = 1_000;
 
 /// The rate of one listener: a bucket that refills.
 #[derive(Debug)]
-pub(crate) struct Rate(Mutex<Bucket>);
-
-#[derive(Debug)]
-struct Bucket {
-    left: u32,
-    at: Instant,
-}
+pub(crate) struct Rate(Mutex<TokenBucket>);
 
 impl Rate {
     /// A full bucket.
     pub(crate) fn new(now: Instant) -> Self {
-        Self(Mutex::new(Bucket { left: BURST, at: now }))
+        Self(Mutex::new(TokenBucket::new(PER_SECOND, BURST, now)))
     }
 
     /// Takes `cost`; if it is not there, says after how long it may be.
     pub(crate) fn take(&self, cost: u32, now: Instant) -> Result<(), Duration> {
         let mut bucket = self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let millis = now.saturating_duration_since(bucket.at).as_millis();
-        let given = u32::try_from(millis).unwrap_or(u32::MAX).saturating_mul(PER_SECOND) / 1_000;
-        if given > 0 {
-            bucket.left = bucket.left.saturating_add(given).min(BURST);
-            bucket.at = now;
-        }
-        match bucket.left.checked_sub(cost) {
-            Some(left) => {
-                bucket.left = left;
-                Ok(())
-            }
-            None => Err(Duration::from_secs(1)),
-        }
+        // `Retry-After` counts whole seconds.
+        bucket.take(cost, now).map_err(|_wait| Duration::from_secs(1))
     }
 }
 

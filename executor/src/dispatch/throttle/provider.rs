@@ -11,7 +11,7 @@ use std::{
 use reconciler_core::id::{GroupId, ProviderName};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{queue::Lane, rate_limit::Bucket};
+use super::{queue::Lane, rate_limit::RateLimiter};
 use crate::{dispatch::job::LaneKind, plugin::Provider};
 
 /// Looks under way at one provider at most: enough to hide its latency, too few to be a herd.
@@ -27,7 +27,7 @@ const PROBES_MAX: usize = 2 * GROUP_PROBES_MAX;
 pub(crate) struct ThrottledProvider {
     pub(crate) name: ProviderName,
     pub(crate) provider: Arc<dyn Provider>,
-    pub(crate) bucket: Bucket,
+    pub(crate) rate_limit: RateLimiter,
     /// Its index in [`Permits`](super::permits::Permits).
     pub(crate) index: usize,
     /// Effects that were taken for here and not yet reported.
@@ -47,7 +47,7 @@ impl ThrottledProvider {
     pub(crate) fn new(name: ProviderName, provider: Arc<dyn Provider>, index: usize) -> Self {
         Self {
             name,
-            bucket: Bucket::new(provider.capabilities().rate),
+            rate_limit: RateLimiter::new(provider.capabilities().rate),
             provider,
             index,
             in_flight: AtomicUsize::new(0),

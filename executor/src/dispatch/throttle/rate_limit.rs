@@ -8,91 +8,82 @@ use std::{
     time::Duration,
 };
 
-use tokio::{sync::Mutex as Turn, time::Instant};
+use tokio::time::Instant;
 
-use crate::plugin::Rate;
+use crate::{plugin::Rate, token_bucket::TokenBucket};
 
 /// Longest pause that a provider may ask for: beyond an hour it is asked again instead.
 const PAUSE_MAX: Duration = Duration::from_hours(1);
 
 /// Limits the calls to one provider.
-pub(crate) struct Bucket {
-    /// `None` where only pauses limit.
-    rate: Option<Rate>,
-    level: Mutex<Level>,
-    /// Held by the waiter whose turn it is.
-    turn: Turn<()>,
+pub(crate) struct RateLimiter {
+    state: Mutex<State>,
+    /// Held by the waiter at the front of the line.
+    front: tokio::sync::Mutex<()>,
 }
 
-struct Level {
-    /// When the bucket is full again; each call moves it by one call's share of a second.
-    full_at: Instant,
+struct State {
+    /// `None` if the provider declares no rate, so that only pauses apply.
+    bucket: Option<TokenBucket>,
     paused_until: Option<Instant>,
 }
 
-impl Bucket {
-    /// A full bucket.
+impl RateLimiter {
+    /// Creates a limiter with its whole burst available.
     pub(crate) fn new(rate: Option<Rate>) -> Self {
-        let rate = rate.filter(|rate| rate.per_second > 0);
-        let level = Level { full_at: Instant::now(), paused_until: None };
-        Self { rate, level: Mutex::new(level), turn: Turn::new(()) }
+        let bucket = rate
+            .filter(|rate| rate.per_second > 0)
+            .map(|rate| TokenBucket::new(rate.per_second, rate.burst, Instant::now().into_std()));
+        let state = Mutex::new(State { bucket, paused_until: None });
+        Self { state, front: tokio::sync::Mutex::new(()) }
     }
 
-    /// Waits until a call may go out, and counts it.
+    /// Waits until a call is allowed, and counts it.
     pub(crate) async fn take(&self) {
-        if self.rate.is_none() && self.level().paused_until.is_none() {
+        if self.is_unlimited() {
             return;
         }
-        let _turn = self.turn.lock().await;
+        let _front = self.front.lock().await;
         while let Some(until) = self.try_take(Instant::now()) {
             tokio::time::sleep_until(until).await;
         }
     }
 
-    /// Counts a call that goes out in any case; later ones wait for it.
+    /// Counts a call that cannot wait. It delays later calls instead.
     pub(crate) fn charge(&self) {
-        let now = Instant::now();
-        if let Some(rate) = self.rate {
-            let mut level = self.level();
-            level.full_at = level.full_at.max(now) + share(rate);
+        if let Some(bucket) = &mut self.state().bucket {
+            bucket.charge(Instant::now().into_std());
         }
     }
 
-    /// Lets no call out for `length`.
+    /// Blocks all calls for `length`.
     pub(crate) fn pause(&self, length: Duration) {
         let until = Instant::now() + length.min(PAUSE_MAX);
-        let mut level = self.level();
-        level.paused_until = Some(level.paused_until.map_or(until, |old| old.max(until)));
+        let mut state = self.state();
+        state.paused_until = Some(state.paused_until.map_or(until, |old| old.max(until)));
     }
 
-    /// True while the provider asked for quiet.
+    /// True during a pause that the provider requested.
     pub(crate) fn is_paused(&self) -> bool {
-        self.level().paused_until.is_some_and(|until| Instant::now() < until)
+        self.state().paused_until.is_some_and(|until| Instant::now() < until)
     }
 
-    /// Takes a token, or says when to ask again.
+    fn is_unlimited(&self) -> bool {
+        let state = self.state();
+        state.bucket.is_none() && state.paused_until.is_none()
+    }
+
+    /// Takes a token, or returns when to try again.
     fn try_take(&self, now: Instant) -> Option<Instant> {
-        let mut level = self.level();
-        if let Some(until) = level.paused_until.filter(|until| now < *until) {
+        let mut state = self.state();
+        if let Some(until) = state.paused_until.filter(|until| now < *until) {
             return Some(until);
         }
-        level.paused_until = None;
-        let rate = self.rate?;
-        let full_at = level.full_at.max(now) + share(rate);
-        let slack = share(rate) * rate.burst.max(1);
-        if full_at > now + slack {
-            return full_at.checked_sub(slack);
-        }
-        level.full_at = full_at;
-        None
+        state.paused_until = None;
+        state.bucket.as_mut()?.take(1, now.into_std()).err().map(|wait| now + wait)
     }
 
-    fn level(&self) -> MutexGuard<'_, Level> {
-        self.level.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The time that one call uses up.
-fn share(rate: Rate) -> Duration {
-    Duration::from_secs(1) / rate.per_second.max(1)
 }

@@ -1,7 +1,6 @@
 //! Helpers for provider authors.
 
 pub(crate) mod ledger;
-pub(crate) mod log_tail;
 pub(crate) mod mutex;
 pub(crate) mod program;
 pub(crate) mod template;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use reconciler_core::desired::NodeSpec;
 
 use super::request::Handed;
-use crate::{agent::protocol::TOKEN_VAR, secret::Secret};
+use crate::{agent_api::protocol::TOKEN_VAR, secret::Secret};
 
 /// `spec` with its command run by the agent at `agent`, which is told `told`; the token is handed over with `secrets`.
 pub(super) fn by_agent(
@@ -14,7 +14,7 @@ pub(super) fn by_agent(
     mut spec: NodeSpec,
     secrets: &mut Handed,
 ) -> NodeSpec {
-    for (name, value) in told.into_iter().chain(crate::agent::settings_env(&spec)) {
+    for (name, value) in told.into_iter().chain(crate::agent_api::workload_env::settings_env(&spec)) {
         if name == TOKEN_VAR {
             secrets.0.insert(name.to_owned(), Secret::new(value));
         } else {

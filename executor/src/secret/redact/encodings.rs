@@ -5,13 +5,15 @@
 //! while a text is searched (`scan`), so they need no form of their own. White space and signs that nobody sees
 //! count nowhere: a value that is wrapped over lines is still the value.
 
+use base64::{
+    Engine as _,
+    engine::general_purpose::{GeneralPurpose, STANDARD, URL_SAFE},
+};
 use reconciler_core::redact::shows;
 
 /// Shortest value that is searched for: shorter ones are words, and a text without words says nothing.
 const LEN_MIN: usize = 6;
 
-const STANDARD: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-const FOR_URLS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// A form of a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,9 +47,9 @@ fn push(value: &str, forms: &mut Vec<Form>) {
         return;
     }
     let spaced = value.contains(' ').then(|| value.replace(' ', "+").chars().collect());
-    let encoded = [STANDARD, FOR_URLS]
+    let encoded = [&STANDARD, &URL_SAFE]
         .into_iter()
-        .flat_map(|alphabet| (0..3).map(move |before| base64(value.as_bytes(), before, alphabet)));
+        .flat_map(|engine| (0..3).map(move |before| base64(value.as_bytes(), before, engine)));
     let whole = |signs| Form { signs, ..Form::default() };
     for form in [plain].into_iter().chain(spaced).map(whole).chain(encoded) {
         if !forms.contains(&form) {
@@ -57,17 +59,11 @@ fn push(value: &str, forms: &mut Vec<Form>) {
 }
 
 /// The signs of base64 that `value` alone decides where `before` bytes, modulo three, stand before it.
-fn base64(value: &[u8], before: usize, alphabet: &[u8; 64]) -> Form {
+fn base64(value: &[u8], before: usize, engine: &GeneralPurpose) -> Form {
     let bits = (before + value.len()) * 8;
     let (from, to) = ((before * 8).div_ceil(6), bits / 6);
-    let byte = |at: usize| at.checked_sub(before).and_then(|at| value.get(at)).copied();
-    let sign = |n: usize| {
-        let (at, shift) = (n * 6 / 8, n * 6 % 8);
-        let pair = u16::from_be_bytes([byte(at).unwrap_or(0), byte(at + 1).unwrap_or(0)]);
-        let six = usize::from(pair >> (10 - shift) & 0x3f);
-        alphabet.get(six).map(|sign| char::from(*sign))
-    };
-    let signs = (from..to).filter_map(sign).collect();
+    let encoded = engine.encode([vec![0; before].as_slice(), value].concat());
+    let signs = encoded.chars().take(to).skip(from).collect();
     Form { signs, shares_before: before > 0, shares_after: !bits.is_multiple_of(6) }
 }
 
@@ -78,16 +74,16 @@ mod tests {
     /// R91: the vectors of RFC 4648, and the same bytes further on in a longer run.
     #[test]
     fn base64_is_found_at_each_of_the_three_places() {
-        let text = |value: &str, before, alphabet| -> String {
-            base64(value.as_bytes(), before, alphabet).signs.iter().collect()
+        let text = |value: &str, before, engine| -> String {
+            base64(value.as_bytes(), before, engine).signs.iter().collect()
         };
         // Zm9vYmFy is `foobar`; eHhmb29iYXI= is `xxfoobar`, eGZvb2Jhcg== is `xfoobar`.
-        assert_eq!(text("foobar", 0, STANDARD), "Zm9vYmFy");
-        assert_eq!(text("foobar", 1, STANDARD), "Zvb2Jhc");
-        assert_eq!(text("foobar", 2, STANDARD), "mb29iYX");
-        assert_eq!(text("fooba", 0, STANDARD), "Zm9vYm");
-        assert_eq!(text("\u{3f}\u{3f}\u{3e}\u{7f}\u{3f}\u{7f}", 0, STANDARD), "Pz8+fz9/");
-        assert_eq!(text("\u{3f}\u{3f}\u{3e}\u{7f}\u{3f}\u{7f}", 0, FOR_URLS), "Pz8-fz9_");
+        assert_eq!(text("foobar", 0, &STANDARD), "Zm9vYmFy");
+        assert_eq!(text("foobar", 1, &STANDARD), "Zvb2Jhc");
+        assert_eq!(text("foobar", 2, &STANDARD), "mb29iYX");
+        assert_eq!(text("fooba", 0, &STANDARD), "Zm9vYm");
+        assert_eq!(text("\u{3f}\u{3f}\u{3e}\u{7f}\u{3f}\u{7f}", 0, &STANDARD), "Pz8+fz9/");
+        assert_eq!(text("\u{3f}\u{3f}\u{3e}\u{7f}\u{3f}\u{7f}", 0, &URL_SAFE), "Pz8-fz9_");
     }
 
     #[test]

@@ -98,6 +98,8 @@ impl fmt::Debug for Needles {
 
 #[cfg(test)]
 mod tests {
+    use base64::{Engine as _, engine::general_purpose::STANDARD};
+
     use super::*;
 
     const VALUE: &str = "pa\"ss/wörd+1 2\\3";
@@ -164,7 +166,7 @@ mod tests {
                 .into_iter()
                 .flat_map(|before| ["", "\n", "z", "zz", "zzz"].map(|after| (before, after)))
             {
-                let encoded = encode(&format!("{before}{value}{after}"));
+                let encoded = STANDARD.encode(format!("{before}{value}{after}"));
                 let touched = sextets(before.len(), value.len());
                 let free = |at: usize| !touched.contains(&at);
                 for text in [encoded.clone(), encoded.trim_end_matches('=').to_owned()] {
@@ -185,18 +187,6 @@ mod tests {
     /// Which signs of a run hold bits of what stands behind `before` bytes.
     fn sextets(before: usize, len: usize) -> Range<usize> {
         before * 8 / 6..((before + len) * 8).div_ceil(6)
-    }
-
-    fn encode(text: &str) -> String {
-        const SIGNS: &[u8; 64] =
-            b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-        let sign = |three: &[u8], n: usize| {
-            let all = (0..3).fold(0_usize, |all, at| {
-                all << 8 | usize::from(three.get(at).copied().unwrap_or(0))
-            });
-            if n <= three.len() { char::from(SIGNS[all >> (18 - 6 * n) & 0x3f]) } else { '=' }
-        };
-        text.as_bytes().chunks(3).flat_map(|three| (0..4).map(move |n| sign(three, n))).collect()
     }
 
     /// Values that stand within each other or overlap leave nothing behind.

@@ -2,6 +2,7 @@
 
 pub(crate) mod encodings;
 pub(crate) mod lines;
+pub(crate) mod log_tail;
 pub(crate) mod matcher;
 pub(crate) mod reports;
 pub(crate) mod scan;

@@ -21,7 +21,7 @@ pub(crate) fn by_agent(
     let inside = blueprint.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
     let boot = (&request.spec.boot, &inside);
     let mut told = grants.env(&request.slot, request.attempt.uuid, blueprint.fence, boot);
-    told.extend(crate::agent::settings_env(&request.spec));
+    told.extend(crate::agent_api::workload_env::settings_env(&request.spec));
     let env = body.env.get_or_insert_default();
     env.retain(|line| line.split('=').next().is_none_or(|name| !told.contains_key(name)));
     env.extend(told.iter().map(|(name, value)| format!("{name}={value}")));

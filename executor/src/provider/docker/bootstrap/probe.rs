@@ -12,13 +12,12 @@ use reconciler_core::{observed::ProbeAnswer, redact::Redacted};
 use crate::{
     plugin::ProbeCall,
     provider::{
-        common::{log_tail::clean, mutex::locked, template::Values},
+        common::{mutex::locked, template::Values},
         docker::{
             context::DockerContext,
             error::{EngineError, Problem},
         },
-    },
-};
+    }, secret::redact::log_tail::clean};
 
 /// How much of what a command wrote is kept.
 const OUTPUT_MAX: usize = 64 * 1024;

@@ -146,7 +146,7 @@ impl<'a> Preparation<'a> {
                     grants.env(&owner.slot, owner.attempt, fence, (&spec.boot, &owner.ports));
                 let dirs = serde_json::to_string(&self.program_dirs).ok();
                 told.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
-                told.extend(crate::agent::settings_env(spec));
+                told.extend(crate::agent_api::workload_env::settings_env(spec));
                 let told: Vec<_> =
                     told.iter().map(|(name, value)| (*name, value.as_str())).collect();
                 let (program, argv) = self.found(&spec.boot.command)?;

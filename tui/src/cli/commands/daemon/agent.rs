@@ -39,7 +39,7 @@ pub(crate) fn run(command: &[OsString]) -> Result<ExitCode, Failure> {
 
 /// Becomes the workload of the agent with the process id `agent`; comes back only if it cannot.
 pub(crate) fn below(agent: u32, command: &[OsString]) -> Failure {
-    let error = agent::become_below(agent, command);
+    let error = agent::exec_as_agent_child(agent, command);
     let program = command.first().map_or_else(String::new, |name| name.display().to_string());
     Failure::new(Exit::Invalid, format!("cannot start {program}: {error}"))
 }

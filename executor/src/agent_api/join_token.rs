@@ -1,6 +1,6 @@
 //! What lets an agent in: a token for each attempt, derived from a key that the run keeps, and kept nowhere.
 
-use std::{collections::BTreeMap, fmt, fmt::Write as _};
+use std::{collections::BTreeMap, fmt};
 
 use reconciler_core::{
     desired::BootSpec,
@@ -25,7 +25,7 @@ impl Grants {
     /// DER is `certificate`.
     pub fn new(run: Uuid, secret: &[u8; 32], address: String, certificate: &[u8]) -> Self {
         let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
-        Self { run, key, address, certificate: hex(certificate) }
+        Self { run, key, address, certificate: hex::encode(certificate) }
     }
 
     /// What the environment of a node tells its agent; the token stands in it, so it is given to the node and shown to
@@ -48,7 +48,7 @@ impl Grants {
             (ATTEMPT_VAR, attempt.to_string()),
             (DRIVER_VAR, self.address.clone()),
             (CERT_VAR, self.certificate.clone()),
-            (TOKEN_VAR, hex(hmac::sign(&self.key, &claim(self.run, attempt)).as_ref())),
+            (TOKEN_VAR, hex::encode(hmac::sign(&self.key, &claim(self.run, attempt)).as_ref())),
             (FENCE_VAR, fence.to_string()),
             (PORTS_VAR, ports.collect::<Vec<_>>().join(",")),
         ])
@@ -56,7 +56,7 @@ impl Grants {
 
     /// True if the token is that of the attempt that `hello` names, in this run.
     pub fn knows(&self, hello: &Hello) -> bool {
-        let Some(token) = bytes(&hello.token) else { return false };
+        let Ok(token) = hex::decode(&hello.token) else { return false };
         let claim = claim(self.run, hello.attempt);
         hello.run == self.run && hmac::verify(&self.key, &claim, &token).is_ok()
     }
@@ -78,24 +78,6 @@ impl Hello {
 /// What a token is made for.
 fn claim(run: Uuid, attempt: Uuid) -> Vec<u8> {
     [b"levelhead agent 1".as_slice(), run.as_bytes(), attempt.as_bytes()].concat()
-}
-
-/// `bytes` in hexadecimal digits.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes all that is written");
-        text
-    })
-}
-
-/// The bytes of hexadecimal digits; nothing if they are none.
-pub(super) fn bytes(text: &str) -> Option<Vec<u8>> {
-    let digits = text.as_bytes().chunks(2);
-    let byte = |pair: &[u8]| {
-        let pair = std::str::from_utf8(pair).ok().filter(|pair| pair.len() == 2)?;
-        pair.bytes().all(|b| b.is_ascii_hexdigit()).then(|| u8::from_str_radix(pair, 16).ok())?
-    };
-    digits.map(byte).collect()
 }
 
 #[cfg(test)]
@@ -132,13 +114,5 @@ mod tests {
         let another_key = Grants::new(run, &[8; 32], "127.0.0.1:1".to_owned(), b"der");
         assert!(!another_key.knows(&good));
         assert!(!format!("{grants:?}").contains(&good.token));
-    }
-
-    #[test]
-    fn digits_and_bytes_are_the_same() {
-        assert_eq!(bytes(&hex(&[0, 15, 255])), Some(vec![0, 15, 255]));
-        for bad in ["0", "0g", "+1", "000"] {
-            assert_eq!(bytes(bad), None, "{bad}");
-        }
     }
 }

@@ -75,10 +75,10 @@ pub struct Greeting {
 /// Like [`ToAgent::Ask`], for a probe with options or a port number. Sent only to an agent that announced support.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeRequest {
-    pub(super) id: u64,
-    pub(super) check: ProbeCheck,
-    pub(super) options: ProbeOptions,
-    pub(super) timeout_ms: u64,
+    pub(crate) id: u64,
+    pub(crate) check: ProbeCheck,
+    pub(crate) options: ProbeOptions,
+    pub(crate) timeout_ms: u64,
 }
 
 impl ProbeRequest {
@@ -91,7 +91,7 @@ impl ProbeRequest {
 /// Any frame from the driver.
 #[derive(Deserialize)]
 #[serde(untagged)]
-pub(super) enum FromDriver {
+pub(crate) enum FromDriver {
     Basic(ToAgent),
     Probe(ProbeRequest),
 }
