@@ -25,8 +25,11 @@ use checkpoint::{
         operation::{OperationWrite, Outcome},
         step::StepWrite,
     },
-    sqlite::maintenance::{finding::Integrity, verify},
-    store::{Commit, Journal, Store},
+    sqlite::{
+        Journal,
+        maintenance::{finding::Integrity, verify},
+    },
+    store::{Commit, Store},
 };
 use reconciler_core::{
     checkpoint::StepMark,

@@ -17,7 +17,7 @@
 
 mod compat;
 pub mod local;
-mod memory;
+pub mod memory;
 pub mod model;
 pub mod sqlite;
 pub mod store;

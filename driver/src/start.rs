@@ -3,12 +3,10 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use checkpoint::{
-    local::{
-        paths::StatePaths,
-        run_lock::{OwnerClaim, this_machine},
-    },
-    model::recovered::Recovered,
-    store::{Journal, OpenError, Store},
+    local::{paths::StatePaths, this_machine},
+    model::{owner::OwnerClaim, recovered::Recovered},
+    sqlite::Journal,
+    store::{OpenError, Store},
 };
 use executor::{
     dispatch::{Dispatcher, FenceReader, Settings},

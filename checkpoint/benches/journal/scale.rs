@@ -10,7 +10,8 @@ use std::{
 
 use checkpoint::{
     model::operation::{OperationWrite, Outcome},
-    store::{Commit, Journal, Store},
+    sqlite::Journal,
+    store::{Commit, Store},
 };
 use reconciler_core::{id::OperationId, time::Timestamp};
 

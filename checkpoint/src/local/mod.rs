@@ -6,3 +6,7 @@ pub(crate) mod operation_lock;
 pub mod paths;
 pub(crate) mod permissions;
 pub mod run_lock;
+
+pub use filesystem::network_filesystem;
+pub use permissions::{check_modes, make_dir};
+pub use run_lock::this_machine;

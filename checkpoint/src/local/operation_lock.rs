@@ -5,7 +5,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File, OpenOptions},
+    fs,
+    fs::{File, OpenOptions},
     io,
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
@@ -19,8 +20,8 @@ use rustix::{
     io::Errno,
 };
 
-use super::paths::StatePaths;
-use crate::{model::step::StepWrite, store::make_dir};
+use super::{make_dir, paths::StatePaths};
+use crate::model::step::StepWrite;
 
 /// Time between two tries; a handover holds the lock for one transaction.
 const PAUSE: Duration = Duration::from_millis(5);

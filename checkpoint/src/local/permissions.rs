@@ -1,7 +1,8 @@
 //! Whose the state directory and the files in it are: their owner's alone, and only as far as the owner lets us.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs,
+    fs::{DirBuilder, File},
     io,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
@@ -11,7 +12,7 @@ use super::{
     file_names::{SHM, WAL, beside},
     paths::StatePaths,
 };
-use crate::store::error::OpenError;
+use crate::store::OpenError;
 
 /// The mode of the state directory.
 const DIR: u32 = 0o700;

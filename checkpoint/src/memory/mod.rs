@@ -1,5 +1,7 @@
 //! The in-memory store, for tests and the simulator.
 
-pub(crate) mod operations;
-pub(crate) mod ownership;
-pub(crate) mod store;
+mod operations;
+mod ownership;
+mod store;
+
+pub use store::MemoryStore;

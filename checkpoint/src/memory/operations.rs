@@ -16,7 +16,7 @@ use crate::{
         operation::{OperationRow, OperationStatus, OperationWrite, Outcome},
         step::{StepRow, StepWrite},
     },
-    store::commit::StoreError,
+    store::StoreError,
 };
 
 impl State {

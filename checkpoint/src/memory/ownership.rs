@@ -7,7 +7,7 @@ use reconciler_core::{
     ownership::{ControllerId, Demand, Identity, Ownership},
 };
 
-use crate::{model::ownership::Property, store::commit::StoreError};
+use crate::store::{StoreError, rules::ownership::OwnershipRows};
 
 /// Who writes here: nobody but this process.
 pub(crate) fn controller() -> ControllerId {
@@ -27,7 +27,7 @@ impl Book {
     }
 }
 
-impl Property for Book {
+impl OwnershipRows for Book {
     type Fault = StoreError;
 
     fn of_slot(&mut self, slot: &LogicalNodeId) -> Result<Vec<Ownership>, StoreError> {

@@ -24,15 +24,11 @@ use crate::{
         event::{EventRow, EventWrite, PassRow},
         operation::{OpenOperation, OperationRow, OperationStatus},
         operation_lease::LeaseRow,
-        ownership,
         record::{GroupWrite, RecordWrite, RolloutWrite, ShapeRow},
         recovered::{EVENTS_TAIL, Recovered},
         step::StepRow,
     },
-    store::{
-        commit::{Commit, Committed, Store, StoreError, Ticket},
-        seal::seal,
-    },
+    store::{Commit, Committed, Store, StoreError, Ticket, rules::ownership, seal::seal},
 };
 
 /// A store that forgets everything with its process.

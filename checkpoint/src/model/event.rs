@@ -9,9 +9,6 @@ use reconciler_core::{
     redact::Redacted,
     time::Timestamp,
 };
-use rusqlite::Row;
-
-use crate::sqlite::codec::number;
 
 /// What an event is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -86,23 +83,6 @@ pub struct EventRow {
     pub count: u64,
 }
 
-impl EventRow {
-    pub(crate) const COLUMNS: &str = "seq, first_at, at, pass, subject, kind, text, count";
-
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
-        Ok(Self {
-            seq: number(row, "seq")?,
-            first_at: Timestamp::from_millis(number(row, "first_at")?),
-            at: Timestamp::from_millis(number(row, "at")?),
-            pass: PassNumber::new(number(row, "pass")?),
-            subject: row.get("subject")?,
-            kind: row.get("kind")?,
-            text: Redacted::from(row.get::<_, String>("text")?),
-            count: number(row, "count")?,
-        })
-    }
-}
-
 /// One pass, for the history that the console shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PassRow {
@@ -122,22 +102,4 @@ pub struct PassRow {
     pub failures: u32,
     /// How long it took, in microseconds.
     pub micros: u64,
-}
-
-impl PassRow {
-    pub(crate) const COLUMNS: &str =
-        "number, at, cause, facts, transitions, effects, failures, micros";
-
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
-        Ok(Self {
-            pass: PassNumber::new(number(row, "number")?),
-            at: Timestamp::from_millis(number(row, "at")?),
-            trigger: Redacted::from(row.get::<_, String>("cause")?),
-            facts: row.get("facts")?,
-            transitions: row.get("transitions")?,
-            effects: row.get("effects")?,
-            failures: row.get("failures")?,
-            micros: number(row, "micros")?,
-        })
-    }
 }

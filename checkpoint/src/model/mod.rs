@@ -3,6 +3,7 @@
 pub mod event;
 pub mod operation;
 pub mod operation_lease;
+pub mod owner;
 pub mod ownership;
 pub mod record;
 pub mod recovered;

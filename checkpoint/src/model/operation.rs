@@ -9,13 +9,8 @@ use reconciler_core::{
     saga::Compensation,
     time::Timestamp,
 };
-use rusqlite::{Row, types::Type};
 
 use super::step::StepRow;
-use crate::sqlite::{
-    checksum,
-    codec::{direction, misread, number, parsed, parsed_if_any, time_if_any},
-};
 
 /// How an operation ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -175,46 +170,8 @@ pub struct OpenOperation {
 }
 
 impl OperationRow {
-    pub(crate) const COLUMNS: &str = "id, node_group, plan, fence, status, checkpoint, \
-                                      superseded_by, goals, direction, rollback_plan, \
-                                      compensation, restored, sum, opened_at, updated_at, closed_at";
-
     /// What it says of itself beside its steps.
     pub(crate) const fn marks(&self) -> OperationMarks {
         OperationMarks { restored: self.restored }
     }
-
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
-        let superseded_by: Option<i64> = row.get("superseded_by")?;
-        let status = row.get_ref("status")?.as_str()?;
-        let status = OperationStatus::ALL
-            .into_iter()
-            .find(|known| known.as_str() == status)
-            .ok_or_else(|| misread(Type::Text, "the status is not known"))?;
-        Ok(Self {
-            id: OperationId::new(number(row, "id")?),
-            group: parsed(row, "node_group")?,
-            plan: parsed(row, "plan")?,
-            fence: Fence::new(number(row, "fence")?),
-            status,
-            checkpoint: row.get_ref("checkpoint")?.as_str()?.parse(),
-            superseded_by: superseded_by.map(|id| OperationId::new(id.cast_unsigned())),
-            goals: row.get("goals")?,
-            direction: direction(row)?,
-            rollback_plan: parsed_if_any(row, "rollback_plan")?,
-            compensation: compensation(row)?,
-            restored: row.get("restored")?,
-            opened_at: Timestamp::from_millis(number(row, "opened_at")?),
-            updated_at: Timestamp::from_millis(number(row, "updated_at")?),
-            closed_at: time_if_any(row, "closed_at")?,
-        })
-    }
-}
-
-/// What an operation is taken back to, with the sum over it.
-pub(crate) fn compensation(row: &Row<'_>) -> rusqlite::Result<Option<Compensation>> {
-    let Some(json) = row.get_ref("compensation")?.as_blob_or_null()? else { return Ok(None) };
-    let id = row.get_ref("id")?.as_i64()?;
-    checksum::check(row, &[&id.to_le_bytes(), json])?;
-    serde_json::from_slice(json).map(Some).map_err(|error| misread(Type::Blob, error))
 }

@@ -10,12 +10,6 @@ use reconciler_core::{
     redact::Redacted,
     time::Timestamp,
 };
-use rusqlite::{Row, types::Type};
-
-use crate::sqlite::{
-    checksum,
-    codec::{misread, number},
-};
 
 /// What happens to a slot's record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,30 +100,4 @@ pub struct ShapeRow {
     pub file_digest: Option<String>,
     /// When.
     pub at: Timestamp,
-}
-
-impl ShapeRow {
-    pub(crate) const COLUMNS: &str = "generation, shape, source, who, plan, file_digest, at, sum";
-
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
-        let json = row.get_ref("shape")?.as_bytes()?;
-        let generation = number(row, "generation")?;
-        checksum::check(row, &[&generation.to_le_bytes(), json])?;
-        let shape: ClusterShape =
-            serde_json::from_slice(json).map_err(|error| misread(Type::Blob, error))?;
-        let source = row.get_ref("source")?.as_str()?;
-        let source = ShapeSource::ALL
-            .into_iter()
-            .find(|known| known.as_str() == source)
-            .ok_or_else(|| misread(Type::Text, "the source is not known"))?;
-        let plan = row.get_ref("plan")?.as_str_or_null()?.map(str::parse).transpose();
-        Ok(Self {
-            shape: Arc::new(shape),
-            source,
-            who: Redacted::from(row.get::<_, String>("who")?),
-            plan: plan.map_err(|error| misread(Type::Text, error))?,
-            file_digest: row.get("file_digest")?,
-            at: Timestamp::from_millis(number(row, "at")?),
-        })
-    }
 }

@@ -3,18 +3,12 @@
 use reconciler_core::{
     checkpoint::{CheckpointError, Direction, StepCheckpoint, StepMark},
     effect::{ActionKind, CommandKind, FailureKind, Intent},
-    id::{
-        AttemptId, AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, OperationId, ProviderName,
-        StepId,
-    },
+    id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId, OperationId, ProviderName, StepId},
     plan::inverse,
     redact::Redacted,
     saga::WrittenStep,
     time::Timestamp,
 };
-use rusqlite::{Row, types::Type};
-
-use crate::sqlite::codec::{direction, misread, number, parsed, time_if_any, uuid};
 
 /// What became of a step that was written earlier.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,10 +69,6 @@ pub struct StepRow {
 }
 
 impl StepRow {
-    pub(crate) const COLUMNS: &str = "id, operation, slot, ordinal, attempt, provider, kind, \
-                                      idem, fence, direction, inverse, checkpoint, failure, \
-                                      result, started_at, finished_at";
-
     /// It as far as taking it back asks.
     pub const fn written(&self) -> WrittenStep {
         WrittenStep { step: self.step, action: self.command, inverse: self.inverse }
@@ -110,43 +100,4 @@ impl StepRow {
             finished_at: None,
         }
     }
-
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
-        let ordinal = AttemptOrdinal::new(number(row, "ordinal")?);
-        Ok(Self {
-            step: StepId::new(number(row, "id")?),
-            operation: OperationId::new(number(row, "operation")?),
-            slot: parsed(row, "slot")?,
-            attempt: AttemptId { ordinal, uuid: uuid(row, "attempt")? },
-            provider: parsed(row, "provider")?,
-            command: kind(row)?,
-            key: parsed(row, "idem")?,
-            fence: Fence::new(number(row, "fence")?),
-            direction: direction(row)?,
-            inverse: written_inverse(row)?,
-            checkpoint: row.get_ref("checkpoint")?.as_str()?.parse(),
-            failure: failure(row)?,
-            result: Redacted::from(row.get::<_, String>("result")?),
-            started_at: Timestamp::from_millis(number(row, "started_at")?),
-            finished_at: time_if_any(row, "finished_at")?,
-        })
-    }
-}
-
-/// What a step does.
-pub(crate) fn kind(row: &Row<'_>) -> rusqlite::Result<ActionKind> {
-    let text = row.get_ref("kind")?.as_str()?;
-    let unknown = || misread(Type::Text, format!("`{text}` is neither a command nor a hook"));
-    ActionKind::from_name(text).ok_or_else(unknown)
-}
-
-fn failure(row: &Row<'_>) -> rusqlite::Result<Option<Box<str>>> {
-    let text = row.get_ref("failure")?.as_str_or_null();
-    Ok(text.ok().flatten().map(Box::from))
-}
-
-fn written_inverse(row: &Row<'_>) -> rusqlite::Result<Option<CommandKind>> {
-    let Some(name) = row.get_ref("inverse")?.as_str_or_null()? else { return Ok(None) };
-    let unknown = || misread(Type::Text, format!("`{name}` is no command"));
-    CommandKind::from_name(name).map(Some).ok_or_else(unknown)
 }

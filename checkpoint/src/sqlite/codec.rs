@@ -1,6 +1,6 @@
 //! Between columns and typed values: a column holds signed 64-bit integers, text or bytes only.
 
-use std::{error::Error, fmt::Write as _, str::FromStr};
+use std::{error::Error, str::FromStr};
 
 use reconciler_core::{checkpoint::Direction, id::Uuid, time::Timestamp};
 use rusqlite::{Row, RowIndex, types::Type};
@@ -86,14 +86,4 @@ pub(crate) const fn is_of_row(error: &rusqlite::Error) -> bool {
             | rusqlite::Error::IntegralValueOutOfRange(..)
             | rusqlite::Error::Utf8Error(..)
     )
-}
-
-/// Bytes as hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len().saturating_mul(2));
-    for byte in bytes {
-        // Writing to a string cannot fail.
-        write!(text, "{byte:02x}").unwrap_or_default();
-    }
-    text
 }

@@ -3,7 +3,7 @@
 
 use crate::{
     local::{paths::StatePaths, run_lock::RunLock},
-    store::error::OpenError,
+    store::OpenError,
 };
 
 /// In what way a journal holds nothing.

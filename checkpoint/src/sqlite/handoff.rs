@@ -12,21 +12,22 @@ use reconciler_core::{
     ownership::{
         Claimed, ControllerId, HandoffRefusal, HandoffTarget, LeaseLength, OperationLease, hand_off,
     },
-    redact::Redacted,
     time::Timestamp,
 };
-use rusqlite::{Connection, TransactionBehavior, params};
+use rusqlite::{Connection, TransactionBehavior};
 use serde::Serialize;
 
-use super::{codec::time, maintenance::swap, schema};
+use super::{
+    journal::lock,
+    maintenance::swap,
+    open::open_kept,
+    rows::{event, operation_lease, ownership},
+    schema,
+};
 use crate::{
-    local::{
-        operation_lock::OperationLock,
-        paths::StatePaths,
-        run_lock::{OwnerRecord, this_machine},
-    },
-    model::{event::Subject, operation_lease, ownership},
-    store::{OpenError, check_modes, lock, open_kept},
+    local::{check_modes, operation_lock::OperationLock, paths::StatePaths, this_machine},
+    model::{event::Subject, owner::OwnerRecord},
+    store::OpenError,
 };
 
 /// How long to wait for effects under way of the operation.
@@ -154,12 +155,7 @@ impl Handoff<'_> {
             "operation {} went from {} to {} under fence {}, to {}",
             self.asked.operation, self.asked.owner, lease.owner, lease.fence, self.target
         );
-        let subject = Subject::Group(self.asked.group.clone()).to_string();
-        conn.execute(
-            "INSERT INTO event (first_at, at, pass, subject, kind, text, count) \
-             VALUES (?1, ?1, (SELECT coalesce(max(number), 0) FROM pass), ?2, 'handed-off', ?3, 1)",
-            params![time(self.now), subject, Redacted::new(&text).as_str()],
-        )
-        .map(drop)
+        let subject = Subject::Group(self.asked.group.clone());
+        event::append(conn, &subject, "handed-off", &text, self.now)
     }
 }

@@ -10,7 +10,8 @@ use std::{
         atomic::Ordering,
         mpsc::{Receiver, RecvError, SyncSender, TryRecvError, channel, sync_channel},
     },
-    thread::{self, JoinHandle},
+    thread,
+    thread::JoinHandle,
 };
 
 use reconciler_core::id::{Fence, PlanHash};
@@ -21,7 +22,9 @@ use super::{
     maintenance::swap,
     open,
     open::Beside,
-    open_read_only, schema,
+    open_read_only,
+    rows::{operation_lease, operation_lease::Holder, owner, ownership, recovered},
+    schema,
     schema::SchemaError,
     write::{
         event_dedup::Repeats,
@@ -30,17 +33,12 @@ use super::{
     },
 };
 use crate::{
-    local::{
-        operation_lock::OperationLocks,
-        paths::StatePaths,
-        permissions, run_lock,
-        run_lock::{OwnerClaim, OwnerRecord, RunLock},
+    local::{operation_lock::OperationLocks, paths::StatePaths, permissions, run_lock::RunLock},
+    model::{
+        owner::{OwnerClaim, OwnerRecord},
+        recovered::Recovered,
     },
-    model::{operation_lease, operation_lease::Holder, ownership, recovered, recovered::Recovered},
-    store::{
-        commit::{Commit, Committed, Store, StoreError, StoreStats, Ticket},
-        error::OpenError,
-    },
+    store::{Commit, Committed, OpenError, Store, StoreError, StoreStats, Ticket},
 };
 
 /// Orders that may wait: more than a driver ever has on its way; beyond it submitting waits.
@@ -274,7 +272,7 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
     let claim_it = || {
         let mut recovered = recovered::scan(&tx)?;
         let (used, repeats) = (recovered::used_plans(&tx)?, Repeats::read(&tx)?);
-        recovered.fence = run_lock::take(&tx, claim, recovered.previous_owner.as_ref())?;
+        recovered.fence = owner::take(&tx, claim, recovered.previous_owner.as_ref())?;
         let (controller, fence) = (claim.controller(), recovered.fence);
         let holder = Holder { controller, machine: claim.machine.clone(), fence };
         if let Some(held) = operation_lease::take_all(&tx, &holder, claim.started)? {

@@ -2,7 +2,8 @@
 //! and what a failure is called in `error`.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs,
+    fs::{File, OpenOptions},
     io,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
@@ -20,7 +21,7 @@ use crate::{
         permissions::check_files,
         run_lock::RunLock,
     },
-    store::error::OpenError,
+    store::OpenError,
 };
 
 /// How long a reader waits for the lock of another one's recovery.

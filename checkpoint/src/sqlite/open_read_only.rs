@@ -22,7 +22,7 @@ use crate::{
         permissions::{check_files, check_own},
         run_lock::RunLock,
     },
-    store::error::OpenError,
+    store::OpenError,
 };
 
 /// The length of a log's head: one that is no longer holds no commit.

@@ -8,25 +8,25 @@ use reconciler_core::{
 };
 use rusqlite::{Connection, Params, Row};
 
-use super::{scan_operations, schema};
+use super::{
+    open::Beside,
+    open_read_only::open_reading,
+    rows::{operation_lease, ownership, recovered},
+    scan_operations, schema,
+};
 use crate::{
-    local::{
-        paths::StatePaths,
-        run_lock::{OwnerRecord, RunLock},
-    },
+    local::{paths::StatePaths, run_lock::RunLock},
     model::{
         event::{EventRow, PassRow},
         operation::{OpenOperation, OperationRow},
-        operation_lease,
         operation_lease::LeaseRow,
-        ownership,
+        owner::OwnerRecord,
         ownership::Owned,
-        recovered,
         recovered::Recovered,
         step::StepRow,
         unreadable::Unreadable,
     },
-    store::{Beside, OpenError, open_reading},
+    store::OpenError,
 };
 
 /// A journal, open for reading.

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use reconciler_core::{id::OperationId, redact::Redacted};
 use rusqlite::{Connection, OptionalExtension, Row, types::ValueRef};
 
-use super::codec::num;
+use super::{codec::num, rows::unreadable::read_all};
 use crate::model::{
     operation::{OpenOperation, OperationRow},
     step::StepRow,
-    unreadable::{RowKind, Unreadable, read_all},
+    unreadable::{RowKind, Unreadable},
 };
 
 /// Every open operation with its steps.

@@ -1,146 +1,126 @@
-//! Why a journal cannot be opened, and which failures of the database are damage.
+//! Errors of a commit.
 
-use std::{
-    error::Error,
-    io,
-    path::{Path, PathBuf},
+use std::{io, sync::Arc};
+
+use reconciler_core::{
+    desired::ShapeError,
+    id::{Fence, LogicalNodeId, OperationId, PlanHash, ProviderName, StepId},
+    ownership::{OwnershipError, Resource},
 };
 
-use reconciler_core::id::Uuid;
-use rusqlite::ErrorCode;
+/// A lease that would take more than its provider has.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{slot} asks {provider} for {} {}, and {used} of {capacity} are taken", .asked, .resource.as_str())]
+pub struct Shortfall {
+    /// The slot.
+    pub slot: LogicalNodeId,
+    /// The provider.
+    pub provider: ProviderName,
+    /// Of what.
+    pub resource: Resource,
+    /// How much is asked for.
+    pub asked: u64,
+    /// How much is taken.
+    pub used: u64,
+    /// How much there is.
+    pub capacity: u64,
+}
 
-use crate::{
-    local::run_lock::OwnerRecord,
-    model::operation_lease::LeaseRow,
-    sqlite::codec::{is_of_row, why},
-};
-
-/// Why a journal cannot be opened.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// There is no journal yet.
-    #[error("there is no journal in {}", dir.display())]
-    Missing {
-        /// The state directory.
-        dir: PathBuf,
+/// Why a commit was not kept.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum StoreError {
+    /// Another driver took the run; this one must stop (C16).
+    #[error("another driver took the run: this one has fence {mine}, the journal has {present}")]
+    Fenced {
+        /// The fence of this store.
+        mine: Fence,
+        /// The fence in the journal.
+        present: Fence,
     },
-    /// A driver has the run (R189).
-    #[error("{} is driven by another process{}", dir.display(), held_by(owner.as_deref()))]
-    Held {
-        /// The state directory.
-        dir: PathBuf,
-        /// Who has it: process, since when, host, fence. Nothing if it has not said so yet.
-        owner: Option<Box<OwnerRecord>>,
+    /// The plan was confirmed before.
+    #[error("plan {} was used before", .0.short())]
+    PlanUsed(PlanHash),
+    /// The shape may not follow the present one.
+    #[error("the shape may not follow the present one")]
+    Shape(#[source] ShapeError),
+    /// An intent carries another fence than this store's.
+    #[error("the intent of step {step} carries fence {found}, this store has {mine}")]
+    IntentFence {
+        /// The step.
+        step: StepId,
+        /// Its fence.
+        found: Fence,
+        /// The store's.
+        mine: Fence,
     },
-    /// A controller on another machine has an operation that is open, and its lease is not over (R143).
-    #[error("operation {} of {} is {}'s until its lease ends", .lease.operation, dir.display(), .lease.lease.owner)]
-    Leased {
-        /// The state directory.
-        dir: PathBuf,
-        /// The lease.
-        lease: Box<LeaseRow>,
-    },
-    /// The journal is of another run.
-    #[error("{} keeps run {found}, not {expected}", dir.display())]
-    OtherRun {
-        /// The state directory.
-        dir: PathBuf,
-        /// The run that was asked for.
-        expected: Uuid,
-        /// The run that is there.
-        found: Uuid,
-    },
-    /// A newer version wrote it.
-    #[error("{} has schema {found}; this version knows {known} at most", path.display())]
-    NewerSchema {
-        /// The file.
-        path: PathBuf,
-        /// Its schema.
-        found: u32,
-        /// The newest that is known.
-        known: u32,
-    },
-    /// An older version wrote it, and a reader never migrates.
-    #[error("{} has schema {found}; the next driver brings it to {known}", path.display())]
-    OlderSchema {
-        /// The file.
-        path: PathBuf,
-        /// Its schema.
-        found: u32,
-        /// The present one.
-        known: u32,
-    },
-    /// It is no journal, or it is broken; it is left as it is.
-    #[error("{} is damaged: {what}", path.display())]
-    Damaged {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong with it.
+    /// The number of an operation is taken.
+    #[error("operation {0} exists already")]
+    OperationUsed(OperationId),
+    /// The operation does not exist or is closed; closed ones never change.
+    #[error("operation {0} is not open")]
+    OperationNotOpen(OperationId),
+    /// The number of a step is taken.
+    #[error("step {0} exists already")]
+    StepUsed(StepId),
+    /// There is no such step.
+    #[error("step {0} does not exist")]
+    StepUnknown(StepId),
+    /// What an intent or a record says of what its attempt owns may not be.
+    #[error(transparent)]
+    Ownership(Box<OwnershipError>),
+    /// The evidence on which a lease was admitted is too old.
+    #[error("the admission of {0} is over")]
+    AdmissionOver(LogicalNodeId),
+    /// What a lease takes is not free any more.
+    #[error(transparent)]
+    NoCapacity(Box<Shortfall>),
+    /// Somebody else has the lock of the operation.
+    #[error("operation {0} is locked by another process")]
+    OperationLocked(OperationId),
+    /// The lock of an operation cannot be used.
+    #[error("the lock of an operation cannot be used")]
+    Lock(#[source] Arc<io::Error>),
+    /// A value could not be written as JSON.
+    #[error("{what} cannot be written")]
+    Encode {
+        /// Which value.
         what: String,
-    },
-    /// It is a link, of the wrong kind, or somebody else's.
-    #[error("{} is not used: {why}", path.display())]
-    Unsafe {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        why: &'static str,
-    },
-    /// Its owner took its own rights on it away.
-    #[error("{} has mode {found:04o}, which bars its own owner; it is left so", path.display())]
-    Narrow {
-        /// The file or directory.
-        path: PathBuf,
-        /// Its mode.
-        found: u32,
-        /// The mode that it needs.
-        wanted: u32,
-    },
-    /// Reading or writing failed.
-    #[error("{} cannot be used", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
         /// Why.
         #[source]
-        source: Box<dyn Error + Send + Sync>,
+        source: Arc<serde_json::Error>,
     },
+    /// The disk or the journal's own bound is full.
+    #[error("there is no room to write")]
+    Full(#[source] Arc<rusqlite::Error>),
+    /// The database failed.
+    #[error("the journal cannot be written")]
+    Database(#[source] Arc<rusqlite::Error>),
+    /// The writer ended without an answer.
+    #[error("the journal's writer is gone")]
+    WriterGone,
 }
 
-fn held_by(owner: Option<&OwnerRecord>) -> String {
-    owner.map_or_else(String::new, |owner| format!(" (pid {} on {})", owner.pid, owner.host))
-}
-
-impl OpenError {
-    /// True if another program holds the journal's write lock.
-    pub fn is_busy(&self) -> bool {
-        let Self::Io { source, .. } = self else { return false };
-        let code = source.downcast_ref().and_then(rusqlite::Error::sqlite_error_code);
-        code == Some(ErrorCode::DatabaseBusy)
+impl StoreError {
+    /// True if only this commit was refused and the store goes on; after any other error it takes nothing more.
+    pub const fn is_refusal(&self) -> bool {
+        match self {
+            Self::PlanUsed(_)
+            | Self::Shape(_)
+            | Self::IntentFence { .. }
+            | Self::OperationUsed(_)
+            | Self::OperationNotOpen(_)
+            | Self::StepUsed(_)
+            | Self::StepUnknown(_)
+            | Self::Ownership(_)
+            | Self::AdmissionOver(_)
+            | Self::NoCapacity(_)
+            | Self::Encode { .. } => true,
+            Self::Fenced { .. }
+            | Self::OperationLocked(_)
+            | Self::Lock(_)
+            | Self::Full(_)
+            | Self::Database(_)
+            | Self::WriterGone => false,
+        }
     }
-
-    pub(crate) fn io(path: &Path, source: io::Error) -> Self {
-        Self::Io { path: path.to_owned(), source: Box::new(source) }
-    }
-
-    /// Names a failure of the database file `path`.
-    pub(crate) fn sql(path: &Path, error: rusqlite::Error) -> Self {
-        damage(path, &error)
-            .unwrap_or_else(|| Self::Io { path: path.to_owned(), source: Box::new(error) })
-    }
-}
-
-/// The error as damage of the file, if that is what it says.
-pub(crate) fn damage(path: &Path, error: &rusqlite::Error) -> Option<OpenError> {
-    let code = error.sqlite_error_code();
-    // Tables are strict and written by us alone: a misread that is not of a single row is damage as well.
-    // A statement of ours that does not compile met another schema than the one that its version names.
-    let broken = matches!(
-        code,
-        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase | ErrorCode::Unknown)
-    ) || matches!(
-        error,
-        rusqlite::Error::SqlInputError { .. } | rusqlite::Error::InvalidColumnName(_)
-    ) || is_of_row(error);
-    broken.then(|| OpenError::Damaged { path: path.to_owned(), what: why(error) })
 }

@@ -1,28 +1,16 @@
-//! Where commits go: the seam, and its two stores.
+//! The interface between the driver and its journal: [`Store`], [`Commit`] and their errors.
 
-pub(crate) mod commit;
-pub(crate) mod error;
+mod backend;
+mod commit;
+mod error;
+mod open_error;
+pub(crate) mod rules;
 pub(crate) mod seal;
 
-pub use commit::{Commit, Committed, Shortfall, Store, StoreError, StoreStats, Ticket};
-pub use error::OpenError;
+pub use backend::{Committed, Store, StoreStats, Ticket};
+pub use commit::Commit;
+pub use error::{Shortfall, StoreError};
+pub use open_error::OpenError;
 
-pub(crate) use crate::{
-    local::{
-        file_names::{SHM, WAL, beside},
-        permissions::check_own,
-    },
-    sqlite::{
-        journal::lock,
-        open::{Beside, open_kept},
-        open_read_only::{open_file, open_reading},
-    },
-};
-pub use crate::{
-    local::{
-        filesystem::network_filesystem,
-        permissions::{check_modes, make_dir},
-    },
-    memory::store::MemoryStore,
-    sqlite::journal::{Journal, JournalLimits},
-};
+#[doc(hidden)]
+pub use crate::compat::store::*;

@@ -10,10 +10,11 @@ use std::{
 use checkpoint::{
     model::{recovered::Recovered, unreadable::RowKind},
     sqlite::{
+        Journal,
         maintenance::{finding::Integrity, verify},
         reader::Reader,
     },
-    store::{Commit, Journal, OpenError},
+    store::{Commit, OpenError},
 };
 
 use crate::world::{claim, facts, files, first_commit, home, keep, open, opened, put, step_commit};

@@ -8,6 +8,7 @@ use std::{
 };
 
 use checkpoint::{
+    memory::MemoryStore,
     model::{
         event::Subject,
         operation::{OperationWrite, Outcome},
@@ -16,7 +17,7 @@ use checkpoint::{
         step::StepWrite,
     },
     sqlite::reader::Reader,
-    store::{Commit, MemoryStore, Store},
+    store::{Commit, Store},
 };
 use reconciler_core::{
     checkpoint::StepMark,

@@ -4,6 +4,7 @@ use std::{fs, path::Path};
 
 use checkpoint::{
     sqlite::{
+        Journal,
         maintenance::{
             backup,
             finding::Integrity,
@@ -13,7 +14,7 @@ use checkpoint::{
         },
         reader::Reader,
     },
-    store::{Journal, OpenError},
+    store::OpenError,
 };
 use reconciler_core::time::Timestamp;
 use rusqlite::Connection;

@@ -3,13 +3,16 @@
 use std::{path::Path, sync::Barrier, thread};
 
 use checkpoint::{
-    local::run_lock::{OwnerClaim, this_machine},
-    model::{operation::OperationWrite, operation_lease::LeaseRow, step::StepWrite},
+    local::this_machine,
+    model::{
+        operation::OperationWrite, operation_lease::LeaseRow, owner::OwnerClaim, step::StepWrite,
+    },
     sqlite::{
+        Journal,
         handoff::{HandedOff, Handoff, HandoffError},
         reader::Reader,
     },
-    store::{Commit, Journal, StoreError},
+    store::{Commit, StoreError},
 };
 use reconciler_core::{
     checkpoint::StepMark,

@@ -1,6 +1,7 @@
 //! The journal and the plain model agree, commit for commit, on thousands of random commits.
 
 use checkpoint::{
+    memory::MemoryStore,
     model::{
         event::Subject,
         operation::{OperationWrite, Outcome},
@@ -9,7 +10,7 @@ use checkpoint::{
         step::StepWrite,
     },
     sqlite::reader::Reader,
-    store::{Commit, MemoryStore, Store},
+    store::{Commit, Store},
 };
 use reconciler_core::{
     checkpoint::StepMark,

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use checkpoint::{
-    local::run_lock::OwnerClaim,
     model::{
         operation::{OperationWrite, Outcome},
         operation_lease::LeaseRow,
+        owner::OwnerClaim,
         step::StepWrite,
     },
-    sqlite::reader::Reader,
-    store::{Commit, Journal, OpenError, Store as _},
+    sqlite::{Journal, reader::Reader},
+    store::{Commit, OpenError, Store as _},
 };
 use reconciler_core::{
     checkpoint::StepMark,

@@ -7,14 +7,16 @@ use std::{
 };
 
 use checkpoint::{
-    local::{paths::StatePaths, run_lock::OwnerClaim},
+    local::paths::StatePaths,
     model::{
         event::Subject,
         operation::{OperationWrite, Outcome},
+        owner::OwnerClaim,
         record::{GroupWrite, RecordWrite},
         step::StepWrite,
     },
-    store::{Commit, Journal, OpenError, StoreError},
+    sqlite::Journal,
+    store::{Commit, OpenError, StoreError},
 };
 use reconciler_core::{
     checkpoint::StepMark,

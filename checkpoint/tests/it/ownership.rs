@@ -3,10 +3,11 @@
 use checkpoint::{
     model::{record::RecordWrite, step::StepWrite, unreadable::RowKind},
     sqlite::{
+        Journal,
         maintenance::{finding::Integrity, verify},
         reader::Reader,
     },
-    store::{Commit, Journal, Shortfall, Store, StoreError},
+    store::{Commit, Shortfall, Store, StoreError},
 };
 use reconciler_core::{
     checkpoint::{RecoveryLane, StepMark},

@@ -5,8 +5,8 @@ use checkpoint::{
         operation::{OperationWrite, Outcome},
         step::StepWrite,
     },
-    sqlite::reader::Reader,
-    store::{Commit, Journal, Store, StoreError},
+    sqlite::{Journal, reader::Reader},
+    store::{Commit, Store, StoreError},
 };
 use reconciler_core::{
     checkpoint::StepMark,

@@ -1,6 +1,9 @@
 //! No room left, and how many syncs a wave costs.
 
-use checkpoint::store::{Commit, Journal, JournalLimits, Store, StoreError};
+use checkpoint::{
+    sqlite::{Journal, JournalLimits},
+    store::{Commit, Store, StoreError},
+};
 use reconciler_core::id::Fence;
 
 use crate::world::{claim, first_commit, home, keep, open, put, step_commit};

@@ -9,7 +9,8 @@ use checkpoint::{
         record::RecordWrite,
         step::StepWrite,
     },
-    store::{Commit, Journal, Store},
+    sqlite::Journal,
+    store::{Commit, Store},
 };
 use reconciler_core::{
     checkpoint::StepMark,

@@ -8,10 +8,11 @@ use checkpoint::{
         recovered::Recovered,
     },
     sqlite::{
+        Journal,
         maintenance::{finding::Integrity, verify, verify::Report},
         reader::Reader,
     },
-    store::{Commit, Journal, OpenError},
+    store::{Commit, OpenError},
 };
 use reconciler_core::id::OperationId;
 use rusqlite::Connection;

@@ -8,15 +8,15 @@ use std::{
 };
 
 use checkpoint::{
-    local::run_lock::OwnerClaim,
     model::{
         event::{EventWrite, PassRow, Subject},
         operation::OperationWrite,
+        owner::OwnerClaim,
         record::{RecordWrite, ShapeRow, ShapeSource, UsedPlan},
         recovered::Recovered,
     },
-    sqlite::reader::Reader,
-    store::{Commit, Journal, Store, StoreError},
+    sqlite::{Journal, reader::Reader},
+    store::{Commit, Store, StoreError},
 };
 use reconciler_core::{
     desired::{

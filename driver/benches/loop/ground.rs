@@ -11,9 +11,12 @@ use std::{
 };
 
 use checkpoint::{
-    local::run_lock::OwnerClaim,
-    model::record::{RecordWrite, ShapeRow, ShapeSource},
-    store::{Commit, Committed, Journal, Store, Ticket},
+    model::{
+        owner::OwnerClaim,
+        record::{RecordWrite, ShapeRow, ShapeSource},
+    },
+    sqlite::Journal,
+    store::{Commit, Committed, Store, Ticket},
 };
 use driver::{StoreWake, system_clock};
 use reconciler_core::{

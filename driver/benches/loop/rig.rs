@@ -11,10 +11,7 @@ use std::{
     time::{Duration, Instant, UNIX_EPOCH},
 };
 
-use checkpoint::{
-    local::paths::StatePaths,
-    store::{Journal, MemoryStore},
-};
+use checkpoint::{local::paths::StatePaths, memory::MemoryStore, sqlite::Journal};
 use driver::{
     Backends, DriveError, Driver, Ended, Handle, Options, StartMode, config::ProviderRegistry,
     start_on, system_clock,

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use checkpoint::store::MemoryStore;
+use checkpoint::memory::MemoryStore;
 use reconciler_core::{
     effect::ExitStatus, observed::ClusterState, reconcile::standing, time::Timestamp,
 };

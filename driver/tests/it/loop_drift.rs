@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use checkpoint::{
-    local::run_lock::OwnerClaim,
-    model::record::{RecordWrite, ShapeRow},
-    store::{Commit, Journal, Store as _},
+    model::{
+        owner::OwnerClaim,
+        record::{RecordWrite, ShapeRow},
+    },
+    sqlite::Journal,
+    store::{Commit, Store as _},
 };
 use driver::{
     StartMode,

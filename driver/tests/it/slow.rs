@@ -9,8 +9,9 @@ use std::{
 };
 
 use checkpoint::{
-    local::run_lock::OwnerClaim,
-    store::{Commit, Committed, Journal, Store, Ticket},
+    model::owner::OwnerClaim,
+    sqlite::Journal,
+    store::{Commit, Committed, Store, Ticket},
 };
 use driver::{Backends, Driver, Options, start_on};
 use executor::plugin::ProviderEnv;
@@ -57,7 +58,7 @@ impl Valve {
                 pid: std::process::id(),
                 started: (options.clock)(),
                 host: "here".to_owned(),
-                machine: checkpoint::local::run_lock::this_machine(),
+                machine: checkpoint::local::this_machine(),
             };
             let wake: Wake = Arc::new(Mutex::new(wake));
             *self.0.wake.lock().unwrap() = Some(Arc::clone(&wake));

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::schema,
-    store::{OpenError, open_reading},
+    sqlite::{open_read_only::open_reading, schema},
+    store::OpenError,
 };
 
 /// Why there is no backup; nothing was written then.

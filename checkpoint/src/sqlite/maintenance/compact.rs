@@ -11,7 +11,7 @@ use reconciler_core::{
     id::PlanHash,
     time::{Millis, Timestamp},
 };
-use rusqlite::{Connection, TransactionBehavior, config::DbConfig, params};
+use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
 use serde::Serialize;
 
 use super::{
@@ -19,10 +19,18 @@ use super::{
     verify::Report,
 };
 use crate::{
-    local::paths::StatePaths,
-    model::retention::{Bound, History},
-    sqlite::{codec::time, schema, write::prune::prune},
-    store::{OpenError, WAL, beside, check_modes, lock, make_dir, open_kept},
+    local::{
+        check_modes,
+        file_names::{WAL, beside},
+        make_dir,
+        paths::StatePaths,
+    },
+    model::{
+        event::Subject,
+        retention::{Bound, History},
+    },
+    sqlite::{journal::lock, open::open_kept, rows::event, schema, write::prune::prune},
+    store::OpenError,
 };
 
 /// Why a journal was not made smaller.
@@ -201,12 +209,7 @@ impl Compaction<'_> {
 
     fn tell(&self, conn: &Connection, backup: &Path) -> rusqlite::Result<()> {
         let text = format!("history was dropped; the backup {} has it", backup.display());
-        conn.execute(
-            "INSERT INTO event (first_at, at, pass, subject, kind, text, count) \
-             VALUES (?1, ?1, (SELECT coalesce(max(number), 0) FROM pass), 'run', 'compacted', ?2, 1)",
-            params![time(self.now), reconciler_core::redact::Redacted::new(&text).as_str()],
-        )
-        .map(drop)
+        event::append(conn, &Subject::Run, "compacted", &text, self.now)
     }
 }
 

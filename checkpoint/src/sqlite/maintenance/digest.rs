@@ -3,8 +3,6 @@
 use rusqlite::{Connection, types::ValueRef};
 use sha2::{Digest as _, Sha256};
 
-use crate::sqlite::codec::hex;
-
 /// The tables of a journal and the order of their rows.
 pub(crate) const TABLES: [(&str, &str); 13] = [
     ("migration", "version"),
@@ -49,7 +47,7 @@ pub(crate) fn digest(conn: &Connection) -> rusqlite::Result<(String, Vec<Count>)
         hash.update(count.to_le_bytes());
         counts.push((table, count));
     }
-    Ok((hex(&hash.finalize()), counts))
+    Ok((hex::encode(hash.finalize()), counts))
 }
 
 fn add(hash: &mut Sha256, value: ValueRef<'_>) {

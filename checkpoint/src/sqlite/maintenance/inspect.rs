@@ -19,8 +19,8 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::{codec::hex, schema},
-    store::{OpenError, open_reading},
+    sqlite::{open_read_only::open_reading, schema},
+    store::OpenError,
 };
 
 /// A kind of row that can be looked at.
@@ -171,7 +171,7 @@ fn value(raw: ValueRef<'_>) -> Value {
             Ok(json) => clean("", json),
             Err(_binary) => match blob.try_into() {
                 Ok(uuid) => Uuid::from_bytes(uuid).to_string().into(),
-                Err(_other) => hex(blob).into(),
+                Err(_other) => hex::encode(blob).into(),
             },
         },
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::digest;
 use crate::{
-    local::run_lock::OwnerRecord,
+    model::owner::OwnerRecord,
     sqlite::{codec::misread, schema, schema::BACKUP_ID},
 };
 

@@ -6,8 +6,9 @@ use rusqlite::Connection;
 
 use super::{digest, manifest::Manifest};
 use crate::{
-    sqlite::schema,
-    store::{OpenError, check_own, open_file},
+    local::permissions::check_own,
+    sqlite::{open_read_only::open_file, schema},
+    store::OpenError,
 };
 
 /// Opens the backup at `file`, whose manifest vouches for everything in it.

@@ -8,10 +8,9 @@ use std::path::{Path, PathBuf};
 
 use reconciler_core::{
     id::{Fence, IdError, PlanHash, RunName, Uuid},
-    redact::Redacted,
     time::Timestamp,
 };
-use rusqlite::{Connection, params, types::Type};
+use rusqlite::{Connection, types::Type};
 use serde::Serialize;
 
 use super::{
@@ -24,16 +23,18 @@ use super::{
     verify,
 };
 use crate::{
-    local::{
-        paths::StatePaths,
-        run_lock::{OwnerRecord, RunLock},
-    },
+    local::{make_dir, paths::StatePaths, run_lock::RunLock},
+    model::{event::Subject, owner::OwnerRecord},
     sqlite::{
-        codec::{misread, time},
+        codec::misread,
+        journal::lock,
+        open::Beside,
+        open_read_only::{open_file, open_reading},
+        rows::event,
         schema,
         schema::SchemaError,
     },
-    store::{Beside, OpenError, lock, make_dir, open_file, open_reading},
+    store::OpenError,
 };
 
 /// Why nothing took the journal's place.
@@ -279,12 +280,7 @@ impl Replacement<'_> {
                     .to_owned(),
             ),
         };
-        conn.execute(
-            "INSERT INTO event (first_at, at, pass, subject, kind, text, count) \
-             VALUES (?1, ?1, (SELECT coalesce(max(number), 0) FROM pass), 'run', ?2, ?3, 1)",
-            params![time(self.now), kind, Redacted::new(&text).as_str()],
-        )
-        .map(drop)
+        event::append(conn, &Subject::Run, kind, &text, self.now)
     }
 }
 

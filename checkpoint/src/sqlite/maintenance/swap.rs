@@ -6,7 +6,8 @@
 //! only after the log is gone.
 
 use std::{
-    fs::{self, DirBuilder},
+    fs,
+    fs::DirBuilder,
     io,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _},
     path::{Path, PathBuf},
@@ -16,8 +17,12 @@ use rusqlite::Connection;
 
 use super::temp_file::sync_dir_of;
 use crate::{
-    local::paths::StatePaths,
-    store::{OpenError, SHM, WAL, beside, check_own},
+    local::{
+        file_names::{SHM, WAL, beside},
+        paths::StatePaths,
+        permissions::check_own,
+    },
+    store::OpenError,
 };
 
 /// Puts a journal that stands ready in its place, and says where the old one went. The caller holds the run's lock.

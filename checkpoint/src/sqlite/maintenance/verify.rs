@@ -13,8 +13,8 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::schema,
-    store::{Beside, OpenError, open_reading},
+    sqlite::{open::Beside, open_read_only::open_reading, schema},
+    store::OpenError,
 };
 
 /// Faults of the pages that are told; after so many the rest is no news.

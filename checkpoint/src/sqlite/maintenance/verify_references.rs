@@ -4,7 +4,10 @@ use reconciler_core::{id::Uuid, observed::NodeRecord, redact::Redacted};
 use rusqlite::Connection;
 
 use super::finding::{Finding, Integrity};
-use crate::{local::run_lock::OwnerRecord, model::recovered, sqlite::codec::is_of_row};
+use crate::{
+    model::owner::OwnerRecord,
+    sqlite::{codec::is_of_row, rows::recovered},
+};
 
 /// A law of the tables: each row of the answer breaks it and is named by its first column.
 struct Law {

@@ -5,17 +5,17 @@ use rusqlite::{Connection, Row, types::Type};
 
 use super::finding::{Finding, Integrity};
 use crate::{
-    local::run_lock::OwnerRecord,
     model::{
         event::{EventRow, PassRow},
         operation::OperationRow,
-        operation_lease, ownership,
+        owner::OwnerRecord,
         record::ShapeRow,
-        recovered,
         step::StepRow,
-        unreadable,
     },
-    sqlite::codec::{is_of_row, misread, why},
+    sqlite::{
+        codec::{is_of_row, misread, why},
+        rows::{operation_lease, ownership, recovered, unreadable},
+    },
 };
 
 /// How one table is read.

@@ -6,8 +6,6 @@
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use sha2::{Digest, Sha256};
 
-use crate::sqlite::codec::hex;
-
 /// Marks a file as a journal of Levelhead: `LvHd`.
 pub(crate) const APPLICATION_ID: i32 = 0x4c76_4864;
 /// Marks a file as a backup of one: `LvBk`.
@@ -161,5 +159,5 @@ fn version(conn: &Connection, expected: i32) -> Result<u32, SchemaError> {
 }
 
 fn digest(sql: &str) -> String {
-    hex(&Sha256::digest(sql.as_bytes()))
+    hex::encode(Sha256::digest(sql.as_bytes()))
 }

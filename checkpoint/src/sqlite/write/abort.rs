@@ -17,11 +17,12 @@ use rusqlite::{Row, params};
 use super::commit::{Applied, Apply, Fault};
 use crate::{
     model::{
-        operation::{OperationRow, OperationStatus, Outcome, compensation},
+        operation::{OperationRow, OperationStatus, Outcome},
         step::StepRow,
     },
     sqlite::{
         codec::{direction, num, number, parsed_if_any, time},
+        rows::operation::compensation,
         scan_operations::steps_of,
     },
 };

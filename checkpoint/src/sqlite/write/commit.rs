@@ -18,17 +18,14 @@ use super::{
 use crate::{
     model::{
         event::{EventWrite, PassRow},
-        operation_lease::Holder,
-        ownership,
-        ownership::Property,
         record::{GroupWrite, RecordWrite, RolloutWrite, ShapeRow, UsedPlan},
-        recovered,
     },
     sqlite::{
         checksum::sum,
         codec::{num, time},
+        rows::{operation_lease::Holder, ownership, recovered},
     },
-    store::commit::{Commit, StoreError},
+    store::{Commit, StoreError, rules, rules::ownership::OwnershipRows},
 };
 
 /// Room for most records, so that their text is not moved while it is written.
@@ -104,7 +101,7 @@ impl<'a> Apply<'a> {
         touched.dedup();
         touched.iter().try_for_each(|operation| self.derive(*operation, at))?;
         commit.operations.iter().try_for_each(|write| self.close(write, at))?;
-        commit.records.iter().try_for_each(|write| ownership::record(self, write))?;
+        commit.records.iter().try_for_each(|write| rules::ownership::record(self, write))?;
         // After the records: they say what is gone, and so free, and whether a lease may be given back.
         commit.intents.iter().try_for_each(|intent| self.own(intent, at))?;
         commit.groups.iter().try_for_each(|group| self.group(group))?;
@@ -233,7 +230,7 @@ impl<'a> Apply<'a> {
     }
 }
 
-impl Property for Apply<'_> {
+impl OwnershipRows for Apply<'_> {
     type Fault = Fault;
 
     fn of_slot(&mut self, slot: &LogicalNodeId) -> Result<Vec<Ownership>, Fault> {

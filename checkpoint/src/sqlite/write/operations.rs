@@ -19,16 +19,14 @@ use super::{
 use crate::{
     model::{
         operation::{OperationStatus, OperationWrite},
-        operation_lease,
-        operation_lease::Holder,
-        ownership,
         step::StepWrite,
     },
     sqlite::{
         checksum::sum,
         codec::{direction, num, number, parsed, time},
+        rows::{operation_lease, operation_lease::Holder},
     },
-    store::commit::StoreError,
+    store::{StoreError, rules::ownership},
 };
 
 impl Apply<'_> {

@@ -20,10 +20,7 @@ use rusqlite::ErrorCode;
 use super::transaction::{Tables, Written};
 use crate::{
     local::operation_lock::OperationLocks,
-    store::{
-        commit::{Commit, Committed, StoreError, Ticket},
-        seal::seal,
-    },
+    store::{Commit, Committed, StoreError, Ticket, seal::seal},
 };
 
 /// From so many commits on a transaction takes no more, so that the first of them does not wait for ever.

@@ -16,12 +16,12 @@ use super::{
     prune::Pruner,
 };
 use crate::{
-    local::run_lock,
-    model::{
-        operation::OpenOperation, operation_lease, operation_lease::Holder, retention::History,
+    model::{operation::OpenOperation, retention::History},
+    sqlite::{
+        rows::{operation_lease, operation_lease::Holder, owner},
+        scan_operations::open_operations,
     },
-    sqlite::scan_operations::open_operations,
-    store::commit::{Commit, StoreError},
+    store::{Commit, StoreError},
 };
 
 /// What the commits of one transaction came to.
@@ -60,7 +60,7 @@ impl Tables {
     /// Begins a transaction, unless another driver took the run.
     pub(crate) fn begin(&self) -> Result<(), StoreError> {
         self.run("BEGIN IMMEDIATE")?;
-        let (mine, present) = (self.holder.fence, run_lock::fence(&self.conn).map_err(failure)?);
+        let (mine, present) = (self.holder.fence, owner::fence(&self.conn).map_err(failure)?);
         if present == mine { Ok(()) } else { Err(StoreError::Fenced { mine, present }) }
     }
 

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use checkpoint::store::make_dir;
+use checkpoint::local::make_dir;
 
 /// Puts `bytes` in the place of what is at `path`, if anything is; it is on disk when this returns.
 ///

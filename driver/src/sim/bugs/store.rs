@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use checkpoint::{
+    memory::MemoryStore,
     model::{operation::OperationWrite, recovered::Recovered},
-    store::{Commit, Committed, MemoryStore, Store, Ticket},
+    store::{Commit, Committed, Store, Ticket},
 };
 use reconciler_core::{
     desired::{ClusterShape, Policy, RunNodeGroupSpec},

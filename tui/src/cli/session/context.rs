@@ -8,9 +8,9 @@ use std::{
 };
 
 use checkpoint::{
-    local::paths::StatePaths,
+    local::{network_filesystem, paths::StatePaths},
     sqlite::reader::Reader,
-    store::{OpenError, network_filesystem},
+    store::OpenError,
 };
 use driver::{
     AgentListenConfig, ConfigWatch, Content, Driver, DriverClient, Offline, Options, StartMode,

@@ -8,7 +8,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use checkpoint::{local::paths::StatePaths, store::make_dir};
+use checkpoint::local::{make_dir, paths::StatePaths};
 use driver::StartError;
 use tracing_appender::{
     non_blocking::{NonBlockingBuilder, WorkerGuard},

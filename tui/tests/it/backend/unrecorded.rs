@@ -3,11 +3,10 @@
 use std::{collections::BTreeMap, fs, sync::Arc, time::Duration};
 
 use checkpoint::{
-    local::{
-        paths::StatePaths,
-        run_lock::{OwnerClaim, this_machine},
-    },
-    store::{Journal, OpenError},
+    local::{paths::StatePaths, this_machine},
+    model::owner::OwnerClaim,
+    sqlite::Journal,
+    store::OpenError,
 };
 use driver::{
     Backends, Options, StartMode, StopReason, StoreWake,

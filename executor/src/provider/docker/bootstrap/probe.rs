@@ -17,7 +17,9 @@ use crate::{
             context::DockerContext,
             error::{EngineError, Problem},
         },
-    }, secret::redact::log_tail::clean};
+    },
+    secret::redact::log_tail::clean,
+};
 
 /// How much of what a command wrote is kept.
 const OUTPUT_MAX: usize = 64 * 1024;

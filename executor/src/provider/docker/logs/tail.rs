@@ -6,9 +6,10 @@ use bollard::query_parameters::LogsOptions;
 use futures_util::StreamExt as _;
 use reconciler_core::redact::Redacted;
 
-use crate::{provider::{
-    docker::context::DockerContext,
-}, secret::redact::log_tail::{TAIL_LINES, clean}};
+use crate::{
+    provider::docker::context::DockerContext,
+    secret::redact::log_tail::{TAIL_LINES, clean},
+};
 
 /// How much of the end of an output is read.
 const TAIL_READ: usize = 64 * 1024;

@@ -13,10 +13,12 @@ use reconciler_core::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
 
 use crate::{
     output::{Archive, begins_within_a_line, older},
-    provider::{
-        process::lease::files::{LeaseDir, STREAMS, hook_log_name, parse_lease_name},
+    provider::process::lease::files::{LeaseDir, STREAMS, hook_log_name, parse_lease_name},
+    secret::{
+        Needles, Secrets,
+        redact::log_tail::{clean, lines},
     },
-    secret::{Needles, Secrets}, secret::redact::log_tail::{clean, lines}};
+};
 
 /// How much of a file's end is read for its last lines.
 const TAIL_READ: u64 = 4 * 1024;

@@ -2,7 +2,7 @@
 
 use std::{io, path::Path};
 
-use checkpoint::store::{OpenError, check_modes};
+use checkpoint::{local::check_modes, store::OpenError};
 use driver::{Offline, StartError};
 use executor::{
     conformance,

@@ -1,0 +1,11 @@
+//! Converts the types of [`crate::model`] to and from table rows.
+
+pub(crate) mod event;
+pub(crate) mod operation;
+pub(crate) mod operation_lease;
+pub(crate) mod owner;
+pub(crate) mod ownership;
+pub(crate) mod recovered;
+mod shape;
+mod step;
+pub(crate) mod unreadable;

@@ -1,0 +1,3 @@
+//! Rules that every store applies to a commit, whatever its storage.
+
+pub(crate) mod ownership;
