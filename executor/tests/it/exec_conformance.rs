@@ -16,7 +16,7 @@ use tempfile::TempDir;
 #[tokio::test]
 async fn the_example_program_passes_the_battery() {
     if !Command::new("python3").arg("--version").output().is_ok_and(|out| out.status.success()) {
-        return;
+        return crate::skip::missing("python3");
     }
     let directory = TempDir::new().unwrap();
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/exec-provider-hooks.py");

@@ -17,5 +17,6 @@ mod process;
 mod process_gaps;
 mod process_hooks;
 mod process_sessions;
+mod skip;
 mod trees;
 mod ward;

@@ -11,7 +11,6 @@
 #[path = "../../../executor/tests/it/docker/engine.rs"]
 #[expect(
     dead_code,
-    clippy::print_stderr,
     clippy::unwrap_used,
     reason = "it is a part of tests: they use the rest of it, and fail by panics"
 )]
@@ -21,6 +20,9 @@ mod peers;
 #[path = "../processes/report.rs"]
 mod report;
 mod rig;
+#[path = "../../../executor/tests/it/skip.rs"]
+#[expect(clippy::print_stderr, reason = "shared with the tests")]
+mod skip;
 
 use std::{io, path::Path, time::Instant};
 
@@ -42,7 +44,7 @@ const IDLE: (f64, f64) = (0.2, 30.0);
 
 fn main() -> io::Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
-    let Some(docker) = runtime.block_on(engine::engine("the bench of containers")) else {
+    let Some(docker) = runtime.block_on(engine::engine()) else {
         return Ok(());
     };
     let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;

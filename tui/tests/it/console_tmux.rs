@@ -28,7 +28,7 @@ impl Terminal {
         let socket = format!("levelhead-{}", world.uuid());
         let terminal = Self { socket, typed: Cell::new(Instant::now()) };
         if Command::new("tmux").arg("-V").output().is_err() {
-            eprintln!("skipped: tmux is not installed");
+            crate::skip::missing("tmux");
             return None;
         }
         let (width, height) = (width.to_string(), height.to_string());

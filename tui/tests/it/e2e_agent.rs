@@ -310,7 +310,7 @@ fn an_agent_asks_its_workload() {
 #[test]
 fn a_node_of_an_exec_provider_joins_by_its_agent() {
     if Command::new("python3").arg("--version").output().is_err() {
-        eprintln!("skipped: a_node_of_an_exec_provider_joins_by_its_agent, there is no python3");
+        crate::skip::missing("python3");
         return;
     }
     let mut world = World::new("");

@@ -10,9 +10,9 @@ use crate::{
 };
 
 /// The provider of a program of the user's own, whose nodes have the agent; nothing, with its reason, where that cannot be.
-fn own(world: &World, test: &str) -> Option<String> {
+fn own(world: &World) -> Option<String> {
     if Command::new("python3").arg("--version").output().is_err() {
-        eprintln!("skipped: {test}, there is no python3");
+        crate::skip::missing("python3");
         return None;
     }
     fs::write(world.dir().join("machines.py"), include_str!("machines.py")).unwrap();
@@ -55,9 +55,8 @@ fn an_agent_asks_over_the_network_of_its_node() {
 /// D16: what a provider cannot ask by a command its nodes' agents can, and what they write is shown while they run.
 #[test]
 fn an_agent_asks_and_tells_where_its_provider_does_neither() {
-    let test = "an_agent_asks_and_tells_where_its_provider_does_neither";
     let mut world = World::new("");
-    let Some(provider) = own(&world, test) else { return };
+    let Some(provider) = own(&world) else { return };
     let well = world.dir().join("well");
     let probe = format!(
         "[group.web.policy.probes]\nreadiness = {{ exec = [\"test\", \"-e\", \"{}\"], interval = \"100ms\", failures = 1 }}\n",

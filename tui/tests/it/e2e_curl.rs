@@ -38,7 +38,7 @@ impl Curl {
 #[test]
 fn curl_is_client_enough() {
     if Command::new("curl").arg("--version").output().is_err() {
-        eprintln!("skipped: curl is not installed");
+        crate::skip::missing("curl");
         return;
     }
     let mut world = World::new(&servers("web", 2));

@@ -60,11 +60,11 @@ fn mount(words: &[&str], at: &Path) -> bool {
 }
 
 /// A run whose state directory is a mount; the run ends before its mount does.
-fn mounted(name: &str) -> Option<(World, Mount)> {
+fn mounted() -> Option<(World, Mount)> {
     let dir: TempDir = tempfile::tempdir().unwrap();
     let at = dir.path().join("disk");
     let Some(mount) = Mount::new(&at, "6m") else {
-        eprintln!("skipped: {name}: this user may not mount a file system");
+        crate::skip::because("needs permission to mount a file system");
         return None;
     };
     Some((World::at(dir, at, &servers("web", 2)), mount))
@@ -81,7 +81,7 @@ fn refused_clearly(done: &Done, word: &str) {
 /// A full disk: nothing is begun, neither by a first start nor by a change, and it goes on once there is room.
 #[test]
 fn a_full_disk_lets_no_effect_out() {
-    let Some((world, mount)) = mounted("a_full_disk_lets_no_effect_out") else { return };
+    let Some((world, mount)) = mounted() else { return };
     let filler = mount.fill();
     refused_clearly(&world.expect(66, &["up", "--yes", "FILE"]), "free space");
     assert!(world.alive().is_empty() && world.leases().is_empty());
@@ -127,7 +127,7 @@ fn logged(world: &World) -> bool {
 #[test]
 fn a_run_is_shown_on_a_full_disk() {
     for end in [Signal::TERM, Signal::KILL] {
-        let Some((mut world, mount)) = mounted("a_run_is_shown_on_a_full_disk") else { return };
+        let Some((mut world, mount)) = mounted() else { return };
         world.drive();
         world.until_state("converged");
         world.end_driver(end);
@@ -146,9 +146,8 @@ fn a_run_is_shown_on_a_full_disk() {
 /// P7: what a driver left is read where nothing can be written; where its log cannot be read so, that is told.
 #[test]
 fn a_run_is_shown_in_a_directory_that_can_only_be_read() {
-    let name = "a_run_is_shown_in_a_directory_that_can_only_be_read";
     for (end, shared) in [(Signal::TERM, false), (Signal::KILL, true), (Signal::KILL, false)] {
-        let Some((mut world, mount)) = mounted(name) else { return };
+        let Some((mut world, mount)) = mounted() else { return };
         world.drive();
         world.until_state("converged");
         // Nodes write on the same disk.
@@ -173,8 +172,7 @@ fn a_run_is_shown_in_a_directory_that_can_only_be_read() {
 /// A driver whose journal fails tells whoever asked why, and logs nothing that was not kept.
 #[test]
 fn a_change_that_the_journal_refused_is_told_with_its_reason() {
-    let name = "a_change_that_the_journal_refused_is_told_with_its_reason";
-    let Some((mut world, mount)) = mounted(name) else { return };
+    let Some((mut world, mount)) = mounted() else { return };
     world.drive();
     world.until_state("converged");
     world.until_written();
@@ -194,8 +192,7 @@ fn a_change_that_the_journal_refused_is_told_with_its_reason() {
 /// A state directory that can only be read: nothing is begun; what can be read is still shown.
 #[test]
 fn a_read_only_state_directory_lets_no_effect_out() {
-    let name = "a_read_only_state_directory_lets_no_effect_out";
-    let Some((world, mount)) = mounted(name) else { return };
+    let Some((world, mount)) = mounted() else { return };
     mount.read_only(true);
     refused_clearly(&world.expect(66, &["up", "--yes", "FILE"]), "read-only");
     refused_clearly(&world.expect(66, &["driver", "FILE"]), "read-only");
@@ -214,7 +211,7 @@ fn a_read_only_state_directory_lets_no_effect_out() {
 /// C15, C18: a backup that finds no room names where it was to go, and not the journal.
 #[test]
 fn a_backup_without_room_names_its_own_file() {
-    let Some((_other, mount)) = mounted("a_backup_without_room_names_its_own_file") else { return };
+    let Some((_other, mount)) = mounted() else { return };
     let world = World::new(&servers("web", 1));
     world.expect(0, &["up", "FILE", "--yes"]);
     mount.fill();
@@ -226,7 +223,7 @@ fn a_backup_without_room_names_its_own_file() {
 /// P7: whatever finds no room says so.
 #[test]
 fn a_full_disk_is_named_by_all_that_would_write() {
-    let Some((world, mount)) = mounted("a_full_disk_is_named_by_all_that_would_write") else {
+    let Some((world, mount)) = mounted() else {
         return;
     };
     world.expect(0, &["up", "--yes", "FILE"]);

@@ -44,7 +44,7 @@ fn every_verb_has_a_manual_page() {
     assert!(wait.contains("generation=N") && wait.contains("timeout"), "{wait}");
     match Command::new("man").args(["-l", named("-wait").to_str().unwrap()]).output() {
         Ok(read) => assert!(read.status.success(), "{read:?}"),
-        Err(_) => eprintln!("skipped: man is not installed"),
+        Err(_) => crate::skip::missing("man"),
     }
 }
 
@@ -87,7 +87,7 @@ fn a_shell_completes_live_names() {
         let mut bash = Command::new("bash");
         bash.args(["--norc", "-c", &line]).env("PATH", &path);
         let Ok(output) = bash.output() else {
-            eprintln!("skipped: bash is not installed");
+            crate::skip::missing("bash");
             return;
         };
         let said = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -117,7 +117,7 @@ fn bash_asks_for_the_names_that_the_verb_takes() {
             script.display()
         );
         let Ok(output) = Command::new("bash").args(["--norc", "-c", &line]).output() else {
-            eprintln!("skipped: bash is not installed");
+            crate::skip::missing("bash");
             return;
         };
         assert_eq!(String::from_utf8_lossy(&output.stdout), wanted, "{typed}: {output:?}");

@@ -210,7 +210,7 @@ fn the_unit_in_the_documents_is_valid() {
     let copy = dir.path().join("levelhead@it.service");
     fs::write(&copy, named).unwrap();
     let Ok(output) = Command::new("systemd-analyze").arg("verify").arg(&copy).output() else {
-        return;
+        return crate::skip::missing("systemd-analyze");
     };
     let said = String::from_utf8_lossy(&output.stderr);
     let about_it: Vec<&str> = said.lines().filter(|line| line.contains("levelhead@")).collect();

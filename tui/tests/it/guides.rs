@@ -123,7 +123,7 @@ fn the_guide_for_exec_does_what_it_says() {
 fn the_certificates_of_the_page_let_in() {
     let world = World::new(&servers("web", 1));
     if !Command::new("openssl").arg("version").output().is_ok_and(|out| out.status.success()) {
-        eprintln!("skipped: the_certificates_of_the_page_let_in, `openssl` is not here");
+        crate::skip::missing("openssl");
         return;
     }
     let (_, page) = API.split_once("be an authority yourself").unwrap();

@@ -73,6 +73,8 @@ mod probes;
 mod released;
 mod reports;
 mod restarts;
+#[path = "../../../executor/tests/it/skip.rs"]
+mod skip;
 mod supervision;
 mod ward;
 mod world;

@@ -30,7 +30,7 @@ async fn end(rig: &Rig, leased: &Leased, workload: &ProviderMetadata) -> Exit {
 /// C5: `docker kill` is an end by a signal, which the events of the engine tell at once.
 #[tokio::test]
 async fn a_killed_container_is_an_end_by_a_signal() {
-    let Some(rig) = Rig::new("a_killed_container_is_an_end_by_a_signal", &[]).await else { return };
+    let Some(rig) = Rig::new(&[]).await else { return };
     let (leased, workload) = up(&rig).await;
     let watching = end(&rig, &leased, &workload);
     let killing = async {
@@ -51,7 +51,7 @@ async fn a_killed_container_is_an_end_by_a_signal() {
 #[tokio::test]
 async fn a_removed_container_is_proven_absent() {
     let data = json!([{ "name": "data", "path": "/data" }]);
-    let rig = Rig::new("a_removed_container_is_proven_absent", &[("volumes", data)]).await;
+    let rig = Rig::new(&[("volumes", data)]).await;
     let Some(rig) = rig else { return };
     let run = rig.run.to_string();
     let (leased, workload) = up(&rig).await;
@@ -72,7 +72,7 @@ async fn a_removed_container_is_proven_absent() {
 /// C12: by its id a renamed container is the node that it was.
 #[tokio::test]
 async fn a_renamed_container_is_still_the_node() {
-    let Some(mut rig) = Rig::new("a_renamed_container_is_still_the_node", &[]).await else {
+    let Some(mut rig) = Rig::new(&[]).await else {
         return;
     };
     let (leased, workload) = up(&rig).await;
@@ -96,9 +96,7 @@ async fn a_renamed_container_is_still_the_node() {
 /// C5: what is paused has not ended, and can be ended all the same.
 #[tokio::test]
 async fn a_paused_container_runs_and_can_be_stopped() {
-    let Some(rig) =
-        Rig::new("a_paused_container_runs_and_can_be_stopped", &[("init", json!(true))]).await
-    else {
+    let Some(rig) = Rig::new(&[("init", json!(true))]).await else {
         return;
     };
     let (leased, workload) = up(&rig).await;
@@ -115,8 +113,7 @@ async fn a_paused_container_runs_and_can_be_stopped() {
 /// R59: what somebody else started anew is another workload, and how the first one ended was not seen.
 #[tokio::test]
 async fn a_container_that_was_restarted_by_hand_is_another_workload() {
-    let test = "a_container_that_was_restarted_by_hand_is_another_workload";
-    let Some(rig) = Rig::new(test, &[]).await else { return };
+    let Some(rig) = Rig::new(&[]).await else { return };
     let (leased, workload) = up(&rig).await;
     let restart = bollard::query_parameters::RestartContainerOptions { signal: None, t: Some(0) };
     rig.docker.restart_container(leased.lease.id.as_str(), Some(restart)).await.unwrap();
@@ -132,8 +129,7 @@ async fn a_container_that_was_restarted_by_hand_is_another_workload() {
 /// again.
 #[tokio::test]
 async fn another_driver_adopts_what_its_predecessor_made() {
-    let Some(mut rig) = Rig::new("another_driver_adopts_what_its_predecessor_made", &[]).await
-    else {
+    let Some(mut rig) = Rig::new(&[]).await else {
         return;
     };
     rig.spec.boot.command = ["sh", "-c", "echo once; exit 3"].map(String::from).to_vec();
@@ -154,7 +150,7 @@ async fn another_driver_adopts_what_its_predecessor_made() {
 /// R196: a listing does not say since when a container runs, and what is adopted from it is watched all the same.
 #[tokio::test]
 async fn a_listed_workload_can_be_watched() {
-    let Some(rig) = Rig::new("a_listed_workload_can_be_watched", &[]).await else { return };
+    let Some(rig) = Rig::new(&[]).await else { return };
     let ((leased, _), listed) = (up(&rig).await, ProviderMetadata::default());
     let options = KillContainerOptions { signal: "KILL".to_owned() };
     let killing = rig.docker.kill_container(leased.lease.id.as_str(), Some(options));

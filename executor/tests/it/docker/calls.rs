@@ -25,9 +25,8 @@ async fn until(door: &Door, below: &str, wanted: &[&str]) {
 /// C5: the stream of events is asked for once, is given, and alone tells that a container was removed by hand.
 #[tokio::test]
 async fn one_stream_of_events_tells_of_an_end() {
-    let test = "one_stream_of_events_tells_of_an_end";
-    let Some(door) = Door::open(test) else { return };
-    let Some(rig) = Rig::new(test, &[door.host()]).await else { return };
+    let Some(door) = Door::open() else { return };
+    let Some(rig) = Rig::new(&[door.host()]).await else { return };
     let leased = rig.create().await.unwrap();
     let workload = rig.start(&leased, 1).await.unwrap();
     let end = tokio::spawn(rig.provider.watch(&leased.lease, &workload).unwrap());
@@ -46,10 +45,9 @@ async fn one_stream_of_events_tells_of_an_end() {
 /// inspection that proves it.
 #[tokio::test]
 async fn an_end_takes_no_more_calls_than_prove_it() {
-    let test = "an_end_takes_no_more_calls_than_prove_it";
-    let Some(door) = Door::open(test) else { return };
+    let Some(door) = Door::open() else { return };
     let more = [door.host(), ("init", json!(true))];
-    let Some(rig) = Rig::new(test, &more).await else { return };
+    let Some(rig) = Rig::new(&more).await else { return };
     let leased = rig.create().await.unwrap();
     let workload = rig.start(&leased, 1).await.unwrap();
     door.forget();

@@ -15,7 +15,7 @@ use super::{
 async fn an_engine_passes_the_battery() {
     let data = json!([{ "name": "data", "path": "/data" }]);
     let more = [("volumes", data)];
-    let Some(rig) = Rig::new("an_engine_passes_the_battery", &more).await else { return };
+    let Some(rig) = Rig::new(&more).await else { return };
     let run_id = fresh_run();
     let mut battery = SuiteOptions::new("box".parse().unwrap(), "trial".parse().unwrap(), run_id);
     battery.shape.image = Some(IMAGE.to_owned());

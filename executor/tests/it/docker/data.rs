@@ -40,8 +40,7 @@ async fn as_first_release(rig: &Rig, lease: LeaseFacts) -> LeaseFacts {
 
 #[tokio::test]
 async fn the_anonymous_volume_of_a_container_of_the_first_release_stays_with_its_slot() {
-    let test = "the_anonymous_volume_of_a_container_of_the_first_release_stays_with_its_slot";
-    let Some(mut rig) = Rig::new(test, &[]).await else { return };
+    let Some(mut rig) = Rig::new(&[]).await else { return };
     let image = image_with_a_volume(&rig.docker, &rig.run.to_string()).await;
     rig.spec.shape.image = Some(image.clone());
     let store = DockerFactory.data_store(&options(&[]), &rig.place, rig.run).unwrap().unwrap();

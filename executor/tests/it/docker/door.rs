@@ -28,9 +28,9 @@ struct Log(Mutex<Vec<(String, Option<u16>)>>);
 
 impl Door {
     /// Opens it; nothing, with its reason, where no engine is behind it.
-    pub(crate) fn open(test: &str) -> Option<Self> {
+    pub(crate) fn open() -> Option<Self> {
         if !Path::new(SOCKET).exists() {
-            eprintln!("skipped: {test}, there is no {SOCKET}");
+            crate::skip::because("needs a local Docker socket");
             return None;
         }
         let dir = TempDir::new().unwrap();

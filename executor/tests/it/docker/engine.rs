@@ -22,18 +22,17 @@ const SOCKET: &str = "/var/run/docker.sock";
 static LOADING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// The engine with the image in it; `None`, and a line that says why, where `test` cannot run.
-pub(crate) async fn engine(test: &str) -> Option<Docker> {
+pub(crate) async fn engine() -> Option<Docker> {
     if std::env::var_os("DOCKER_HOST").is_none() && !Path::new(SOCKET).exists() {
-        eprintln!("skipped: {test}, there is no Docker Engine on this machine");
+        crate::skip::missing("a Docker Engine");
         return None;
     }
     match prepared().await {
         Ok(docker) => Some(docker),
-        Err(why) if std::env::var_os("CI").is_none() => {
-            eprintln!("skipped: {test}, {why}");
+        Err(why) => {
+            crate::skip::missing(&format!("a Docker Engine with the test image ({why})"));
             None
         }
-        Err(why) => panic!("{test} must not be skipped in CI: {why}"),
     }
 }
 

@@ -23,7 +23,7 @@ async fn options_and_needs_reach_the_container() {
         ("volumes", json!([{ "name": "cache", "path": "/cache" }])),
         ("log_max_bytes", json!(65_536)),
     ];
-    let Some(mut rig) = Rig::new("options_and_needs_reach_the_container", &more).await else {
+    let Some(mut rig) = Rig::new(&more).await else {
         return;
     };
     rig.spec.shape.cpu_millis = Some(500);
@@ -78,7 +78,7 @@ async fn options_and_needs_reach_the_container() {
 #[tokio::test]
 async fn a_node_serves_where_its_endpoint_says() {
     let more = [("networks", json!(["bridge"])), ("init", json!(true))];
-    let Some(mut rig) = Rig::new("a_node_serves_where_its_endpoint_says", &more).await else {
+    let Some(mut rig) = Rig::new(&more).await else {
         return;
     };
     rig.spec.boot.command =
@@ -115,7 +115,7 @@ async fn get(host: &str, port: u16) -> std::io::Result<String> {
 #[tokio::test]
 async fn gpus_are_asked_for() {
     let more = [("gpu_driver", json!("nvidia"))];
-    let Some(mut rig) = Rig::new("gpus_are_asked_for", &more).await else { return };
+    let Some(mut rig) = Rig::new(&more).await else { return };
     rig.spec.shape.gpus = Some(2);
     let leased = rig.create().await.unwrap();
     let found = rig.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
@@ -130,9 +130,8 @@ async fn gpus_are_asked_for() {
 /// On networks of one's own a node is known by its slot and by its group, also on those that it joins after its creation.
 #[tokio::test]
 async fn a_node_is_found_by_its_slot_and_its_group() {
-    let test = "a_node_is_found_by_its_slot_and_its_group";
     let names = [0, 1].map(|nth| format!("levelhead-test-{}-{nth}", fresh_run()));
-    let Some(rig) = Rig::new(test, &[("networks", json!(names))]).await else { return };
+    let Some(rig) = Rig::new(&[("networks", json!(names))]).await else { return };
     for name in &names {
         let request = NetworkCreateRequest { name: name.clone(), ..Default::default() };
         rig.docker.create_network(request).await.unwrap();

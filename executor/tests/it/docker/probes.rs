@@ -31,8 +31,7 @@ fn says(answer: &ProbeAnswer, words: &str) {
 /// It passes by its status, sees the container's own files and environment, and what it writes is told.
 #[tokio::test]
 async fn a_command_asks_within_the_container() {
-    let test = "a_command_asks_within_the_container";
-    let Some(mut rig) = Rig::new(test, &[]).await else { return };
+    let Some(mut rig) = Rig::new(&[]).await else { return };
     let boot = &mut rig.spec.boot;
     boot.command = ["sh", "-c", "echo up > /own; sleep 3600"].map(String::from).to_vec();
     boot.env.insert("GREETING".to_owned(), "hello".to_owned());
@@ -51,8 +50,7 @@ async fn a_command_asks_within_the_container() {
 /// One that takes too long has failed, and no other is begun while it runs; a container that is gone is nobody's fault.
 #[tokio::test]
 async fn a_command_over_its_time_is_not_begun_a_second_time() {
-    let test = "a_command_over_its_time_is_not_begun_a_second_time";
-    let Some(rig) = Rig::new(test, &[("init", json!(true))]).await else { return };
+    let Some(rig) = Rig::new(&[("init", json!(true))]).await else { return };
     let leased = rig.create().await.unwrap();
     rig.start(&leased, 1).await.unwrap();
     let counts = "echo x >> /begun; while [ ! -e /enough ]; do sleep 0.05; done";

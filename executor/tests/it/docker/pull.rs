@@ -16,12 +16,12 @@ use super::{
 };
 
 /// A rig whose engine may pull, and a registry that this engine reaches.
-async fn pulling(test: &str) -> Option<(Rig, Registry)> {
+async fn pulling() -> Option<(Rig, Registry)> {
     if std::env::var_os("DOCKER_HOST").is_some() {
-        eprintln!("skipped: {test}, the engine may be elsewhere, and the registry is here");
+        crate::skip::because("DOCKER_HOST is set, so the engine may not reach a local registry");
         return None;
     }
-    let rig = Rig::new(test, &[("pull", json!("missing"))]).await?;
+    let rig = Rig::new(&[("pull", json!("missing"))]).await?;
     Some((rig, Registry::open().await))
 }
 
@@ -37,7 +37,7 @@ fn told(failure: &EffectFailure, classes: &[FailureClass], words: &str) {
 /// also after its tag is gone.
 #[tokio::test]
 async fn a_missing_image_is_pulled_once() {
-    let Some((mut rig, registry)) = pulling("a_missing_image_is_pulled_once").await else { return };
+    let Some((mut rig, registry)) = pulling().await else { return };
     rig.spec.shape.image = Some(registry.image());
     let first = rig.create().await.unwrap();
     rig.start(&first, 1).await.unwrap();
@@ -59,8 +59,7 @@ async fn a_missing_image_is_pulled_once() {
 /// D16: an image that its registry lacks, and one whose registry is away, are told as what they are, and nothing is made.
 #[tokio::test]
 async fn an_image_that_cannot_be_pulled_is_told_and_nothing_is_made() {
-    let test = "an_image_that_cannot_be_pulled_is_told_and_nothing_is_made";
-    let Some((mut rig, registry)) = pulling(test).await else { return };
+    let Some((mut rig, registry)) = pulling().await else { return };
     rig.spec.shape.image = Some(registry.missing());
     let missing = rig.create().await.unwrap_err();
     told(&missing, &[FailureClass::Invalid], "manifest unknown");
@@ -74,8 +73,7 @@ async fn an_image_that_cannot_be_pulled_is_told_and_nothing_is_made() {
 /// P4: a registry that never answers keeps the nodes of its own revision waiting, and no other one's.
 #[tokio::test]
 async fn a_registry_that_never_answers_delays_its_own_revision_alone() {
-    let test = "a_registry_that_never_answers_delays_its_own_revision_alone";
-    let Some((mut rig, registry)) = pulling(test).await else { return };
+    let Some((mut rig, registry)) = pulling().await else { return };
     let mut stuck = rig.request();
     let mut spec = rig.spec.clone();
     spec.shape.image = Some(registry.slow());

@@ -41,7 +41,7 @@ fn refused(failure: &EffectFailure, class: FailureClass, words: &str) {
 /// C12, R150: a container of somebody else that has our name is told of, and left alone.
 #[tokio::test]
 async fn a_foreign_container_with_our_name_is_not_touched() {
-    let Some(rig) = Rig::new("a_foreign_container_with_our_name_is_not_touched", &[]).await else {
+    let Some(rig) = Rig::new(&[]).await else {
         return;
     };
     let id = plant(&rig, &rig.name(), &[]).await;
@@ -55,7 +55,7 @@ async fn a_foreign_container_with_our_name_is_not_touched() {
 /// D7: the name of an attempt is taken by one request; another one for it does not get what that made.
 #[tokio::test]
 async fn another_request_does_not_adopt() {
-    let Some(rig) = Rig::new("another_request_does_not_adopt", &[]).await else { return };
+    let Some(rig) = Rig::new(&[]).await else { return };
     rig.create().await.unwrap();
     let ctx = rig.context(CommandKind::CreateLease, "another");
     let failure = rig.provider.create_lease(&ctx, &rig.request()).await.unwrap_err();
@@ -66,7 +66,7 @@ async fn another_request_does_not_adopt() {
 /// R150, R163: a container says which revision it was made of, and who asks for another one does not get it.
 #[tokio::test]
 async fn another_revision_does_not_adopt() {
-    let Some(rig) = Rig::new("another_revision_does_not_adopt", &[]).await else { return };
+    let Some(rig) = Rig::new(&[]).await else { return };
     rig.create().await.unwrap();
     let (ctx, mut other) = (rig.context(CommandKind::CreateLease, ""), rig.request());
     other.revision = RevisionDigest::of(b"another");
@@ -80,8 +80,7 @@ async fn another_revision_does_not_adopt() {
 /// D11, C16: advisory as it is, a fence that stands on a container still stops an older controller.
 #[tokio::test]
 async fn an_older_controller_is_refused_where_its_successor_made_the_container() {
-    let test = "an_older_controller_is_refused_where_its_successor_made_the_container";
-    let Some(rig) = Rig::new(test, &[]).await else { return };
+    let Some(rig) = Rig::new(&[]).await else { return };
     let leased = rig.create().await.unwrap();
     let mut ctx = rig.context(CommandKind::DestroyLease, "");
     ctx.fence = Fence::new(4);
@@ -96,7 +95,7 @@ async fn an_older_controller_is_refused_where_its_successor_made_the_container()
 /// C17: one container whose labels make no sense takes nothing from what the others say, and is no absence either.
 #[tokio::test]
 async fn a_garbled_container_makes_a_listing_partial() {
-    let Some(rig) = Rig::new("a_garbled_container_makes_a_listing_partial", &[]).await else {
+    let Some(rig) = Rig::new(&[]).await else {
         return;
     };
     let leased = rig.create().await.unwrap();
@@ -121,8 +120,7 @@ async fn a_garbled_container_makes_a_listing_partial() {
 /// D16, C6: an image that the engine lacks is refused before anything is made, and a retry cannot mend that.
 #[tokio::test]
 async fn a_missing_image_is_refused_before_anything_is_made() {
-    let Some(mut rig) = Rig::new("a_missing_image_is_refused_before_anything_is_made", &[]).await
-    else {
+    let Some(mut rig) = Rig::new(&[]).await else {
         return;
     };
     rig.spec.shape.image = Some("levelhead-test/never:1".to_owned());
@@ -134,13 +132,12 @@ async fn a_missing_image_is_refused_before_anything_is_made() {
 /// C2: an engine that failed to make a container and has none by its name made nothing; what it said is told.
 #[tokio::test]
 async fn an_engine_that_failed_and_made_nothing_is_quoted() {
-    let test = "an_engine_that_failed_and_made_nothing_is_quoted";
     // No storage driver of a plain machine limits disks; the engine tells that as a failure of its own.
-    let Some(mut rig) = Rig::new(test, &[]).await else { return };
+    let Some(mut rig) = Rig::new(&[]).await else { return };
     rig.spec.shape.disk_gib = Some(1);
     match rig.create().await {
         Ok(leased) => {
-            eprintln!("skipped: {test}, this engine can limit disks");
+            crate::skip::because("needs an engine that cannot limit disk size");
             rig.destroy(&leased.lease).await.unwrap();
         }
         Err(failure) => {
@@ -154,8 +151,7 @@ async fn an_engine_that_failed_and_made_nothing_is_quoted() {
 /// D16: once a revision has run an image, its later nodes run the same content, whatever the tag means by then.
 #[tokio::test]
 async fn a_moved_tag_does_not_change_what_a_revision_runs() {
-    let Some(mut rig) = Rig::new("a_moved_tag_does_not_change_what_a_revision_runs", &[]).await
-    else {
+    let Some(mut rig) = Rig::new(&[]).await else {
         return;
     };
     let (repo, tag) = ("levelhead-test/moving", fresh_run().to_string());
@@ -194,7 +190,7 @@ async fn a_moved_tag_does_not_change_what_a_revision_runs() {
 /// C5: a program that is not there is a definite failure of the workload, and nothing runs.
 #[tokio::test]
 async fn a_command_that_cannot_be_started_is_told() {
-    let Some(mut rig) = Rig::new("a_command_that_cannot_be_started_is_told", &[]).await else {
+    let Some(mut rig) = Rig::new(&[]).await else {
         return;
     };
     rig.spec.boot.command = vec!["/no/such/program".to_owned()];
@@ -207,8 +203,7 @@ async fn a_command_that_cannot_be_started_is_told() {
 /// A verify command that fails keeps the workload from starting; its words are told, and it leaves no container.
 #[tokio::test]
 async fn a_verify_command_that_fails_keeps_the_workload_from_starting() {
-    let test = "a_verify_command_that_fails_keeps_the_workload_from_starting";
-    let Some(mut rig) = Rig::new(test, &[]).await else { return };
+    let Some(mut rig) = Rig::new(&[]).await else { return };
     rig.verify(&["true"]);
     rig.verify(&["sh", "-c", "echo not on $LEVELHEAD_SLOT; exit 7"]);
     let leased = rig.create().await.unwrap();
@@ -222,7 +217,7 @@ async fn a_verify_command_that_fails_keeps_the_workload_from_starting() {
 /// Two providers of one run on one engine do not take each other's nodes for their own.
 #[tokio::test]
 async fn a_listing_shows_the_provider_s_own_nodes_alone() {
-    let Some(rig) = Rig::new("a_listing_shows_the_provider_s_own_nodes_alone", &[]).await else {
+    let Some(rig) = Rig::new(&[]).await else {
         return;
     };
     let attempt = AttemptId::derive(rig.run, &rig.slot, Generation::new(1), AttemptOrdinal::new(9));
@@ -244,7 +239,7 @@ async fn a_listing_shows_the_provider_s_own_nodes_alone() {
 /// P8: a secret stands in the environment of its container, and in nothing else that the engine or we tell of it.
 #[tokio::test]
 async fn a_secret_stands_in_its_own_variable_alone() {
-    let Some(mut rig) = Rig::new("a_secret_stands_in_its_own_variable_alone", &[]).await else {
+    let Some(mut rig) = Rig::new(&[]).await else {
         return;
     };
     let file = rig.place.base_dir.join("key");
@@ -278,7 +273,7 @@ async fn a_secret_stands_in_its_own_variable_alone() {
 /// C4, C12: containers that inherited our labels are not stopped, removed, swept or taken for the node.
 #[tokio::test]
 async fn labels_alone_end_no_container() {
-    let Some(mut rig) = Rig::new("labels_alone_end_no_container", &[]).await else { return };
+    let Some(mut rig) = Rig::new(&[]).await else { return };
     let lease = rig.create().await.unwrap().lease;
     let node = rig.docker.inspect_container(lease.id.as_str(), None).await.unwrap();
     let inherited = node.config.unwrap().labels.unwrap();
@@ -305,8 +300,7 @@ async fn labels_alone_end_no_container() {
 /// C16: whoever puts a journal back finds the fence that stands on containers, without asking the engine.
 #[tokio::test]
 async fn the_fence_of_a_container_outlives_the_journal() {
-    let test = "the_fence_of_a_container_outlives_the_journal";
-    let Some(rig) = Rig::new(test, &[]).await else { return };
+    let Some(rig) = Rig::new(&[]).await else { return };
     let lease = rig.create().await.unwrap().lease;
     let providers = rig.place.state_dir.parent().unwrap();
     assert_eq!(executor::plugin::highest_fence(providers).unwrap(), lease.fence);

@@ -69,8 +69,8 @@ fn rustix_random(bytes: &mut [u8]) {
 
 impl Rig {
     /// A rig for the law called `test`; `None` where there is no engine.
-    pub(crate) async fn new(test: &str, more: &[(&str, Value)]) -> Option<Self> {
-        Some(Self::on(engine(test).await?, more))
+    pub(crate) async fn new(more: &[(&str, Value)]) -> Option<Self> {
+        Some(Self::on(engine().await?, more))
     }
 
     /// A rig on a mock engine.

@@ -25,9 +25,9 @@ pub(super) struct Network {
 
 impl Network {
     /// Makes one, for the law called `test`; gives the engine's machine's own address on it.
-    pub(super) fn new(test: &str) -> Option<(Self, String)> {
+    pub(super) fn new() -> Option<(Self, String)> {
         let runtime = Runtime::new().unwrap();
-        let docker = runtime.block_on(engine(test))?;
+        let docker = runtime.block_on(engine())?;
         let name = format!("levelhead-test-{}", uuid::Uuid::new_v4());
         let request = NetworkCreateRequest { name: name.clone(), ..Default::default() };
         runtime.block_on(docker.create_network(request)).unwrap();
@@ -77,9 +77,8 @@ pub(super) fn explained(fleet: &Fleet, slot: &str) -> String {
 /// C9: an agent behind a network that is cut is noted and comes back; its node is neither ended nor replaced meanwhile.
 #[test]
 fn a_cut_network_ends_nobody() {
-    let test = "a_cut_network_ends_nobody";
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let probe =
         "[group.web.policy.probes]\nreadiness = { exec = [\"true\"], interval = \"200ms\" }\n";
     let web = group("web", 1, r#"["sleep", "3600"]"#, JOIN) + probe;
@@ -118,9 +117,8 @@ fn a_cut_network_ends_nobody() {
 /// agent how they fare.
 #[test]
 fn an_agent_in_a_container_outlives_its_driver() {
-    let test = "an_agent_in_a_container_outlives_its_driver";
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let probe = "[group.web.policy.probes]\n\
         readiness = { exec = [\"test\", \"!\", \"-e\", \"/tmp/closed\"], interval = \"200ms\" }\n";
     let web = group("web", 1, r#"["sleep", "3600"]"#, JOIN) + probe;
@@ -145,9 +143,8 @@ fn an_agent_in_a_container_outlives_its_driver() {
 /// R172: an agent asks at the node's own ports, which nobody else reaches on its network.
 #[test]
 fn an_agent_asks_within_its_container() {
-    let test = "an_agent_asks_within_its_container";
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let serve = r#"["sh", "-c", "until [ -e /tmp/begun ]; do sleep 0.1; done; exec httpd -f -p {port} -h /etc"]"#;
     let web = group("web", 1, serve, JOIN).replace("settle", "ports = [\"http\"]\nsettle")
         + "[group.web.policy.probes]\n\
@@ -173,9 +170,8 @@ fn an_agent_asks_within_its_container() {
 /// A container that somebody starts again shows a token that was used: its agent starts nothing, and ends with 71.
 #[test]
 fn an_agent_that_is_started_again_by_hand_is_turned_away() {
-    let test = "an_agent_that_is_started_again_by_hand_is_turned_away";
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     // What ends unseen holds a job, so that its container stays to be looked at.
     let job = group("job", 1, r#"["sleep", "3600"]"#, &format!("kind = \"job\"\n{JOIN}"));
     write(&fleet, &network, &gateway, &job);
@@ -205,9 +201,8 @@ fn an_agent_that_is_started_again_by_hand_is_turned_away() {
 /// R180: as the first process an agent reaps what is left to it, and the end of its job is told as it was.
 #[test]
 fn the_first_process_reaps_and_tells_the_end() {
-    let test = "the_first_process_reaps_and_tells_the_end";
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(fleet) = Fleet::new(test, "") else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(fleet) = Fleet::new("") else { return };
     let script = "(sh -c 'sleep 0.1 & sleep 0.1 & sleep 0.1 &'); sleep 1; \
                   [ $(cat /proc/1/comm) = .levelhead-agen ] || exit 8; \
                   grep -l 'State:.Z' /proc/[0-9]*/status && exit 9; exit 0";
@@ -231,9 +226,8 @@ fn the_first_process_reaps_and_tells_the_end() {
 /// C9, R176: a container that is paused with its agent is caught by its liveness probe, which the driver asks then.
 #[test]
 fn a_container_that_hangs_with_its_agent_is_replaced() {
-    let test = "a_container_that_hangs_with_its_agent_is_replaced";
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let web = group("web", 1, r#"["sleep", "3600"]"#, JOIN)
         + "probes.liveness = { exec = [\"true\"], interval = \"1s\", failures = 2 }\n";
     write(&fleet, &network, &gateway, &web);

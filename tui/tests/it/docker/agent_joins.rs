@@ -41,10 +41,9 @@ fn ends(fleet: &Fleet) {
 /// the failure of its node quotes it.
 #[test]
 fn an_agent_that_cannot_reach_its_driver_is_quoted() {
-    let test = "an_agent_that_cannot_reach_its_driver_is_quoted";
     let options = format!("networks = [\"none\"]\n{LIBRARIES}");
     let file = joining(&options, "address = \"127.0.0.1:1\"", r#"["sleep", "3600"]"#);
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     let why = held(&mut fleet);
     assert!(why.contains("it did not join in time; its last lines: "), "{why}");
     assert!(why.contains("the driver cannot be reached: Connection refused"), "{why}");
@@ -57,12 +56,11 @@ fn an_agent_that_cannot_reach_its_driver_is_quoted() {
 /// P7: so is one that meets somebody else in its driver's place, whose certificate it does not take.
 #[test]
 fn an_agent_that_meets_another_certificate_is_quoted() {
-    let test = "an_agent_that_meets_another_certificate_is_quoted";
     let door = TlsDoor::open(PathBuf::from("/nowhere"));
     let address = format!("address = \"127.0.0.1:{}\"", door.address.port());
     let options = format!("networks = [\"host\"]\n{LIBRARIES}");
     let file = joining(&options, &address, r#"["sleep", "3600"]"#);
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     let why = held(&mut fleet);
     assert!(why.contains("it did not join in time; its last lines: "), "{why}");
     assert!(why.contains("certificate"), "{why}");
@@ -73,7 +71,6 @@ fn an_agent_that_meets_another_certificate_is_quoted() {
 /// who tried to run them.
 #[test]
 fn what_cannot_be_run_is_quoted() {
-    let test = "what_cannot_be_run_is_quoted";
     let dir = tempfile::tempdir().unwrap();
     let source = dir.path().join("agent");
     fs::write(&source, "this is no program").unwrap();
@@ -87,7 +84,7 @@ fn what_cannot_be_run_is_quoted() {
         (in_reach, r#"["/nowhere/at-all"]"#, "cannot start /nowhere/at-all: No such file"),
     ];
     for (options, command, quoted) in rows {
-        let Some(mut fleet) = Fleet::new(test, &joining(&options, "", command)) else { return };
+        let Some(mut fleet) = Fleet::new(&joining(&options, "", command)) else { return };
         let why = held(&mut fleet);
         assert!(why.contains(quoted), "{quoted}: {why}");
         ends(&fleet);
@@ -97,7 +94,6 @@ fn what_cannot_be_run_is_quoted() {
 /// P8: what a workload wrote that never passed its startup probe is quoted without the secrets that it had.
 #[test]
 fn who_never_starts_up_is_quoted_without_its_secrets() {
-    let test = "who_never_starts_up_is_quoted_without_its_secrets";
     let canary = "canary-e07d42";
     let says = r#"["sh", "-c", "echo waits for the store with key $API_KEY; exec sleep 3600"]"#;
     let web = group("web", 1, says, "join = { mode = \"probe\" }")
@@ -107,7 +103,7 @@ fn who_never_starts_up_is_quoted_without_its_secrets() {
         + BRIEF
         + "[group.web.policy.probes]\n\
            startup = { exec = [\"false\"], interval = \"500ms\", failures = 100 }\n";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     let key = fleet.world.dir().join("key");
     fs::write(&key, canary).unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();

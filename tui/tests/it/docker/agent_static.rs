@@ -1,15 +1,7 @@
 //! The static program as agent, as `docs/agent.md` has it: mounted into an image without a library, and alone in an image
 //! of its own.
-//!
-//! Making that program takes longer than all these tests, so they use what was made: `cargo xtask ci` makes it where the
-//! target is installed, and elsewhere they are skipped by name.
 
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt as _,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
 use bollard::query_parameters::{CreateImageOptions, RemoveImageOptions};
 use futures_util::StreamExt as _;
@@ -21,21 +13,13 @@ use super::{
 };
 use crate::world::{node, until_true};
 
-const TARGET: &str = "x86_64-unknown-linux-musl";
-
-/// The static program that was made last; nothing, with its reason, where none was.
-fn program(test: &str) -> Option<PathBuf> {
-    let own = Path::new(env!("CARGO_BIN_EXE_levelhead"));
-    let all = own.parent()?.parent()?.join(TARGET);
-    let made = ["debug", "release"].map(|profile| all.join(profile).join("levelhead"));
-    let newest = made
-        .into_iter()
-        .filter_map(|path| Some((fs::metadata(&path).ok()?.modified().ok()?, path)))
-        .max();
-    if newest.is_none() {
-        eprintln!("skipped: {test}, there is no `cargo build --target {TARGET}` to try");
+/// The binary under test, if it is linked statically.
+fn program() -> Option<&'static Path> {
+    let is_static = cfg!(target_feature = "crt-static");
+    if !is_static {
+        crate::skip::because("needs a static binary; run `cargo xtask test --static`");
     }
-    newest.map(|(_, path)| path)
+    is_static.then_some(Path::new(env!("CARGO_BIN_EXE_levelhead")))
 }
 
 /// A fleet whose nodes join by agents over `network`; `options` are its provider's.
@@ -53,10 +37,9 @@ fn reason(view: &Value, slot: &str) -> String {
 /// a static agent runs its workload, ends it within its grace, and tells how it ended.
 #[test]
 fn a_static_agent_is_mounted_into_an_image_without_libraries() {
-    let test = "a_static_agent_is_mounted_into_an_image_without_libraries";
-    let Some(program) = program(test) else { return };
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some(program) = program() else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     // It is a file that anybody may run, wherever the project stands.
     let shared = fleet.world.dir().join("levelhead");
     fs::copy(program, &shared).unwrap();
@@ -94,10 +77,9 @@ fn a_static_agent_is_mounted_into_an_image_without_libraries() {
 /// An image of the static program and nothing else is agent and workload in one.
 #[test]
 fn a_static_agent_is_all_that_an_image_needs() {
-    let test = "a_static_agent_is_all_that_an_image_needs";
-    let Some(program) = program(test) else { return };
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some(program) = program() else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let image = format!("levelhead-test/static:{}", fleet.world.uuid());
     import(&fleet, &program, &image);
     let serve = r#"["/levelhead", "node", "--port", "{port}"]"#;

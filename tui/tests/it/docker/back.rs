@@ -55,15 +55,14 @@ fn drive_anew(fleet: &mut Fleet) {
 /// wants them back by hand finds nothing.
 #[test]
 fn who_is_paused_or_cut_off_is_gone_when_another_one_serves() {
-    let test = "who_is_paused_or_cut_off_is_gone_when_another_one_serves";
-    let Some((network, _gateway)) = Network::new(test) else { return };
+    let Some((network, _gateway)) = Network::new() else { return };
     let serve = r#"["httpd", "-f", "-p", "{port}", "-h", "/etc"]"#;
     // Two of five may be believed to be broken by signs that prove nothing.
     let file = provider(&format!("networks = [\"{}\"]", network.name))
         + &group("web", 5, serve, "").replace("settle", "ports = [\"http\"]\nsettle")
         + "[group.web.policy.probes]\n\
            liveness = { http = \"/image\", interval = \"1s\", timeout = \"1s\", failures = 3 }\n";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -99,8 +98,7 @@ fn who_is_paused_or_cut_off_is_gone_when_another_one_serves() {
 /// serving, and the other is ended once.
 #[test]
 fn a_container_that_comes_back_is_ended_and_not_adopted() {
-    let test = "a_container_that_comes_back_is_ended_and_not_adopted";
-    let Some(mut fleet) = Fleet::new(test, &sleepers(2)) else { return };
+    let Some(mut fleet) = Fleet::new(&sleepers(2)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -120,9 +118,8 @@ fn a_container_that_comes_back_is_ended_and_not_adopted() {
 /// attempt that is over: it never joins, and its container is ended.
 #[test]
 fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
-    let test = "an_agent_that_comes_back_after_its_replacement_is_turned_away";
-    let Some((network, gateway)) = Network::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some((network, gateway)) = Network::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let web = group("web", 1, r#"["sh", "-c", "echo begun; exec sleep 3600"]"#, JOIN);
     write(&fleet, &network, &gateway, &web);
     fleet.world.drive();
@@ -146,8 +143,7 @@ fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
 /// C4, C12: a container of the user's own that inherited the labels of a node is an orphan, and outlives the run.
 #[test]
 fn a_copy_under_another_name_is_an_orphan() {
-    let test = "a_copy_under_another_name_is_an_orphan";
-    let Some(mut fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    let Some(mut fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let first = fleet.node("web-0").id;

@@ -17,8 +17,7 @@ use crate::world::{node, until, until_true};
 /// C1 to C5, C12: `docker kill` and `docker rm -f` cost a node its attempt; a new name and a pause cost nothing.
 #[test]
 fn what_is_lost_is_replaced_and_what_is_renamed_or_paused_is_not() {
-    let test = "what_is_lost_is_replaced_and_what_is_renamed_or_paused_is_not";
-    let Some(mut fleet) = Fleet::new(test, &sleepers(5)) else { return };
+    let Some(mut fleet) = Fleet::new(&sleepers(5)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -47,8 +46,7 @@ fn what_is_lost_is_replaced_and_what_is_renamed_or_paused_is_not() {
 /// C12, R150: a container of somebody else in a node's place holds that slot alone, is told of, and is not touched.
 #[test]
 fn a_foreign_container_in_a_node_s_place_holds_its_slot() {
-    let test = "a_foreign_container_in_a_node_s_place_holds_its_slot";
-    let Some(mut fleet) = Fleet::new(test, &sleepers(2)) else { return };
+    let Some(mut fleet) = Fleet::new(&sleepers(2)) else { return };
     let body = ContainerCreateBody {
         image: Some(IMAGE.to_owned()),
         cmd: Some(vec!["sleep".to_owned(), "60".to_owned()]),
@@ -81,8 +79,7 @@ fn a_foreign_container_in_a_node_s_place_holds_its_slot() {
 /// C1, D6, R84: what was removed or killed while nobody drove is in the next plan, also where that is every node.
 #[test]
 fn what_was_lost_without_a_driver_is_in_the_next_plan() {
-    let test = "what_was_lost_without_a_driver_is_in_the_next_plan";
-    let Some(fleet) = Fleet::new(test, &sleepers(3)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(3)) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
     for (lost, is_removed) in [(3, true), (1, true), (1, false)] {
         for id in fleet.ids().values().take(lost) {

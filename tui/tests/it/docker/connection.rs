@@ -42,7 +42,7 @@ fn use_context(world: &World, door: &TlsDoor) {
 
 #[test]
 fn the_current_docker_context_names_the_engine() {
-    let Some(fleet) = Fleet::new("the_current_docker_context", &sleepers(1)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     let (world, door) = (&fleet.world, TlsDoor::open(SOCKET.into()));
     use_context(world, &door);
     let doctor = |env: &[(&str, &str)]| run(world, &["doctor"], env).1;
@@ -62,7 +62,7 @@ fn the_current_docker_context_names_the_engine() {
 
 #[test]
 fn tls_follows_the_conventions_of_the_docker_command() {
-    let Some(fleet) = Fleet::new("tls_follows_the_conventions", &sleepers(1)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     let [door, other] = [(); 2].map(|()| TlsDoor::open(SOCKET.into()));
     let config = fleet.world.dir().join("docker");
     copy_certificates(&door, &config);

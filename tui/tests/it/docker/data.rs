@@ -50,8 +50,7 @@ fn delete_all(fleet: &Fleet, image: &str) -> String {
 
 #[test]
 fn the_data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
-    let test = "the_data_directory_survives_a_crash_and_a_surge_sets_it_aside";
-    let Some(fleet) = Fleet::new(test, "") else { return };
+    let Some(fleet) = Fleet::new("") else { return };
     up(&fleet, IMAGE, "{data}", "a", "");
     until_rows(&fleet, "/levelhead/data", "a");
     kill(&fleet);
@@ -75,8 +74,7 @@ fn the_data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
 
 #[test]
 fn the_volume_of_an_image_survives_a_crash_and_an_update() {
-    let test = "the_volume_of_an_image_survives_a_crash_and_an_update";
-    let Some(fleet) = Fleet::new(test, "") else { return };
+    let Some(fleet) = Fleet::new("") else { return };
     let image = fleet.ask(image_with_a_volume(&fleet.docker, fleet.world.uuid()));
     up(&fleet, &image, "/cache", "a", "");
     until_rows(&fleet, "/cache", "a");

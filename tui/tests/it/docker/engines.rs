@@ -21,10 +21,9 @@ fn two_engines(far: &str) -> String {
 /// leaves nothing on either.
 #[test]
 fn two_engines_are_two_providers_one_by_tls() {
-    let test = "two_engines_are_two_providers_one_by_tls";
-    let Some(own) = Own::new(test) else { return };
+    let Some(own) = Own::new() else { return };
     let door = TlsDoor::open(own.socket());
-    let Some(fleet) = Fleet::new(test, &two_engines(&door.options())) else { return };
+    let Some(fleet) = Fleet::new(&two_engines(&door.options())) else { return };
     let world = &fleet.world;
     world.expect(0, &["up", "FILE", "--yes"]);
     assert_eq!(fleet.ids().into_keys().collect::<Vec<_>>(), ["web-0", "web-1"]);
@@ -40,8 +39,7 @@ fn two_engines_are_two_providers_one_by_tls() {
 /// the other one goes on (P4).
 #[test]
 fn an_engine_with_another_certificate_is_not_spoken_to() {
-    let test = "an_engine_with_another_certificate_is_not_spoken_to";
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let doors = [(); 2].map(|()| TlsDoor::open(PathBuf::from("/var/run/docker.sock")));
     let port = |door: &TlsDoor| door.address.port().to_string();
     // The way to the first with the papers of the second.
@@ -68,10 +66,9 @@ fn an_engine_with_another_certificate_is_not_spoken_to() {
 /// R97: where no host is named, a provider goes where `DOCKER_HOST` says, with the papers of `DOCKER_CERT_PATH`.
 #[test]
 fn the_surroundings_name_the_engine_and_its_papers() {
-    let test = "the_surroundings_name_the_engine_and_its_papers";
-    let Some(own) = Own::new(test) else { return };
+    let Some(own) = Own::new() else { return };
     let door = TlsDoor::open(own.socket());
-    let Some(fleet) = Fleet::new(test, &sleepers(2)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(2)) else { return };
     let run = |words: &[&str]| {
         let mut command = fleet.world.command(words);
         command.env("DOCKER_HOST", format!("tcp://{}", door.address));

@@ -59,9 +59,9 @@ pub(crate) fn sleepers(count: u32) -> String {
 
 impl Fleet {
     /// A run with this file, for the law called `test`; `None` where there is no engine.
-    pub(crate) fn new(test: &str, body: &str) -> Option<Self> {
+    pub(crate) fn new(body: &str) -> Option<Self> {
         let runtime = Runtime::new().unwrap();
-        let docker = runtime.block_on(engine(test))?;
+        let docker = runtime.block_on(engine())?;
         Some(Self { world: World::new(body), docker, runtime })
     }
 

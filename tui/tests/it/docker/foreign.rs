@@ -11,7 +11,7 @@ use super::{
 
 #[test]
 fn a_container_with_invalid_labels_does_not_hide_the_loss_of_a_node() {
-    let Some(mut fleet) = Fleet::new("a_container_with_invalid_labels", &sleepers(1)) else {
+    let Some(mut fleet) = Fleet::new(&sleepers(1)) else {
         return;
     };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);

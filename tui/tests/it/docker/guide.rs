@@ -10,10 +10,9 @@ const EXAMPLE: &str = include_str!("../../../../examples/web-stack.toml");
 
 #[test]
 fn the_guide_does_what_it_says() {
-    let test = "the_guide_does_what_it_says";
-    let Some(fleet) = Fleet::new(test, "") else { return };
+    let Some(fleet) = Fleet::new("") else { return };
     if !Command::new("docker").arg("version").output().is_ok_and(|out| out.status.success()) {
-        eprintln!("skipped: {test}, the guide uses the `docker` command, which is not here");
+        crate::skip::missing("the docker command");
         return;
     }
     let own = EXAMPLE.replace("0f6a5c1e-6d0b-4c58-9a0e-3f1b7a52c9d4", fleet.world.uuid());

@@ -42,7 +42,7 @@ fn build(fleet: &Fleet, config: ContainerConfig) -> (String, String) {
 
 #[test]
 fn a_node_without_a_command_runs_the_entrypoint_and_cmd_of_its_image() {
-    let Some(fleet) = Fleet::new("a_node_without_a_command", "") else { return };
+    let Some(fleet) = Fleet::new("") else { return };
     let entrypoint = Some(words(&["sh", "-c", "echo got $0; exec sleep 3600"]));
     let cmd = Some(words(&["argument"]));
     let (image, _) = build(&fleet, ContainerConfig { entrypoint, cmd, ..Default::default() });
@@ -63,7 +63,7 @@ fn a_node_without_a_command_runs_the_entrypoint_and_cmd_of_its_image() {
 
 #[test]
 fn a_failing_healthcheck_is_shown_until_it_passes() {
-    let Some(mut fleet) = Fleet::new("a_failing_healthcheck_is_shown", "") else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let healthcheck = Some(HealthConfig {
         test: Some(words(&["CMD", "cat", "/tmp/well"])),
         interval: Some(300_000_000),
@@ -90,7 +90,7 @@ fn a_failing_healthcheck_is_shown_until_it_passes() {
 
 #[test]
 fn a_moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
-    let Some(mut fleet) = Fleet::new("a_moved_tag_is_reported", "") else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let (image, old) = build(&fleet, ContainerConfig::default());
     let file = sleepers(1).replace(IMAGE, &image);
     fleet.world.write(&file);
@@ -136,7 +136,7 @@ fn load_foreign(fleet: &Fleet, image: &str) {
 
 #[test]
 fn an_image_of_another_architecture_is_refused_at_the_plan() {
-    let Some(fleet) = Fleet::new("an_image_of_another_architecture", "") else { return };
+    let Some(fleet) = Fleet::new("") else { return };
     let image = format!("levelhead-test/foreign:{}", fleet.world.uuid());
     load_foreign(&fleet, &image);
     let file = sleepers(1).replace(IMAGE, &image);

@@ -32,9 +32,8 @@ fn proves_itself(fleet: &Fleet, slot: &str) -> (u64, u64) {
 #[test]
 fn the_stable_interval_outlives_drivers() {
     const STABLE: u64 = 12_000;
-    let test = "the_stable_interval_outlives_drivers";
     let file = sleepers(2).replace("\"30m\"", "\"12s\"") + "update = { max_surge = 1 }\n";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let old = fleet.node("web-0").id;
@@ -65,9 +64,8 @@ fn the_stable_interval_outlives_drivers() {
 #[test]
 fn the_observed_time_of_a_container_outlives_drivers() {
     const OBSERVED: u64 = 8_000;
-    let test = "the_observed_time_of_a_container_outlives_drivers";
     let file = sleepers(1) + "update = { max_surge = 1, observation = \"8s\" }\n";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let old = fleet.node("web-0").id;

@@ -27,8 +27,7 @@ fn volumes(fleet: &Fleet) -> BTreeMap<String, String> {
 /// image asked for, those of a node that was replaced included; what is declared as kept is there.
 #[test]
 fn down_leaves_the_volumes_that_are_kept_and_no_other() {
-    let test = "down_leaves_the_volumes_that_are_kept_and_no_other";
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let image = fleet.ask(image_with_a_volume(&fleet.docker, fleet.world.uuid()));
     let kept = format!("levelhead-test-{}", fleet.world.uuid());
     let options = format!(

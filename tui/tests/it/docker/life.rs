@@ -12,7 +12,7 @@ use crate::world::until;
 fn a_fleet_of_containers_grows_shrinks_and_goes() {
     let file = provider("networks = [\"none\"]\nvolumes = [{ name = \"data\", path = \"/data\" }]")
         + &group("web", 0, r#"["sleep", "3600"]"#, "");
-    let Some(fleet) = Fleet::new("a_fleet_of_containers_grows_shrinks_and_goes", &file) else {
+    let Some(fleet) = Fleet::new(&file) else {
         return;
     };
     let world = &fleet.world;
@@ -32,8 +32,7 @@ fn a_fleet_of_containers_grows_shrinks_and_goes() {
 /// D1: a stop ends what runs in a container and keeps it; a start runs it again.
 #[test]
 fn a_stopped_container_rests_and_is_started_again() {
-    let test = "a_stopped_container_rests_and_is_started_again";
-    let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     let world = &fleet.world;
     world.expect(0, &["up", "FILE", "--yes"]);
     let id = fleet.node("web-0").id;
@@ -62,7 +61,7 @@ fn jobs_gates_and_hooks_work_on_containers() {
     let data = tempfile::tempdir().unwrap();
     let bind = format!("networks = [\"none\"]\nbinds = [\"{}:/data\"]", data.path().display());
     let file = provider(&bind) + &job + &web;
-    let Some(fleet) = Fleet::new("jobs_gates_and_hooks_work_on_containers", &file) else { return };
+    let Some(fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
     let hooks = fleet.nodes()["web-0"].iter().filter(|one| one.name.contains("-hook-")).count();
     assert_eq!((fleet.nodes()["web-0"].len(), hooks), (2, 1));
@@ -76,7 +75,7 @@ fn jobs_gates_and_hooks_work_on_containers() {
 fn the_output_of_a_container_is_shown() {
     let command = r#"["sh", "-c", "echo it is $LEVELHEAD_SLOT; exec sleep 3600"]"#;
     let file = provider("networks = [\"none\"]") + &group("web", 1, command, "");
-    let Some(fleet) = Fleet::new("the_output_of_a_container_is_shown", &file) else { return };
+    let Some(fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
     let shown = until("it has written", || {
         let shown = fleet.world.expect(0, &["logs", "web-0", "--file", "FILE"]);
@@ -102,8 +101,7 @@ fn a_secret_of_a_container_stands_in_no_file_of_ours() {
         + &group("web", 1, r#"["sh", "-c", "echo key $API_KEY; exit 1"]"#, "")
             .replace("settle", "secret_env = { API_KEY = \"file:key\" }\nsettle")
         + "restart = { attempts = 1 }\n";
-    let test = "a_secret_of_a_container_stands_in_no_file_of_ours";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     let key = fleet.world.dir().join("key");
     fs::write(&key, canary).unwrap();
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o600);
@@ -134,8 +132,7 @@ fn a_secret_of_a_container_stands_in_its_own_variable_alone() {
              verify = [{ command = [\"true\"] }]\nsettle",
         )
         + "[group.web.policy.hooks]\npost_start = { command = [\"true\"] }\n";
-    let test = "a_secret_of_a_container_stands_in_its_own_variable_alone";
-    let Some(fleet) = Fleet::new(test, &file) else { return };
+    let Some(fleet) = Fleet::new(&file) else { return };
     let key = fleet.world.dir().join("key");
     fs::write(&key, canary).unwrap();
     fs::set_permissions(&key, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
@@ -183,7 +180,7 @@ fn other_mounts_are_drift() {
         provider(&format!("networks = [\"none\"]\nvolumes = {volumes}"))
             + &group("web", 1, r#"["sleep", "3600"]"#, "")
     };
-    let Some(fleet) = Fleet::new("other_mounts_are_drift", &file("old")) else { return };
+    let Some(fleet) = Fleet::new(&file("old")) else { return };
     let world = &fleet.world;
     let drift = || world.json(&["plan", "FILE"])["drift"][0].clone();
     world.expect(0, &["up", "FILE", "--yes"]);

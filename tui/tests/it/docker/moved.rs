@@ -10,9 +10,8 @@ use crate::world::until_true;
 
 #[test]
 fn another_engine_is_refused_and_not_believed() {
-    let test = "another_engine_is_refused_and_not_believed";
-    let Some(own) = Own::new(test) else { return };
-    let Some(mut fleet) = Fleet::new(test, "") else { return };
+    let Some(own) = Own::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
     let link = fleet.world.dir().join("engine.sock");
     let point_to = |socket: &Path| {
         symlink(socket, link.with_extension("new")).unwrap();

@@ -17,7 +17,7 @@ fn the_output_of_the_last_three_attempts_outlives_their_containers() {
         "echo attempt $LEVELHEAD_ORDINAL >&2; [ $LEVELHEAD_ORDINAL = 5 ] && exec sleep 3600";
     let file =
         file("", script, "") + "restart = { initial = \"10ms\", cap = \"10ms\", attempts = 9 }\n";
-    let Some(mut fleet) = Fleet::new("the_output_of_the_last_three", &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     until_true("attempt 5 runs", || fleet.world.run(&["logs", "web-0"]).out == "attempt 5\n");
     assert_eq!(fleet.world.expect(0, &PREVIOUS).out, "attempt 2\nattempt 3\nattempt 4\n");
@@ -29,7 +29,7 @@ fn the_output_of_the_last_three_attempts_outlives_their_containers() {
 fn the_size_limit_holds_without_a_driver_and_after_removal() {
     let script = "until [ -e /tmp/go ]; do sleep 0.1; done; seq 20000; echo the end; sleep 3600";
     let file = file("log_max_bytes = 8192", script, "");
-    let Some(fleet) = Fleet::new("the_size_limit_holds", &file) else { return };
+    let Some(fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &UP);
     fleet.run_in(&fleet.node("web-0").id, &["touch", "/tmp/go"]);
     let logs = || fleet.world.run(&["logs", "web-0", "--lines", "100000"]).out;
@@ -43,7 +43,7 @@ fn the_size_limit_holds_without_a_driver_and_after_removal() {
 
 #[test]
 fn a_log_is_limited_by_default() {
-    let Some(fleet) = Fleet::new("a_log_is_limited_by_default", &sleepers(1)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.expect(0, &UP);
     let container = fleet.ask(fleet.docker.inspect_container(&fleet.node("web-0").id, None));
     let log = container.unwrap().host_config.unwrap().log_config.unwrap();
@@ -55,7 +55,7 @@ fn a_log_is_limited_by_default() {
 #[test]
 fn a_job_that_ends_without_a_driver_is_completed() {
     let file = file("", "until [ -e /tmp/go ]; do sleep 0.1; done", "kind = \"job\"");
-    let Some(mut fleet) = Fleet::new("a_job_that_ends_without_a_driver", &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     until_true("it runs", || fleet.nodes().values().flatten().any(|container| container.runs));
     fleet.world.end_driver(rustix::process::Signal::KILL);

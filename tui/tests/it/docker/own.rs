@@ -28,9 +28,9 @@ pub(crate) struct Own {
 
 impl Own {
     /// One for the law called `test`, with the image of most tests; nothing, with its reason, where none can be.
-    pub(crate) fn new(test: &str) -> Option<Self> {
+    pub(crate) fn new() -> Option<Self> {
         if !Path::new(DOCKERD).exists() || !rustix::process::geteuid().is_root() {
-            eprintln!("skipped: {test}, it takes root and {DOCKERD}");
+            crate::skip::because(&format!("needs root and {DOCKERD}"));
             return None;
         }
         let dir = tempfile::tempdir().unwrap();
@@ -38,7 +38,7 @@ impl Own {
         if !own.start() {
             let log = fs::read_to_string(own.dir.path().join("log")).unwrap_or_default();
             let last = log.lines().last().unwrap_or_default();
-            eprintln!("skipped: {test}, an engine of its own does not start here: {last}");
+            crate::skip::because(&format!("a second dockerd does not start: {last}"));
             return None;
         }
         own.runtime.block_on(load(&own.client(), IMAGE)).unwrap();

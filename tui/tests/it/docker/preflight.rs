@@ -14,9 +14,8 @@ const DOWN: [&str; 3] = ["down", "FILE", "--yes"];
 /// D16, R88: an image that is not there, or cannot be pulled, costs no node, whoever confirms.
 #[test]
 fn a_missing_image_is_refused_with_nothing_touched() {
-    let test = "a_missing_image_is_refused_with_nothing_touched";
     let file = sleepers(2) + "update = { mode = \"recreate\" }\n";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &UP);
     let before = fleet.ids();
     let typo = file.replace(IMAGE, "127.0.0.1:1/typo:1");
@@ -35,8 +34,7 @@ fn a_missing_image_is_refused_with_nothing_touched() {
 /// D16, C14: a plan is bound to what its tag means, and a revision to that for as long as something is of it.
 #[test]
 fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
-    let test = "an_image_is_locked_from_the_plan_until_nothing_runs_it";
-    let Some(fleet) = Fleet::new(test, "") else { return };
+    let Some(fleet) = Fleet::new("") else { return };
     let (repo, other) = ("levelhead-test/moving", "levelhead-test/busybox:2");
     if fleet.ask(fleet.docker.inspect_image(other)).is_err() {
         fleet.ask(load(&fleet.docker, other)).unwrap();
@@ -70,16 +68,14 @@ fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
 /// C1 to C5: the battery takes the image of the provider's group, and needs no volume.
 #[test]
 fn an_engine_passes_the_battery_from_the_command_line() {
-    let test = "an_engine_passes_the_battery_from_the_command_line";
-    let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.expect(0, &["doctor", "--file", "FILE", "--provider", "box"]);
 }
 
 /// C4, C5: a provider stays declared until its nodes are gone.
 #[test]
 fn a_provider_with_nodes_is_not_renamed() {
-    let test = "a_provider_with_nodes_is_not_renamed";
-    let Some(fleet) = Fleet::new(test, &sleepers(1)) else { return };
+    let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.expect(0, &UP);
     let renamed = sleepers(1).replace(".box]", ".crate]").replace("\"box\"", "\"crate\"");
     fleet.world.write(&renamed);
@@ -124,7 +120,7 @@ fn a_fixed_port_is_not_shared() {
     };
     let told = crate::world::World::new(&file(1, 1)).expect(65, &["validate"]).err;
     assert!(told.contains("cannot share the fixed port 19872"), "{told}");
-    let Some(fleet) = Fleet::new("a_fixed_port_is_not_shared", &file(0, 0)) else { return };
+    let Some(fleet) = Fleet::new(&file(0, 0)) else { return };
     fleet.world.expect(0, &UP);
     fleet.world.expect(0, &["scale", "web=1", "--dry-run"]);
     for counts in [["web=2", "api=0"], ["web=1", "api=1"]] {

@@ -6,8 +6,7 @@ use crate::world::{World, node, until_true};
 /// C1, C2, C7: while the engine is away nothing is concluded and nobody is charged; when it is back, so are the nodes.
 #[test]
 fn an_engine_that_was_stopped_and_started_gets_its_nodes_back() {
-    let test = "an_engine_that_was_stopped_and_started_gets_its_nodes_back";
-    let Some(mut own) = Own::new(test) else { return };
+    let Some(mut own) = Own::new() else { return };
     let file = format!(
         "[provider.box]\nkind = \"docker\"\ninit = true\nnetworks = [\"none\"]\nhost = \"unix://{}\"\n{}",
         own.socket().display(),

@@ -9,9 +9,8 @@ use crate::world::until_true;
 /// the end of one leaves the other whole.
 #[test]
 fn two_runs_on_one_engine_keep_to_their_own() {
-    let test = "two_runs_on_one_engine_keep_to_their_own";
-    let Some(mut one) = Fleet::new(test, &sleepers(3)) else { return };
-    let Some(mut other) = Fleet::new(test, &sleepers(3)) else { return };
+    let Some(mut one) = Fleet::new(&sleepers(3)) else { return };
+    let Some(mut other) = Fleet::new(&sleepers(3)) else { return };
     one.world.drive();
     other.world.drive();
     for fleet in [&one, &other] {
@@ -36,8 +35,7 @@ fn two_runs_on_one_engine_keep_to_their_own() {
 /// first one made.
 #[test]
 fn a_second_driver_of_one_run_from_elsewhere_changes_nothing() {
-    let test = "a_second_driver_of_one_run_from_elsewhere_changes_nothing";
-    let Some(mut fleet) = Fleet::new(test, &sleepers(0)) else { return };
+    let Some(mut fleet) = Fleet::new(&sleepers(0)) else { return };
     // Drivers came before the one that makes the nodes, so that its fence is higher than any of the second's.
     for _ in 0..4 {
         fleet.world.drive();

@@ -24,7 +24,7 @@ fn the_stop_signal_goes_to_the_stop_target() {
                   until [ $done ]; do wait; done; sleep 0.5";
     for (target, reaches_child) in [("main", false), ("group", true)] {
         let keys = format!("stop_signal = \"USR1\"\nstop_target = \"{target}\"");
-        let Some(fleet) = Fleet::new("the_stop_signal", &file(script, &keys)) else { return };
+        let Some(fleet) = Fleet::new(&file(script, &keys)) else { return };
         let (logs, _) = stopped(&fleet);
         assert_eq!(
             (logs.contains("main"), logs.contains("child")),
@@ -45,7 +45,7 @@ fn a_group_cannot_be_signalled_without_an_init_process() {
 fn a_container_gets_its_user_and_an_open_stdin() {
     let script = "echo up as $(id -u):$(id -g); cat; echo end of input";
     let keys = "stdin = \"open\"\nuser = \"1234:99\"";
-    let Some(fleet) = Fleet::new("a_container_gets_its_user", &file(script, keys)) else { return };
+    let Some(fleet) = Fleet::new(&file(script, keys)) else { return };
     assert_eq!(stopped(&fleet).0, "up as 1234:99\n");
 }
 
@@ -56,7 +56,7 @@ fn a_kill_after_the_grace_period_is_reported() {
             &format!("{script}echo up; exec sleep 3600"),
             &format!("stop_grace = \"{grace}\""),
         );
-        let Some(fleet) = Fleet::new("a_kill_after_the_grace_period", &file) else { return };
+        let Some(fleet) = Fleet::new(&file) else { return };
         let (_, output) = stopped(&fleet);
         assert_eq!(output.matches("SIGKILL").count().min(1), kills, "{output}");
         assert_eq!(fleet.world.events_of("killed", "web-0").len(), kills);

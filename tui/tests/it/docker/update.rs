@@ -53,8 +53,7 @@ fn endpoints(view: &Value) -> Vec<(String, u16)> {
 /// D10: with one beside and none missing, three servers change while every request is answered.
 #[test]
 fn no_request_is_lost_while_three_servers_change() {
-    let test = "no_request_is_lost_while_three_servers_change";
-    let Some(mut fleet) = Fleet::new(test, &servers(SERVE)) else { return };
+    let Some(mut fleet) = Fleet::new(&servers(SERVE)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -98,8 +97,7 @@ fn no_request_is_lost_while_three_servers_change() {
 #[test]
 fn an_update_that_cannot_start_is_taken_back() {
     let file = sleepers(3) + "update = { max_surge = 1 }\n";
-    let test = "an_update_that_cannot_start_is_taken_back";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -130,8 +128,7 @@ impl Dice {
 fn a_driver_that_is_killed_amid_an_update_ends_it_whole() {
     const KILLS: usize = 30;
     let file = sleepers(3) + "update = { max_surge = 1 }\n";
-    let test = "a_driver_that_is_killed_amid_an_update_ends_it_whole";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
     let (mut dice, mut seconds, mut kills) = (Dice(20), 3_600, 0);
     while kills < KILLS {

@@ -19,9 +19,8 @@ fn servers(count: u32, page: &str, policy: &str) -> String {
 /// R169, D4: a new version that runs and never serves is taken back at its deadline, and nothing that served is missed.
 #[test]
 fn an_update_whose_containers_never_serve_is_taken_back() {
-    let test = "an_update_whose_containers_never_serve_is_taken_back";
     let policy = "[group.web.policy.update]\nmax_surge = 1\nprogress_deadline = \"4s\"\n";
-    let Some(mut fleet) = Fleet::new(test, &servers(2, "/etc", policy)) else { return };
+    let Some(mut fleet) = Fleet::new(&servers(2, "/etc", policy)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -43,9 +42,8 @@ fn an_update_whose_containers_never_serve_is_taken_back() {
 /// R170: with `recreate` all old containers are gone before the first new one is there.
 #[test]
 fn all_containers_go_before_the_first_new_one_comes() {
-    let test = "all_containers_go_before_the_first_new_one_comes";
     let policy = "[group.web.policy.update]\nmode = \"recreate\"\n";
-    let Some(mut fleet) = Fleet::new(test, &servers(3, "/etc", policy)) else { return };
+    let Some(mut fleet) = Fleet::new(&servers(3, "/etc", policy)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -67,13 +65,12 @@ fn all_containers_go_before_the_first_new_one_comes() {
 /// recover the hold ends by itself.
 #[test]
 fn containers_that_fail_together_are_held_and_not_replaced() {
-    let test = "containers_that_fail_together_are_held_and_not_replaced";
     let live = "[group.web.policy.probes]\n\
         liveness = { exec = [\"test\", \"!\", \"-e\", \"/data/broken\"], interval = \"200ms\", failures = 2 }\n";
     let data = tempfile::tempdir().unwrap();
     let options = format!("networks = [\"none\"]\nbinds = [\"{}:/data\"]", data.path().display());
     let file = provider(&options) + &group("web", 5, r#"["sleep", "3600"]"#, "") + live;
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
@@ -93,9 +90,8 @@ fn containers_that_fail_together_are_held_and_not_replaced() {
 /// C10, R169: nodes that are to give way keep their probes, so that all of them serve until their turn.
 #[test]
 fn old_nodes_are_not_asked_by_the_probes_of_the_new() {
-    let test = "old_nodes_are_not_asked_by_the_probes_of_the_new";
     let policy = "[group.web.policy.update]\nmax_surge = 1\n";
-    let Some(mut fleet) = Fleet::new(test, &servers(3, "/etc", policy)) else { return };
+    let Some(mut fleet) = Fleet::new(&servers(3, "/etc", policy)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     fleet.world.write(&servers(3, "/", policy).replace("\"/image", "\"/etc/image"));
@@ -111,7 +107,7 @@ fn old_nodes_are_not_asked_by_the_probes_of_the_new() {
 fn a_rollback_brings_the_probes_back() {
     let policy = "[group.web.policy.update]\nprogress_deadline = \"6s\"\n";
     let good = servers(1, "/etc", policy);
-    let Some(fleet) = Fleet::new("a_rollback_brings_the_probes_back", &good) else { return };
+    let Some(fleet) = Fleet::new(&good) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
     for (on_failure, ready, holds) in [("rollback", 1, 0), ("hold", 0, 1)] {
         let bad = servers(1, "/etc/", &format!("{policy}on_failure = \"{on_failure}\"\n"));
@@ -126,12 +122,11 @@ fn a_rollback_brings_the_probes_back() {
 /// R172: that the engine's proxy accepts a connection is not that the node listens.
 #[test]
 fn a_connection_passes_only_where_the_node_listens() {
-    let test = "a_connection_passes_only_where_the_node_listens";
     let web = group("web", 1, r#"["sleep", "3600"]"#, "");
     let file = provider("ports.http = 80")
         + &web.replace("settle", "ports = [\"http\"]\nsettle")
         + "probes.readiness = { tcp = \"http\", interval = \"1s\", failures = 1 }\n";
-    let Some(mut fleet) = Fleet::new(test, &file) else { return };
+    let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     until_true("it fails", || fleet.world.status()["nodes"].to_string().contains("probe fails"));
     fleet.run_in(&fleet.node("web-0").id, &["httpd", "-f", "-p", "80"]);
@@ -141,7 +136,6 @@ fn a_connection_passes_only_where_the_node_listens() {
 /// A port number is the container's own port, whether it is published under another number or not at all.
 #[test]
 fn a_probe_names_a_container_port_by_number() {
-    let test = "a_probe_names_a_container_port_by_number";
     let server = |name: &str, ports: &str| {
         let serve = r#"["httpd", "-f", "-p", "8087", "-h", "/etc"]"#;
         group(name, 1, serve, "").replace("settle", &format!("ports = [{ports}]\nsettle"))
@@ -152,7 +146,7 @@ fn a_probe_names_a_container_port_by_number() {
     };
     let file =
         provider("ports.http = 8087") + &server("published", "\"http\"") + &server("private", "");
-    let Some(fleet) = Fleet::new(test, &file) else { return };
+    let Some(fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes", "--timeout", "60s"]);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.is_bare();

@@ -19,8 +19,7 @@ fn are_installed() -> bool {
     let programs =
         ["/usr/lib/postgresql", "/usr/bin/psql", "/usr/bin/redis-server", "/usr/sbin/nginx"];
     let missing = programs.into_iter().find(|program| !Path::new(program).exists());
-    assert!(missing.is_none() || std::env::var_os("CI").is_none(), "CI needs {missing:?}");
-    missing.inspect(|program| eprintln!("skipped: {program} is not installed")).is_none()
+    missing.inspect(|program| crate::skip::missing(program)).is_none()
 }
 
 fn output(program: &str, words: &[&str]) -> String {
@@ -93,7 +92,7 @@ fn survive(mut host: Host, groups: &str) {
 #[test]
 fn three_servers_survive_as_root() {
     if !geteuid().is_root() {
-        return eprintln!("skipped: boot.user needs root");
+        return crate::skip::because("needs root");
     }
     if are_installed() {
         survive(Host::new(false), &FILE.replace("# user =", "user ="));

@@ -96,7 +96,7 @@ fn as_process_1_the_driver_reaps_orphans_and_stops_on_sigterm() {
         command
     };
     if !unshare().arg("true").status().is_ok_and(|status| status.success()) {
-        return eprintln!("skipped: no PID namespace can be created");
+        return crate::skip::because("needs permission to create a PID namespace");
     }
     let world = World::new(&group("web", 1, r#"["sleep", "120"]"#));
     let driver = world.command(&["driver", "FILE"]);
