@@ -1,94 +1,91 @@
-//! The verbs and their arguments, as the command line spells them.
-//!
-//! What each verb does stands in its own file.
-
-use std::path::PathBuf;
+//! The command line of `cargo xtask`.
 
 use clap::{Parser, Subcommand};
 
-/// Development verbs; each prints the plain command that it runs.
+/// Development tasks. Each prints the commands that it runs.
 #[derive(Debug, Parser)]
-#[command(name = "cargo xtask", bin_name = "cargo xtask", disable_help_subcommand = true)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask")]
 pub(crate) struct Cli {
-    /// What to do.
     #[command(subcommand)]
     pub(crate) verb: Verb,
 }
 
-/// One development verb.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Run every check in order and stop at the first red one.
+    /// Run every check and test, and print the time of each step
     Ci,
-    /// Run all tests, with nextest where it is installed.
+    /// Run all tests, including the simulator's, and list the skipped ones
     Test {
-        /// Passed on to the test runner; doctests run only without them.
+        /// Link statically, as `dist` does; the tests of agents in containers need this
+        #[arg(long = "static")]
+        link_static: bool,
+        /// Arguments for the test runner, such as part of a test name
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },
-    /// Check what neither the compiler nor clippy can see: sizes, docs, words, places.
+    /// Check file sizes, layout and the architecture rules that the compiler cannot check
     Tidy,
-    /// Check the dependency law, licences, duplicates and manifests.
+    /// Check the dependencies between crates, and the licenses of libraries
     Deps,
-    /// Write the crate diagram into the documents that carry its markers.
-    Diagram {
-        /// Change nothing; fail where a document's diagram is stale.
-        #[arg(long)]
-        check: bool,
+    /// Build a tarball and a Debian package in target/packages, and try both
+    Dist {
+        /// Cargo profile of the binary
+        #[arg(long, default_value = "dist")]
+        profile: String,
     },
-    /// Run one bench, or all that exist.
+    /// Run one benchmark, or all of them
     Bench {
-        /// The bench's name in the table; all of them when absent.
+        /// core, journal, loop, processes, docker or console
         name: Option<String>,
-        /// Count instructions of small workloads of `core` under callgrind, and fail over the bounds.
+        /// Count the instructions of `core` with callgrind, and fail if a count exceeds its limit
         #[arg(long, requires = "name")]
         counts: bool,
-        /// Fail where the counting tool is not installed, instead of saying so.
-        #[arg(long, requires = "counts")]
+        /// No effect: --counts always needs valgrind
+        #[arg(long, requires = "counts", hide = true)]
         demand: bool,
     },
-    /// Change the core one place at a time, and see whether a test notices; takes ten minutes or so.
+    /// Run cargo-mutants on the core, to find code that no test checks
     Mutants {
-        /// Files of the core, such as `reconciler-core/src/time.rs`; all of them when absent.
+        /// Files to mutate, such as reconciler-core/src/time.rs [default: the whole core]
         files: Vec<String>,
     },
-    /// Try the properties of the core on many fresh cases.
+    /// Run the core's property tests with many new random cases
     Fuzz {
-        /// How many cases of each.
+        /// Cases per property
         #[arg(long, default_value_t = 10_000)]
         cases: u32,
-        /// Parts of the names of properties; all of them when absent.
+        /// Parts of test names [default: all tests]
         names: Vec<String>,
     },
-    /// Compare the public Rust API with the last release, using cargo-semver-checks.
+    /// Compare the public Rust API with the last release, using cargo-semver-checks
     Semver,
-    /// Start real servers with the last release, and check that this build adopts them.
+    /// Start real servers with the last release, and check that this build adopts them
     Upgrade,
-    /// Open the console on the local example.
+    /// Open the console on the local example, slowed down
     Demo,
-    /// Play fresh seeds of the simulator, or one seed, until a law breaks.
+    /// Run the simulator until an invariant fails
     Sim {
-        /// How many fresh seeds.
+        /// Number of new seeds to try
         #[arg(long, default_value_t = 256, conflicts_with = "seed")]
         seeds: u64,
-        /// This seed alone.
+        /// Run only this seed
         #[arg(long)]
         seed: Option<u64>,
     },
-    /// Play a story of the simulator from a file, and print what happens.
+    /// Run a saved simulator scenario and print its trace
     Replay {
-        /// The story.
-        file: PathBuf,
+        /// The scenario file
+        file: String,
     },
-    /// Let two real drivers race for one run, over and over.
+    /// Start two drivers on one run at once, many times
     Race {
-        /// How many rounds.
+        /// Number of rounds
         #[arg(long, default_value_t = 50)]
         rounds: u32,
     },
-    /// Run the long kill -9 sweep.
+    /// Kill the driver with SIGKILL at many points, and check each recovery
     Sweep {
-        /// How many kill points to try.
+        /// Number of kill points
         #[arg(long, default_value_t = 200)]
         points: u32,
     },
@@ -98,17 +95,17 @@ pub(crate) enum Verb {
 mod tests {
     use clap::{CommandFactory, Parser};
 
-    use super::Cli;
+    use super::{Cli, Verb};
 
     #[test]
-    fn the_command_line_is_well_formed() {
+    fn command_line_is_well_formed() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn arguments_of_test_pass_through_untouched() {
-        let cli = Cli::try_parse_from(["xtask", "test", "-p", "driver", "--no-capture"]);
-        let shown = format!("{:?}", cli.expect("parses").verb);
-        assert_eq!(shown, r#"Test { args: ["-p", "driver", "--no-capture"] }"#);
+    fn runner_arguments_pass_through() {
+        let cli = Cli::parse_from(["xtask", "test", "--static", "-p", "driver", "--no-capture"]);
+        let Verb::Test { link_static: true, args } = cli.verb else { panic!("{cli:?}") };
+        assert_eq!(args, ["-p", "driver", "--no-capture"]);
     }
 }

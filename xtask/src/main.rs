@@ -1,26 +1,16 @@
-//! The development verbs of this workspace: parses one and hands it to its file.
+//! Development tasks, run as `cargo xtask VERB`.
 //!
-//! Depends on no product crate, so every check here runs while the product does not compile.
-//! What a verb does stands in the file of its name; the dependency law stands in `law.rs`.
+//! This crate depends on no product crate, so its checks run even when the product does not
+//! compile.
 
 mod bench;
 mod ci;
 mod cli;
-mod counts;
-mod demo;
 mod deps;
-mod diagram;
+mod dist;
 mod finding;
-mod fuzz;
-mod law;
-mod metadata;
-mod mutants;
-mod race;
 mod released;
-mod seed;
 mod shell;
-mod sim;
-mod sweep;
 mod test;
 mod tidy;
 
@@ -29,35 +19,38 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Parser;
 use cli::{Cli, Verb};
-use shell::Shell;
+use shell::{Cmd, Shell};
+use test::{Linking, long};
 
 fn main() -> ExitCode {
     let Cli { verb } = Cli::parse();
-    let told = dispatch(verb).or_else(|error| {
-        Shell::say(&format!("error: {error:#}"))?;
+    let result = dispatch(verb).or_else(|error| {
+        Shell::log(&format!("error: {error:#}"))?;
         Err(error)
     });
-    if told.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn dispatch(verb: Verb) -> Result<()> {
     let shell = Shell::at_root()?;
     match verb {
         Verb::Ci => ci::run(&shell),
-        Verb::Test { args } => test::run(&shell, &args),
+        Verb::Test { link_static: true, args } => test::run(&shell, Linking::Static, &args),
+        Verb::Test { args, .. } => test::run(&shell, Linking::Dynamic, &args),
         Verb::Tidy => tidy::run(&shell),
         Verb::Deps => deps::run(&shell),
-        Verb::Diagram { check } => diagram::run(&shell, check),
-        Verb::Bench { name, counts: true, demand } => counts::run(&shell, name.as_deref(), demand),
+        Verb::Dist { profile } => dist::run(&shell, &profile),
+        Verb::Bench { name, counts: true, .. } => bench::count(&shell, name.as_deref()),
         Verb::Bench { name, .. } => bench::run(&shell, name.as_deref()),
-        Verb::Mutants { files } => mutants::run(&shell, &files),
-        Verb::Fuzz { cases, names } => fuzz::run(&shell, cases, &names),
+        Verb::Mutants { files } => long::mutants(&shell, &files),
+        Verb::Fuzz { cases, names } => long::fuzz(&shell, cases, &names),
         Verb::Semver => released::semver(&shell),
         Verb::Upgrade => released::upgrade(&shell),
-        Verb::Demo => demo::run(&shell),
-        Verb::Sim { seeds, seed } => sim::run(&shell, seeds, seed),
-        Verb::Replay { file } => sim::replay(&shell, &file),
-        Verb::Sweep { points } => sweep::run(&shell, points),
-        Verb::Race { rounds } => race::run(&shell, rounds),
+        Verb::Demo => shell.run(&Cmd::new("cargo run -- console examples/local.toml --pace 500ms")),
+        Verb::Sim { seed: Some(seed), .. } => long::sim(&shell, "--seed", &seed.to_string()),
+        Verb::Sim { seeds, .. } => long::sim(&shell, "--seeds", &seeds.to_string()),
+        Verb::Replay { file } => long::sim(&shell, "--replay", &file),
+        Verb::Sweep { points } => long::repeat(&shell, "sweep", "LEVELHEAD_SWEEP_POINTS", points),
+        Verb::Race { rounds } => long::repeat(&shell, "race", "LEVELHEAD_RACE_ROUNDS", rounds),
     }
 }

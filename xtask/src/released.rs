@@ -1,34 +1,29 @@
-//! `cargo xtask semver` and `cargo xtask upgrade`: checks against the last release. Both build that release, which
-//! is too slow for CI; the tests check fixtures that it made instead.
+//! Checks against the last release. Both build that release, which is too slow for CI; there, tests
+//! check fixtures that the release produced.
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
-use crate::shell::{Plain, Shell};
+use crate::shell::{Cmd, Shell};
 
-/// The released commit.
 const RELEASE: &str = "7a3f68c";
-/// The packages that have a public API.
 const LIBRARIES: [&str; 5] = ["reconciler-core", "checkpoint", "executor", "driver", "tui"];
 
 /// Fails if the public Rust API has changed in a way that breaks callers of the release.
 pub(crate) fn semver(shell: &Shell) -> Result<()> {
-    ensure!(
-        shell.works(&Plain::new(&["cargo", "semver-checks", "--version"]))?,
-        "cargo-semver-checks is not installed; run `cargo install --locked cargo-semver-checks`"
-    );
+    shell.require_cargo("semver-checks")?;
     // The version number is the same on both sides, so the kind of release has to be named.
-    let check = ["cargo", "semver-checks", "--baseline-rev", RELEASE, "--release-type", "minor"];
-    shell.run(&Plain::new(&check).and(&LIBRARIES.map(|name| format!("--package={name}"))))
+    let check = Cmd::new("cargo semver-checks --release-type minor --baseline-rev").args([RELEASE]);
+    shell.run(&check.args(LIBRARIES.map(|name| format!("--package={name}"))))
 }
 
-/// Starts real servers with the release's binary, and has the present one adopt them.
+/// Starts real servers with the released binary, and checks that the current one adopts them.
 pub(crate) fn upgrade(shell: &Shell) -> Result<()> {
     let export =
         format!("mkdir -p target/released && git archive {RELEASE} | tar -xC target/released");
-    shell.run(&Plain::new(&["sh", "-c", &export]))?;
-    let build = ["cargo", "build", "--locked", "--manifest-path", "target/released/Cargo.toml"];
-    shell.run(&Plain::new(&build).env("CARGO_TARGET_DIR", "target/released/target"))?;
-    shell.run(&Plain::new(&["cargo", "build"]).env("CARGO_TARGET_DIR", "target"))?;
+    shell.run(&Cmd::new("sh -c").args([export]))?;
+    let build = Cmd::new("cargo build --locked --manifest-path target/released/Cargo.toml");
+    shell.run(&build.env("CARGO_TARGET_DIR", "target/released/target"))?;
+    shell.run(&Cmd::new("cargo build").env("CARGO_TARGET_DIR", "target"))?;
     let binaries = ["target/released/target/debug/levelhead", "target/debug/levelhead"];
-    shell.run(&Plain::new(&["xtask/upgrade.sh"]).and(&binaries.map(String::from)))
+    shell.run(&Cmd::new("xtask/upgrade.sh").args(binaries))
 }

@@ -1,7 +1,4 @@
-//! Runs plain commands at the workspace root and says them first.
-//!
-//! The only file that spawns a process or writes to the terminal.
-//! Progress goes to standard error, results to standard output.
+//! Runs commands in the workspace root. Progress goes to stderr and results go to stdout.
 
 use std::{
     fmt,
@@ -10,138 +7,144 @@ use std::{
     process::{Command, Stdio},
 };
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 
-/// A command as a person would type it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Plain {
+/// A command that displays as it would be typed in a shell.
+#[derive(Clone, Debug)]
+pub(crate) struct Cmd {
     env: Vec<(String, String)>,
     words: Vec<String>,
 }
 
-impl Plain {
-    /// A command of these words; the first is the program.
-    pub(crate) fn new(words: &[&str]) -> Self {
-        Self { env: Vec::new(), words: words.iter().map(ToString::to_string).collect() }
+impl Cmd {
+    /// Splits `line` at spaces. Pass anything that may contain a space to [`Self::args`].
+    pub(crate) fn new(line: &str) -> Self {
+        Self { env: Vec::new(), words: Vec::new() }.args(line.split_whitespace())
     }
 
-    /// The same command with more words behind it.
-    pub(crate) fn and(mut self, more: &[String]) -> Self {
-        self.words.extend_from_slice(more);
+    pub(crate) fn args(mut self, args: impl IntoIterator<Item = impl fmt::Display>) -> Self {
+        self.words.extend(args.into_iter().map(|arg| arg.to_string()));
         self
     }
 
-    /// The same command with one more environment variable.
-    pub(crate) fn env(mut self, key: &str, value: &str) -> Self {
-        self.env.push((key.to_owned(), value.to_owned()));
+    pub(crate) fn env(mut self, key: &str, value: impl fmt::Display) -> Self {
+        self.env.push((key.to_owned(), value.to_string()));
         self
     }
 }
 
-impl fmt::Display for Plain {
+impl fmt::Display for Cmd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { env, words } = self;
-        let assigned = env.iter().map(|(key, value)| format!("{key}={}", quoted(value)));
-        let spoken: Vec<String> = assigned.chain(words.iter().map(|word| quoted(word))).collect();
-        f.write_str(&spoken.join(" "))
+        let env = self.env.iter().map(|(key, value)| format!("{key}={}", quoted(value)));
+        let words: Vec<String> = env.chain(self.words.iter().map(|word| quoted(word))).collect();
+        f.write_str(&words.join(" "))
     }
 }
 
 fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=,+@".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=,+@".contains(c);
+    if !word.is_empty() && word.chars().all(is_safe) {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 
-/// The workspace root, and the right to run commands there.
+/// Runs commands in one directory.
 #[derive(Debug)]
 pub(crate) struct Shell {
     root: PathBuf,
 }
 
 impl Shell {
-    /// Finds the root: cargo names the manifest it runs, the compiler remembers the one it built.
+    /// A shell in the workspace root.
     pub(crate) fn at_root() -> Result<Self> {
         let manifest = std::env::var_os("CARGO_MANIFEST_DIR")
             .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")), PathBuf::from);
-        let root = manifest.parent().context("the manifest's folder has no parent")?;
-        Ok(Self { root: root.to_owned() })
+        Ok(Self::at(manifest.parent().context("the xtask folder has no parent")?))
     }
 
-    /// The workspace root.
+    pub(crate) fn at(dir: &Path) -> Self {
+        Self { root: dir.to_owned() }
+    }
+
     pub(crate) fn root(&self) -> &Path {
         &self.root
     }
 
-    /// Writes one line of progress.
-    pub(crate) fn say(line: &str) -> Result<()> {
-        writeln!(stderr(), "{line}").context("could not write to standard error")
+    /// Writes a line of progress.
+    pub(crate) fn log(line: &str) -> Result<()> {
+        writeln!(stderr(), "{line}").context("could not write to stderr")
     }
 
-    /// Writes one line of result.
+    /// Writes a line of results.
     pub(crate) fn print(line: &str) -> Result<()> {
-        writeln!(stdout(), "{line}").context("could not write to standard output")
+        writeln!(stdout(), "{line}").context("could not write to stdout")
     }
 
-    /// Says the command, runs it, and fails unless it succeeds.
-    pub(crate) fn run(&self, plain: &Plain) -> Result<()> {
-        Self::say(&format!("$ {plain}"))?;
-        let status = self.command(plain)?.status();
-        let status = status.with_context(|| format!("could not start `{plain}`"))?;
-        if !status.success() {
-            bail!("`{plain}` failed: {status}");
-        }
+    /// Logs and runs `cmd`. Fails if it does.
+    pub(crate) fn run(&self, cmd: &Cmd) -> Result<()> {
+        self.output(cmd, Stdio::inherit()).map(drop)
+    }
+
+    /// Like [`Self::run`], and returns the command's stdout.
+    pub(crate) fn read(&self, cmd: &Cmd) -> Result<String> {
+        let bytes = self.output(cmd, Stdio::piped())?;
+        String::from_utf8(bytes).with_context(|| format!("`{cmd}` printed invalid UTF-8"))
+    }
+
+    /// Runs `cmd` silently and reports whether it succeeded. Used to detect tools.
+    pub(crate) fn succeeds(&self, cmd: &Cmd) -> bool {
+        self.command(cmd).is_ok_and(|mut cmd| cmd.output().is_ok_and(|out| out.status.success()))
+    }
+
+    /// Fails with installation advice unless `cargo SUBCOMMAND` is available.
+    pub(crate) fn require_cargo(&self, subcommand: &str) -> Result<()> {
+        ensure!(
+            self.succeeds(&Cmd::new("cargo").args([subcommand, "--version"])),
+            "cargo-{subcommand} is not installed; run `cargo install --locked cargo-{subcommand}`"
+        );
         Ok(())
     }
 
-    /// Says the command, runs it, and returns what it printed.
-    pub(crate) fn read(&self, plain: &Plain) -> Result<String> {
-        let (ended_well, told) = self.told(plain)?;
-        if !ended_well {
-            bail!("`{plain}` failed");
-        }
-        Ok(told)
+    /// The target triple of this machine.
+    pub(crate) fn host(&self) -> Result<String> {
+        Ok(self.read(&Cmd::new("rustc --print host-tuple"))?.trim().to_owned())
     }
 
-    /// Says the command, runs it, and returns whether it succeeded, and what it printed.
-    pub(crate) fn told(&self, plain: &Plain) -> Result<(bool, String)> {
-        Self::say(&format!("$ {plain}"))?;
-        let mut command = self.command(plain)?;
-        let output = command.stderr(Stdio::inherit()).output();
-        let output = output.with_context(|| format!("could not start `{plain}`"))?;
-        let told = String::from_utf8(output.stdout);
-        let told = told.with_context(|| format!("`{plain}` printed no UTF-8"))?;
-        Ok((output.status.success(), told))
+    fn output(&self, cmd: &Cmd, stdout: Stdio) -> Result<Vec<u8>> {
+        Self::log(&format!("$ {cmd}"))?;
+        let mut command = self.command(cmd)?;
+        command.stdin(Stdio::inherit()).stdout(stdout).stderr(Stdio::inherit());
+        let output = command.output().with_context(|| format!("could not start `{cmd}`"))?;
+        ensure!(output.status.success(), "`{cmd}` failed: {}", output.status);
+        Ok(output.stdout)
     }
 
-    /// Whether the command can be run here at all; silent, for probing tools.
-    pub(crate) fn works(&self, plain: &Plain) -> Result<bool> {
-        let mut command = self.command(plain)?;
-        let status = command.stdout(Stdio::null()).stderr(Stdio::null()).status();
-        // A program that cannot be started is a tool that is not there: the answer, not an error.
-        Ok(status.is_ok_and(|status| status.success()))
-    }
-
-    fn command(&self, plain: &Plain) -> Result<Command> {
-        let (program, args) = plain.words.split_first().context("an empty command")?;
+    fn command(&self, cmd: &Cmd) -> Result<Command> {
+        let (program, args) = cmd.words.split_first().context("empty command")?;
         let mut command = Command::new(program);
-        command.args(args).envs(plain.env.iter().cloned()).current_dir(&self.root);
+        command.args(args).envs(cmd.env.iter().cloned()).current_dir(&self.root);
+        // `cargo run` describes xtask in these variables. Build scripts that watch them, such as
+        // ring's, would rerun whenever a build alternates between xtask and plain cargo.
+        for (name, _) in std::env::vars_os() {
+            let is_ours =
+                |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+            if name.to_str().is_some_and(is_ours) {
+                command.env_remove(name);
+            }
+        }
         Ok(command)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Plain;
+    use super::Cmd;
 
     #[test]
-    fn a_command_is_shown_as_it_would_be_typed() {
-        let plain = Plain::new(&["cargo", "nextest", "run", "-E", "test(sweep)"]);
-        let plain = plain.env("RUSTDOCFLAGS", "-D warnings").and(&["it's".to_owned()]);
-        let want = r"RUSTDOCFLAGS='-D warnings' cargo nextest run -E 'test(sweep)' 'it'\''s'";
-        assert_eq!(plain.to_string(), want);
+    fn command_displays_as_typed() {
+        let cmd = Cmd::new("cargo nextest run -E").args(["test(sweep)", "it's"]).env("A", "-D x");
+        assert_eq!(cmd.to_string(), r"A='-D x' cargo nextest run -E 'test(sweep)' 'it'\''s'");
     }
 }

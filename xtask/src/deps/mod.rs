@@ -1,9 +1,6 @@
-//! `cargo xtask deps`: what the workspace is built from, against `law.rs`.
+//! `cargo xtask deps`: checks the dependency graph and licenses against `policy.rs`.
 
-mod duplicates;
-mod graph;
-mod licences;
-mod manifests;
-mod verb;
+mod check;
+mod policy;
 
-pub(crate) use verb::run;
+pub(crate) use check::run;

@@ -1,17 +1,11 @@
-//! `cargo xtask tidy`: what neither the compiler nor clippy can see, one file per rule.
+//! `cargo xtask tidy`: checks the rules that neither the compiler nor clippy can check.
 
-mod diagram;
-mod docs;
-mod law;
-mod lex;
-mod rooms;
-mod seal;
-mod size;
-mod strict;
-mod thresholds;
-mod tree;
+mod banned_code;
+mod banned_text;
+mod cycles;
+mod files;
+mod layout;
+mod run;
 mod uses;
-mod verb;
-mod words;
 
-pub(crate) use verb::run;
+pub(crate) use run::run;

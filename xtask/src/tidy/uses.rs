@@ -1,93 +1,139 @@
-//! Flattens `use` trees, so that `use a::{b::c, d}` is seen to name `a::b::c` and `a::d`.
+//! Lists the paths and notable keywords that a Rust file uses, apart from comments and strings.
 
-use super::lex::{LITERAL, Token};
+use proc_macro2::{Span, TokenStream, TokenTree};
+use syn::{
+    Attribute, Item, UseTree,
+    visit::{self, Visit},
+};
 
-/// Every path that a `use` names, as a line of tokens of its own; a literal ends each, so that
-/// no pattern reaches from one path into the next.
-pub(crate) fn flattened<'a>(tokens: &[Token<'a>]) -> Vec<Token<'a>> {
-    let mut reader = Reader { rest: tokens, flat: Vec::new() };
-    while let Some((first, tail)) = reader.rest.split_first() {
-        reader.rest = tail;
-        if first.text == "use" {
-            reader.tree(&[]);
-        }
+use super::files::File;
+
+/// A path such as `tokio::spawn`, or one of the keywords `static` and `async`. Macros
+/// appear as `name!` and attributes as `#[name]`.
+pub(super) struct Use {
+    pub(super) path: String,
+    pub(super) line: usize,
+    /// Whether it is in test code.
+    pub(super) in_test: bool,
+}
+
+pub(super) fn of(file: &File) -> Vec<Use> {
+    let mut collector = Collector { uses: Vec::new(), in_test: file.is_test() };
+    file.syntax.iter().for_each(|syntax| collector.visit_file(syntax));
+    collector.uses
+}
+
+struct Collector {
+    uses: Vec<Use>,
+    in_test: bool,
+}
+
+impl Collector {
+    fn add(&mut self, path: impl Into<String>, span: Span) {
+        self.uses.push(Use { path: path.into(), line: span.start().line, in_test: self.in_test });
     }
-    reader.flat
-}
 
-struct Reader<'a, 'b> {
-    rest: &'b [Token<'a>],
-    flat: Vec<Token<'a>>,
-}
-
-impl<'a> Reader<'a, '_> {
-    /// Reads one branch behind `prefix`, up to the sign that ends it.
-    fn tree(&mut self, prefix: &[Token<'a>]) {
-        let mut path = prefix.to_vec();
-        while let Some((token, tail)) = self.rest.split_first() {
-            match token.text {
-                ";" | "," | "}" => break,
-                "{" => {
-                    self.rest = tail;
-                    self.branches(&path);
-                    return;
-                }
-                _ => {
-                    path.push(*token);
-                    self.rest = tail;
-                }
+    fn add_tree(&mut self, prefix: &str, tree: &UseTree) {
+        match tree {
+            UseTree::Path(path) => self.add_tree(&format!("{prefix}{}::", path.ident), &path.tree),
+            UseTree::Name(syn::UseName { ident })
+            | UseTree::Rename(syn::UseRename { ident, .. }) => {
+                self.add(format!("{prefix}{ident}"), ident.span());
             }
-        }
-        if let Some(last) = path.last().copied() {
-            self.flat.append(&mut path);
-            self.flat.push(Token { text: LITERAL, line: last.line });
-        }
-    }
-
-    fn branches(&mut self, prefix: &[Token<'a>]) {
-        while let Some((token, tail)) = self.rest.split_first() {
-            match token.text {
-                "}" => {
-                    self.rest = tail;
-                    return;
-                }
-                "," => self.rest = tail,
-                // Unbalanced text: leave, rather than read the rest of the file as one tree.
-                ";" => return,
-                _ => self.tree(prefix),
+            UseTree::Glob(glob) => self.add(format!("{prefix}*"), glob.star_token.span),
+            UseTree::Group(group) => {
+                group.items.iter().for_each(|item| self.add_tree(prefix, item))
             }
         }
     }
+
+    /// The arguments of a macro or attribute have no fixed grammar, so paths are read from tokens.
+    fn add_tokens(&mut self, tokens: TokenStream) {
+        let mut before = String::new();
+        for token in tokens {
+            match token {
+                TokenTree::Ident(ident) if before != "'" => {
+                    let prefix = if before.ends_with("::") { &before } else { "" };
+                    before = format!("{prefix}{ident}");
+                    self.add(&before, ident.span());
+                }
+                TokenTree::Punct(punct) if punct.as_char() == ':' => before.push(':'),
+                TokenTree::Punct(punct) if punct.as_char() == '\'' => "'".clone_into(&mut before),
+                TokenTree::Group(group) => {
+                    before.clear();
+                    self.add_tokens(group.stream());
+                }
+                TokenTree::Ident(_) | TokenTree::Punct(_) | TokenTree::Literal(_) => before.clear(),
+            }
+        }
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::{
-        super::lex::{find, lex},
-        flattened,
-    };
-
-    fn flat(source: &str) -> String {
-        let paths: Vec<&str> = flattened(&lex(source)).iter().map(|token| token.text).collect();
-        paths.join("").replace("\"\"", " ").trim_end().to_owned()
+impl Visit<'_> for Collector {
+    fn visit_item(&mut self, item: &Item) {
+        // An item's attributes are visited first, and `cfg(test)` then sets the flag.
+        let outer = self.in_test;
+        visit::visit_item(self, item);
+        self.in_test = outer;
     }
 
-    #[test]
-    fn nested_trees_become_plain_paths() {
-        for (source, want) in [
-            ("use a::b;", "a::b"),
-            ("pub use a::{b::c, d};", "a::b::c a::d"),
-            ("use a::{b::{c, d}, e::*,}; x::y;", "a::b::c a::b::d a::e::*"),
-            ("use {a, b::c};", "a b::c"),
-            ("fn f() { g::h() }", ""),
-        ] {
-            assert_eq!(flat(source), want, "{source}");
+    fn visit_impl_item(&mut self, item: &syn::ImplItem) {
+        let outer = self.in_test;
+        visit::visit_impl_item(self, item);
+        self.in_test = outer;
+    }
+
+    fn visit_attribute(&mut self, attribute: &Attribute) {
+        match &attribute.meta {
+            syn::Meta::List(list) => {
+                self.in_test |= list.path.is_ident("cfg") && list.tokens.to_string() == "test";
+                self.add_tokens(list.tokens.clone());
+            }
+            syn::Meta::Path(_) | syn::Meta::NameValue(_) => {}
+        }
+        if let Some(name) = attribute.path().get_ident() {
+            self.add(format!("#[{name}]"), name.span());
         }
     }
 
-    #[test]
-    fn a_path_keeps_the_line_of_its_root() {
-        let tokens = lex("use executor::{\n    seam,\n    provider::process,\n};");
-        assert_eq!(find(&flattened(&tokens), "executor::provider"), [1]);
+    fn visit_use_tree(&mut self, tree: &UseTree) {
+        self.add_tree("", tree);
+    }
+
+    fn visit_path(&mut self, path: &syn::Path) {
+        let names: Vec<String> = path.segments.iter().map(|part| part.ident.to_string()).collect();
+        if let Some(first) = path.segments.first() {
+            self.add(names.join("::"), first.ident.span());
+        }
+        visit::visit_path(self, path);
+    }
+
+    fn visit_macro(&mut self, call: &syn::Macro) {
+        if let Some(last) = call.path.segments.last() {
+            self.add(format!("{}!", last.ident), last.ident.span());
+        }
+        self.add_tokens(call.tokens.clone());
+    }
+
+    fn visit_item_extern_crate(&mut self, item: &syn::ItemExternCrate) {
+        visit::visit_item_extern_crate(self, item);
+        self.add(item.ident.to_string(), item.ident.span());
+    }
+
+    fn visit_item_static(&mut self, item: &syn::ItemStatic) {
+        visit::visit_item_static(self, item);
+        self.add("static", item.static_token.span);
+    }
+
+    fn visit_signature(&mut self, signature: &syn::Signature) {
+        if let Some(keyword) = &signature.asyncness {
+            self.add("async", keyword.span);
+        }
+        visit::visit_signature(self, signature);
+    }
+
+    fn visit_expr_async(&mut self, block: &syn::ExprAsync) {
+        self.add("async", block.async_token.span);
+        visit::visit_expr_async(self, block);
     }
 }

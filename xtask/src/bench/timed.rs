@@ -1,0 +1,27 @@
+//! Runs the crates' benchmarks by their short names.
+
+use anyhow::{Result, ensure};
+
+use crate::shell::{Cmd, Shell};
+
+/// Short name, package and bench target.
+const BENCHES: [(&str, &str, &str); 6] = [
+    ("core", "reconciler-core", "pass"),
+    ("journal", "checkpoint", "journal"),
+    ("processes", "tui", "processes"),
+    ("console", "tui", "console"),
+    ("docker", "tui", "containers"),
+    ("loop", "driver", "loop"),
+];
+
+/// Runs the benchmark called `name`, or all of them.
+pub(crate) fn run(shell: &Shell, name: Option<&str>) -> Result<()> {
+    let names = BENCHES.map(|(name, ..)| name);
+    if let Some(name) = name {
+        ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
+    }
+    for (_, package, target) in BENCHES.iter().filter(|row| name.is_none_or(|name| name == row.0)) {
+        shell.run(&Cmd::new(&format!("cargo bench -p {package} --bench {target}")))?;
+    }
+    Ok(())
+}

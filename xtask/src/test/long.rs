@@ -1,0 +1,33 @@
+//! Test runs that take too long for CI.
+
+use std::time::SystemTime;
+
+use anyhow::Result;
+
+use super::{seed, suite::runner};
+use crate::shell::{Cmd, Shell};
+
+/// Runs `cases` new random cases of each core test whose name contains one of `names`.
+pub(crate) fn fuzz(shell: &Shell, cases: u32, names: &[String]) -> Result<()> {
+    let seed = SystemTime::UNIX_EPOCH.elapsed()?.as_secs();
+    let tests = Cmd::new("cargo test -p reconciler-core --profile mutants --test it --");
+    shell.run(&tests.args(names).env("PROPTEST_CASES", cases).env(seed::VARIABLE, seed))
+}
+
+/// Runs cargo-mutants on `files`, or on the whole core. Its reports go to `target/mutants.out`.
+pub(crate) fn mutants(shell: &Shell, files: &[String]) -> Result<()> {
+    shell.require_cargo("mutants")?;
+    let cmd = Cmd::new("cargo mutants -p reconciler-core --all-features --output target");
+    shell.run(&cmd.args(files.iter().map(|file| format!("--file={file}"))))
+}
+
+/// Runs the simulator, which is an example program of the driver.
+pub(crate) fn sim(shell: &Shell, flag: &str, value: &str) -> Result<()> {
+    let cargo = Cmd::new("cargo run -q -p driver --features sim --example sim --");
+    shell.run(&cargo.args([flag, value]))
+}
+
+/// Runs the end-to-end tests that match `filter`, which read a repeat count from `variable`.
+pub(crate) fn repeat(shell: &Shell, filter: &str, variable: &str, count: u32) -> Result<()> {
+    shell.run(&Cmd::new(&format!("cargo {} -p tui {filter}", runner(shell))).env(variable, count))
+}

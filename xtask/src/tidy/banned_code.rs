@@ -1,0 +1,146 @@
+//! Architecture rules: code that may appear only in certain folders.
+
+use super::{files::File, uses};
+
+struct Ban {
+    /// Path prefixes that the ban applies to.
+    within: &'static [&'static str],
+    /// Path prefixes that are exempt.
+    except: &'static [&'static str],
+    tests_too: bool,
+    /// Each matches whole segments anywhere in a path; see [`uses::Use`].
+    patterns: &'static [&'static str],
+    reason: &'static str,
+}
+
+const BANS: [Ban; 9] = [
+    Ban {
+        within: &["reconciler-core/src/"],
+        except: &[],
+        tests_too: false,
+        patterns: &["std", "static", "async", "core::cell", "core::sync"],
+        reason: "decisions in the core depend only on their arguments",
+    },
+    Ban {
+        within: &[""],
+        except: &["executor/src/provider/process/sys/"],
+        tests_too: true,
+        patterns: &["unsafe_code"],
+        reason: "unsafe code belongs in executor/src/provider/process/sys/",
+    },
+    Ban {
+        within: &[""],
+        except: &["checkpoint/src/store/seal.rs"],
+        tests_too: false,
+        patterns: &["Durable::seal"],
+        reason: "only the journal may mark an intent as durable",
+    },
+    Ban {
+        within: &["checkpoint/src/"],
+        // The released error types of `store` carry a `rusqlite::Error`.
+        except: &["checkpoint/src/sqlite/", "checkpoint/src/store/error.rs"],
+        tests_too: false,
+        patterns: &["rusqlite"],
+        reason: "SQL belongs in checkpoint/src/sqlite/",
+    },
+    Ban {
+        within: &["driver/src/"],
+        except: &["driver/src/api/", "driver/src/runtime/", "driver/src/sim/"],
+        tests_too: false,
+        patterns: &["tokio::spawn", "task::spawn", "select!"],
+        reason: "tasks belong to the event loop or the API server",
+    },
+    Ban {
+        within: &["driver/src/controller/"],
+        except: &[],
+        tests_too: false,
+        patterns: &["async"],
+        reason: "the controller is synchronous; waiting belongs in driver/src/runtime/",
+    },
+    Ban {
+        within: &["tui/src/"],
+        except: &["tui/src/cli/"],
+        tests_too: false,
+        patterns: &["print!", "println!", "eprint!", "eprintln!"],
+        reason: "printing would corrupt the console's screen",
+    },
+    Ban {
+        within: &["driver/src/", "tui/src/"],
+        except: &["tui/src/main.rs"],
+        tests_too: false,
+        patterns: &["executor::provider"],
+        reason: "only tui/src/main.rs names concrete providers",
+    },
+    Ban {
+        within: &[""],
+        except: &[],
+        tests_too: true,
+        patterns: &["#[ignore]"],
+        reason: "an ignored test never runs; use `skip` if it needs something that may be missing",
+    },
+];
+
+pub(super) fn check(files: &[File]) -> Vec<String> {
+    let mut findings = Vec::new();
+    for file in files {
+        let under = |prefixes: &[&str]| prefixes.iter().any(|prefix| file.path.starts_with(prefix));
+        let uses = uses::of(file);
+        for ban in BANS.iter().filter(|ban| under(ban.within) && !under(ban.except)) {
+            for used in uses.iter().filter(|used| ban.tests_too || !used.in_test) {
+                let path = format!("::{}::", used.path);
+                if let Some(hit) = ban.patterns.iter().find(|p| path.contains(&format!("::{p}::")))
+                {
+                    findings.push(format!("{}:{}: `{hit}`: {}", file.path, used.line, ban.reason));
+                }
+            }
+        }
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{File, check};
+
+    const CORE: &str = "reconciler-core/src/fold/apply.rs";
+    const PASS: &str = "driver/src/controller/pass.rs";
+    const LOOP: &str = "driver/src/runtime/run.rs";
+
+    fn findings(path: &str, text: &str) -> Vec<String> {
+        check(&[File::new(path, text).unwrap()])
+    }
+
+    #[test]
+    fn code_is_banned_in_one_place_and_allowed_in_another() {
+        for (text, banned, allowed) in [
+            ("extern crate std;", CORE, PASS),
+            ("static N: u8 = 0;", CORE, PASS),
+            ("#[cfg(test)] mod tests {} static N: u8 = 0;", CORE, PASS),
+            ("use core::{fmt, cell::Cell};", CORE, PASS),
+            ("async fn f() {}", PASS, LOOP),
+            ("#[expect(unsafe_code)] fn f() {}", CORE, "executor/src/provider/process/sys/a.rs"),
+            ("fn f() { vec![Durable::seal(a)]; }", PASS, "checkpoint/src/store/seal.rs"),
+            ("use rusqlite::Row;", "checkpoint/src/model/a.rs", "checkpoint/src/sqlite/a.rs"),
+            ("use tokio::{time, spawn as go};", PASS, LOOP),
+            ("fn f() { tokio::select! {} }", PASS, LOOP),
+            ("fn f() { println!(); }", "tui/src/console/a.rs", "tui/src/cli/a.rs"),
+            ("use executor::{plugin, provider::exec};", LOOP, "tui/src/main.rs"),
+        ] {
+            assert_eq!(findings(banned, text).len(), 1, "{banned}: {text}");
+            assert_eq!(findings(allowed, text), [""; 0], "{allowed}: {text}");
+        }
+    }
+
+    #[test]
+    fn comments_strings_lifetimes_and_tests_are_not_findings() {
+        let text = "//! static\nfn f() { m!(&'static str, \"std\") }\n\
+                    #[cfg(test)]\nmod tests { static A: u8 = 0; }";
+        assert_eq!(findings(CORE, text), [""; 0]);
+    }
+
+    #[test]
+    fn finding_names_its_line() {
+        let found = findings("driver/tests/a.rs", "#[test]\n#[ignore = \"slow\"]\nfn f() {}");
+        assert!(found[0].starts_with("driver/tests/a.rs:2: "), "{found:?}");
+    }
+}

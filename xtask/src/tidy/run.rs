@@ -1,0 +1,12 @@
+//! Runs every tidy rule.
+
+use anyhow::Result;
+
+use super::{banned_code, banned_text, cycles, files, layout};
+use crate::{finding, shell::Shell};
+
+pub(crate) fn run(shell: &Shell) -> Result<()> {
+    let files = files::read(shell)?;
+    let rules = [layout::check, banned_text::check, banned_code::check, cycles::check];
+    finding::report("tidy", rules.iter().flat_map(|rule| rule(&files)).collect())
+}
