@@ -6,7 +6,10 @@
 pub(crate) mod root {
     /// The owner of a run.
     pub mod owner {
-        pub use crate::{local::this_machine, model::owner::{OwnerClaim, OwnerRecord}};
+        pub use crate::{
+            local::this_machine,
+            model::owner::{OwnerClaim, OwnerRecord},
+        };
     }
 
     pub use crate::{
@@ -20,7 +23,11 @@ pub(crate) mod root {
 }
 
 pub(crate) mod store {
-    pub use crate::{local::{check_modes, make_dir, network_filesystem}, memory::MemoryStore, sqlite::{Journal, JournalLimits}};
+    pub use crate::{
+        local::{check_modes, make_dir, network_filesystem},
+        memory::MemoryStore,
+        sqlite::{Journal, JournalLimits},
+    };
 }
 
 pub(crate) mod maintenance {

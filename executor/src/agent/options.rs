@@ -5,7 +5,10 @@
 use reconciler_core::desired::{StopSignal, StopTarget};
 use rustix::process::Signal;
 
-use crate::{agent_api::workload_env::{STDIN_VAR, STOP_SIGNAL_VAR, STOP_TARGET_VAR}, provider::process::signal_from};
+use crate::{
+    agent_api::workload_env::{STDIN_VAR, STOP_SIGNAL_VAR, STOP_TARGET_VAR},
+    provider::process::signal_from,
+};
 
 /// How the workload is started and stopped.
 #[derive(Clone, Copy, Debug)]

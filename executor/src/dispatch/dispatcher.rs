@@ -22,12 +22,12 @@ use reconciler_core::{
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 use super::{
-    redact::redact_report,
     dedup::{Admission, Identity},
     inspect,
     job::{Job, LaneKind},
     perform::{ambiguous, definite, perform},
     preflights::{Now, built_in},
+    redact::redact_report,
     report::{Report, ReportSink},
     shared::{FenceReader, Shared},
     throttle::{

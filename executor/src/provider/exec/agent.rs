@@ -14,7 +14,8 @@ pub(super) fn by_agent(
     mut spec: NodeSpec,
     secrets: &mut Handed,
 ) -> NodeSpec {
-    for (name, value) in told.into_iter().chain(crate::agent_api::workload_env::settings_env(&spec)) {
+    for (name, value) in told.into_iter().chain(crate::agent_api::workload_env::settings_env(&spec))
+    {
         if name == TOKEN_VAR {
             secrets.0.insert(name.to_owned(), Secret::new(value));
         } else {

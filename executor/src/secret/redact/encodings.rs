@@ -14,7 +14,6 @@ use reconciler_core::redact::shows;
 /// Shortest value that is searched for: shorter ones are words, and a text without words says nothing.
 const LEN_MIN: usize = 6;
 
-
 /// A form of a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Form {
