@@ -1,6 +1,8 @@
-//! Helpers for provider authors.
+//! Code that the built-in providers share.
 
+pub(crate) mod fence_file;
 pub(crate) mod ledger;
 pub(crate) mod mutex;
+pub(crate) mod options;
 pub(crate) mod program;
 pub(crate) mod template;

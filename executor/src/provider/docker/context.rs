@@ -30,6 +30,7 @@ use super::{
     },
     logs::LogLimit,
 };
+use crate::provider::common::fence_file::check_fence;
 use crate::{
     plugin::{EffectContext, ProviderEnv},
     provider::common::mutex::locked,
@@ -155,7 +156,7 @@ impl DockerContext {
     /// What an attempt's container says of itself, if it is ours to touch.
     pub(super) fn owned(ctx: &EffectContext, container: &Container) -> Result<Mark, Problem> {
         let mark = container.mark_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
-        admit(ctx.fence, mark.fence)?;
+        check_fence(ctx.fence, mark.fence)?;
         Ok(mark)
     }
 
@@ -186,13 +187,6 @@ impl DockerContext {
     fn begun(&self) -> MutexGuard<'_, BTreeMap<Uuid, (IdempotencyKey, String)>> {
         locked(&self.begun)
     }
-}
-
-/// Refuses a controller that is older than the one that made a container.
-///
-/// That is all an engine can say of fences: it keeps none itself, so the seam calls this *advisory* (D11).
-pub(super) fn admit(given: Fence, seen: Fence) -> Result<(), Problem> {
-    if given < seen { Err(Problem::Fenced { given, seen }) } else { Ok(()) }
 }
 
 /// The lease that a container is.

@@ -2,12 +2,11 @@
 
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
-    id::Fence,
     redact::Redacted,
     time::Millis,
 };
 
-use crate::provider::common::template::TemplateError;
+use crate::provider::common::{fence_file::StaleFence, template::TemplateError};
 
 /// Pause after an engine could not be reached, or asked for one.
 const PAUSE: Millis = Millis::from_secs(2);
@@ -94,8 +93,8 @@ impl EngineError {
 /// Why something was not done.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Problem {
-    #[error("fence {given} is older than {seen}: a newer controller is in charge")]
-    Fenced { given: Fence, seen: Fence },
+    #[error(transparent)]
+    Fenced(#[from] StaleFence),
     #[error("container {name} belongs to somebody else ({why}); it was not touched")]
     Foreign { name: String, why: String },
     #[error("{0}")]
@@ -130,7 +129,7 @@ impl Problem {
     /// The failure of the effect that ran into this.
     pub(super) fn failure(&self) -> EffectFailure {
         let (certainty, class) = match self {
-            Self::Fenced { .. } => (Certainty::Definite, FailureClass::Fenced),
+            Self::Fenced(_) => (Certainty::Definite, FailureClass::Fenced),
             Self::Foreign { .. } | Self::Invalid(_) | Self::Template(_) => {
                 (Certainty::Definite, FailureClass::Invalid)
             }

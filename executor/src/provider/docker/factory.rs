@@ -12,12 +12,13 @@ use super::{
     host,
     host::CliEnv,
     logs,
-    provider::{DockerProvider, capabilities},
+    plugin::{DockerPlugin, capabilities},
 };
 use crate::plugin::{
-    BoxFuture, BuildError, Capabilities, DataStore, OptionProblem, OutputRequest, OutputSink,
-    Provider, ProviderEnv, ProviderFactory, ProviderOptions,
+    BoxFuture, BuildError, Capabilities, CompositeProvider, DataStore, OptionProblem,
+    OutputRequest, OutputSink, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
 };
+use crate::provider::common::options::reject_invalid;
 
 /// Makes providers of kind `docker`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -55,7 +56,7 @@ impl ProviderFactory for DockerFactory {
         group: &RunNodeGroupSpec,
         loopback: bool,
     ) -> Vec<OptionProblem> {
-        let (options, _told_before) = options::read(options);
+        let (options, _) = options::read(options);
         let problems = [
             validate::agent(&options, group, loopback),
             validate::fixed_port(&options, group),
@@ -91,7 +92,7 @@ impl ProviderFactory for DockerFactory {
         sink: OutputSink<'a>,
     ) -> BoxFuture<'a, Result<(), Redacted>> {
         Box::pin(async move {
-            let ground = ground(ask.options, ask.place);
+            let ground = context(ask.options, ask.place);
             let ground = ground.map_err(|error| Redacted::new(&error.to_string()))?;
             logs::output(&ground, ask, sink).await
         })
@@ -108,7 +109,7 @@ impl ProviderFactory for DockerFactory {
         place: &ProviderEnv,
         run: Uuid,
     ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
-        Ok(Some(Box::new(Store { ground: ground(options, place)?, run })))
+        Ok(Some(Box::new(Store { ground: context(options, place)?, run })))
     }
 
     fn build(
@@ -116,17 +117,14 @@ impl ProviderFactory for DockerFactory {
         options: &ProviderOptions,
         place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        Ok(Arc::new(DockerProvider::new(ground(options, place)?)))
+        let plugin = Arc::new(DockerPlugin::new(context(options, place)?));
+        Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
     }
 }
 
 /// What a provider with these options stands on; the engine is not asked for it.
-fn ground(options: &ProviderOptions, place: &ProviderEnv) -> Result<DockerContext, BuildError> {
-    let (options, problems) = options::read(options);
-    if !problems.is_empty() {
-        let told = problems.iter().map(|problem| format!("{}: {}", problem.key, problem.message));
-        return Err(BuildError::Options(told.collect::<Vec<_>>().join("; ")));
-    }
+fn context(options: &ProviderOptions, place: &ProviderEnv) -> Result<DockerContext, BuildError> {
+    let options = reject_invalid(options::read(options))?;
     let (host, _) = host::resolve(&options, place, &CliEnv::read()).map_err(BuildError::Options)?;
     let engine = Engine::new(host);
     // The place of a provider is called like it; two of one run on one engine are told apart by that.

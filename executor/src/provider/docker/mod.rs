@@ -18,7 +18,7 @@ mod host;
 mod images;
 mod lease;
 mod logs;
-mod provider;
+mod plugin;
 mod warnings;
 
 pub use factory::DockerFactory;

@@ -8,9 +8,9 @@ use reconciler_core::{
     redact::arguments,
 };
 
-use super::provider::ExecProvider;
+use super::plugin::ExecPlugin;
 use crate::{
-    plugin::{Backend, BoxFuture, Provider as _},
+    plugin::{Backend, BoxFuture, ProviderPlugin as _},
     provider::common::mutex::locked,
 };
 
@@ -52,7 +52,7 @@ impl Identity {
     }
 }
 
-impl Backend for ExecProvider {
+impl Backend for ExecPlugin {
     fn address(&self) -> String {
         self.identity.command.join("\0")
     }

@@ -16,15 +16,15 @@ use serde_json::Value;
 
 use super::{
     fields::FieldError,
+    plugin::{ANSWER_MAX, ExecPlugin},
     program::CallError,
-    provider::{ANSWER_MAX, ExecProvider},
     request::{Call, Handed, Request},
     response,
     response::Answer,
 };
 use crate::{plugin::EffectContext, secret::Missing};
 
-impl ExecProvider {
+impl ExecPlugin {
     /// Performs an effect; `extra` is the time that the call itself is told to take.
     pub(super) async fn effect<T>(
         &self,
@@ -33,11 +33,7 @@ impl ExecProvider {
         extra: Duration,
         read: impl FnOnce(&Value) -> Result<T, FieldError>,
     ) -> Result<T, EffectFailure> {
-        let _entered = self
-            .fences
-            .enter(ctx.fence, ctx.deadline)
-            .await
-            .map_err(|error| failed(Certainty::Definite, error.class(), &error))?;
+        let _lock = self.fences.enter(ctx.fence, ctx.deadline).await?;
         let left = ctx.deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
             let why = "its time was up before it was begun";

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use super::{
-    backend::Identity, fence::FenceFile, options, options::Options, program::Program,
-    provider::ExecProvider,
+    backend::Identity, fence::FenceLock, options, options::Options, plugin::ExecPlugin,
+    program::Program,
 };
 use crate::plugin::{
-    BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderEnv, ProviderFactory,
-    ProviderOptions,
+    BuildError, Capabilities, CompositeProvider, Fencing, OptionProblem, Provider, ProviderEnv,
+    ProviderFactory, ProviderOptions,
 };
+use crate::provider::common::options::reject_invalid;
 
 /// Makes providers of kind `exec`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,13 +38,8 @@ impl ProviderFactory for ExecFactory {
         options: &ProviderOptions,
         place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        let (options, problems) = options::read(options);
-        if !problems.is_empty() {
-            let told =
-                problems.iter().map(|problem| format!("{}: {}", problem.key, problem.message));
-            return Err(BuildError::Options(told.collect::<Vec<_>>().join("; ")));
-        }
-        let fences = FenceFile::open(&place.state_dir)
+        let options = reject_invalid(options::read(options))?;
+        let fences = FenceLock::open(&place.state_dir)
             .map_err(|source| BuildError::Place { path: place.state_dir.clone(), source })?;
         // The program starts in this directory, where a relative path to it would mean something else.
         let base_dir =
@@ -52,8 +48,9 @@ impl ProviderFactory for ExecFactory {
         let program = Program::new(argv, base_dir, &options.env, place.secrets.clone());
         let identity = Identity::new(options.program.words());
         let capabilities = capabilities(&options);
-        let provider = ExecProvider::new(program, identity, fences, capabilities, options.timeout);
-        Ok(Arc::new(provider.with_agent(options.agent)))
+        let plugin = ExecPlugin::new(program, identity, fences, capabilities, options.timeout);
+        let plugin = Arc::new(plugin.with_agent(options.agent));
+        Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
     }
 }
 

@@ -1,163 +1,97 @@
-//! The highest fence that any controller has shown here, kept in a file, so that a stale one is refused (D11).
+//! Keeps the program calls of an old driver and a new one from overlapping.
 //!
-//! Each effect holds the lock shared while its program runs; a higher fence takes it alone to be written. So a
-//! newer controller's first effect begins only after the older one's calls have ended, and none begins after it.
+//! Each effect holds a shared lock while its program runs, and raising the fence takes the lock
+//! exclusively. A new driver's first effect therefore starts after the old driver's calls have
+//! ended, and the old driver can start no more.
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, Write},
+    fs::{DirBuilder, File},
+    io,
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
-use reconciler_core::{effect::FailureClass, id::Fence};
+use reconciler_core::{
+    effect::{Certainty, EffectFailure, FailureClass},
+    id::Fence,
+};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::plugin::FENCE_FILE;
+use super::call::failed;
+use crate::provider::common::fence_file::{FenceError, FenceFile, check_fence};
 
-/// Time between two tries for the lock; another controller's call holds it for longer only at a handover.
+/// The delay between tries for the lock, which is contended only during a takeover.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// Where the highest fence is kept.
+/// The fence file and the lock that protects it.
 #[derive(Debug)]
-pub(crate) struct FenceFile {
-    directory: PathBuf,
+pub(crate) struct FenceLock {
+    fence: FenceFile,
+    lock_path: PathBuf,
 }
 
-/// Permission for one effect; ends when dropped.
-#[derive(Debug)]
-pub(crate) struct Entered {
-    _lock: File,
-}
-
-/// Why an effect may not begin.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum FenceError {
-    /// A newer controller was here.
-    #[error("fence {mine} is older than {seen}, which was seen here")]
-    Stale {
-        /// The effect's.
-        mine: Fence,
-        /// The highest.
-        seen: Fence,
-    },
-    /// An older controller's call has not ended in time.
-    #[error("a call of an older controller is still under way")]
-    Busy,
-    /// The file does not hold a number.
-    #[error("{0} does not hold a fence")]
-    Garbled(PathBuf),
-    /// The file could not be used.
-    #[error("cannot use {path}: {source}")]
-    Io {
-        /// Which file.
-        path: PathBuf,
-        /// Why.
-        #[source]
-        source: io::Error,
-    },
-}
-
-impl FenceError {
-    /// The policy's class.
-    pub(super) const fn class(&self) -> FailureClass {
-        match self {
-            Self::Stale { .. } => FailureClass::Fenced,
-            Self::Busy | Self::Garbled(_) | Self::Io { .. } => FailureClass::Unavailable,
-        }
-    }
-}
-
-impl FenceFile {
-    /// Keeps the fence in `directory`, which is made if it is not there.
-    pub(super) fn open(directory: &Path) -> io::Result<Self> {
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-        Ok(Self { directory: directory.to_owned() })
+impl FenceLock {
+    /// Creates `dir` if it is missing.
+    pub(super) fn open(dir: &Path) -> io::Result<Self> {
+        DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+        Ok(Self { fence: FenceFile::new(dir), lock_path: dir.join("lock") })
     }
 
-    /// Waits until an effect under `mine` may begin, or says why it may not.
+    /// Waits until an effect with the fence `given` may start. Keep the file open until it ends.
     pub(super) async fn enter(
         &self,
-        mine: Fence,
+        given: Fence,
         deadline: Instant,
-    ) -> Result<Entered, FenceError> {
+    ) -> Result<File, EffectFailure> {
         loop {
-            if let Some(entered) = self.try_enter(mine)? {
-                return Ok(entered);
+            if let Some(lock) = self.try_enter(given).map_err(|error| rejection(&error))? {
+                return Ok(lock);
             }
             if Instant::now() >= deadline {
-                return Err(FenceError::Busy);
+                let why = "a program call of the previous driver is still running";
+                return Err(failed(Certainty::Definite, FailureClass::Unavailable, &why));
             }
             tokio::time::sleep(RETRY).await;
         }
     }
 
-    /// One try; `None` if somebody holds the lock against us.
-    fn try_enter(&self, mine: Fence) -> Result<Option<Entered>, FenceError> {
-        let path = self.directory.join("lock");
-        let lock = OpenOptions::new()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .mode(0o600)
-            .open(&path)
-            .map_err(|source| FenceError::Io { path: path.clone(), source })?;
-        if !locked(&lock, &path, FlockOperation::NonBlockingLockShared)? {
+    /// Returns `None` if the lock is not available.
+    fn try_enter(&self, given: Fence) -> Result<Option<File>, FenceError> {
+        let io_error =
+            |source| FenceError::Io { action: "lock", path: self.lock_path.clone(), source };
+        let mut options = File::options();
+        options.create(true).truncate(false).write(true).mode(0o600);
+        let lock = options.open(&self.lock_path).map_err(io_error)?;
+        let acquire = |operation| match flock(&lock, operation) {
+            Ok(()) => Ok(true),
+            Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::INTR) => Ok(false),
+            Err(error) => Err(io_error(error.into())),
+        };
+        if !acquire(FlockOperation::NonBlockingLockShared)? {
             return Ok(None);
         }
-        if self.seen()? < mine {
-            // Changing a shared lock gives it up first, so what was read is read again.
-            if !locked(&lock, &path, FlockOperation::NonBlockingLockExclusive)? {
+        if self.fence.read()? < given {
+            // Converting a lock releases it first, so the fence is read again after each change.
+            if !acquire(FlockOperation::NonBlockingLockExclusive)? {
                 return Ok(None);
             }
-            if self.seen()? < mine {
-                self.write(mine)?;
+            if self.fence.read()? < given {
+                self.fence.replace(given)?;
             }
-            if !locked(&lock, &path, FlockOperation::NonBlockingLockShared)? {
+            if !acquire(FlockOperation::NonBlockingLockShared)? {
                 return Ok(None);
             }
         }
-        let seen = self.seen()?;
-        if seen > mine {
-            return Err(FenceError::Stale { mine, seen });
-        }
-        Ok(Some(Entered { _lock: lock }))
-    }
-
-    fn seen(&self) -> Result<Fence, FenceError> {
-        let path = self.directory.join(FENCE_FILE);
-        let text = match fs::read_to_string(&path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Fence::default()),
-            Err(source) => return Err(FenceError::Io { path, source }),
-        };
-        text.trim().parse().map(Fence::new).map_err(|_number| FenceError::Garbled(path))
-    }
-
-    /// Replaces the number as a whole, and has it on disk before any effect under it.
-    fn write(&self, fence: Fence) -> Result<(), FenceError> {
-        let (path, draft) = (self.directory.join(FENCE_FILE), self.directory.join("fence.new"));
-        let replace = || {
-            let mut file = OpenOptions::new()
-                .create(true)
-                .truncate(true)
-                .write(true)
-                .mode(0o600)
-                .open(&draft)?;
-            writeln!(file, "{fence}")?;
-            file.sync_all()?;
-            fs::rename(&draft, &path)?;
-            File::open(&self.directory)?.sync_all()
-        };
-        replace().map_err(|source| FenceError::Io { path: path.clone(), source })
+        check_fence(given, self.fence.read()?)?;
+        Ok(Some(lock))
     }
 }
 
-fn locked(lock: &File, path: &Path, how: FlockOperation) -> Result<bool, FenceError> {
-    match flock(lock, how) {
-        Ok(()) => Ok(true),
-        Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::INTR) => Ok(false),
-        Err(error) => Err(FenceError::Io { path: path.to_owned(), source: error.into() }),
-    }
+fn rejection(error: &FenceError) -> EffectFailure {
+    let class = match error {
+        FenceError::Stale(_) => FailureClass::Fenced,
+        FenceError::Corrupt(_) | FenceError::Io { .. } => FailureClass::Unavailable,
+    };
+    failed(Certainty::Definite, class, error)
 }

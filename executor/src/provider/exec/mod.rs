@@ -8,8 +8,9 @@ mod fence;
 mod fields;
 mod options;
 mod pipe;
+mod plugin;
 mod program;
-mod provider;
+
 mod request;
 mod response;
 mod visibility_window;

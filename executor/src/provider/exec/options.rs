@@ -10,7 +10,10 @@ use std::{
 use reconciler_core::redact::is_secret_key;
 use serde_json::Value;
 
-use crate::plugin::{OptionProblem, ProviderOptions, Rate};
+use crate::{
+    plugin::{OptionProblem, ProviderOptions, Rate},
+    provider::common::options::OptionReader,
+};
 
 const KEYS: [&str; 11] = [
     "program",
@@ -62,23 +65,6 @@ pub(crate) enum Argv {
     List(Vec<String>),
 }
 
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            program: Argv::Path(String::new()),
-            timeout: Duration::from_secs(30),
-            env: Vec::new(),
-            visibility: Duration::from_mins(1),
-            listing_period: Duration::from_secs(15),
-            rate: Rate { per_second: 20, burst: 40 },
-            hooks: false,
-            secrets: false,
-            agent: None,
-            retry_forever: false,
-        }
-    }
-}
-
 impl Argv {
     /// The words as written, with one spelling for a relative path.
     pub(super) fn words(&self) -> Vec<String> {
@@ -110,137 +96,89 @@ impl Argv {
     }
 }
 
-/// Reads `options`; what is wrong is left at its default and told.
+/// Reads `options`. An invalid option is reported and gets its default.
 pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
-    let mut reader = Reader { options, problems: Vec::new() };
-    let defaults = Options::default();
+    let mut reader = OptionReader::new(options);
     let found = Options {
-        program: reader.program(),
-        timeout: reader.time("timeout_ms", 1, defaults.timeout),
-        env: reader.env(),
-        visibility: reader.time("visibility_ms", 0, defaults.visibility),
-        listing_period: reader.time("listing_period_ms", 100, defaults.listing_period),
+        program: program(&mut reader),
+        timeout: millis(&mut reader, "timeout_ms", 1, 30_000),
+        env: env(&mut reader),
+        visibility: millis(&mut reader, "visibility_ms", 0, 60_000),
+        listing_period: millis(&mut reader, "listing_period_ms", 100, 15_000),
         rate: Rate {
-            per_second: reader.count("rate_per_second", 10_000, defaults.rate.per_second),
-            burst: reader.count("rate_burst", 100_000, defaults.rate.burst),
+            per_second: calls(&mut reader, "rate_per_second", 10_000, 20),
+            burst: calls(&mut reader, "rate_burst", 100_000, 40),
         },
-        hooks: reader.flag("hooks", defaults.hooks),
-        secrets: reader.flag("secrets", defaults.secrets),
-        agent: reader.agent(),
-        retry_forever: reader.flag("retry_forever", defaults.retry_forever),
+        hooks: reader.flag("hooks"),
+        secrets: reader.flag("secrets"),
+        agent: agent(&mut reader),
+        retry_forever: reader.flag("retry_forever"),
     };
     if found.agent.is_some() && !found.secrets {
-        let hint = "its token is handed to the program with the secrets: add secrets = true";
-        reader.wrong("agent", "an agent needs a program that hands secrets to nodes", hint);
+        let hint = "add secrets = true; the agent's join token is passed as a secret";
+        reader.report("agent", "an agent needs a program that passes secrets to nodes", hint);
     }
-    for key in options.keys().filter(|key| !KEYS.contains(&key.as_str())) {
-        let hint = format!("known options are {}", KEYS.join(", "));
-        reader.problems.push(OptionProblem {
-            key: key.clone(),
-            message: "there is no such option".to_owned(),
-            hint: Some(hint),
-        });
-    }
-    (found, reader.problems)
+    (found, reader.finish(&KEYS, |key| key))
 }
 
-struct Reader<'a> {
-    options: &'a ProviderOptions,
-    problems: Vec<OptionProblem>,
+fn program(reader: &mut OptionReader<'_>) -> Argv {
+    let hint = "for example, program = \"./provider.py\" or [\"python3\", \"provider.py\"]";
+    let found = match reader.options.get("program") {
+        None => {
+            reader.report("", "`program` is missing", hint);
+            return Argv::Path(String::new());
+        }
+        Some(Value::String(path)) => Some(Argv::Path(path.clone())),
+        Some(value) => texts(value).map(Argv::List),
+    };
+    let first = match &found {
+        Some(Argv::Path(path)) => Some(path),
+        Some(Argv::List(words)) => words.first(),
+        None => None,
+    };
+    if first.is_none_or(String::is_empty) {
+        reader.report("program", "must be a path, or a list of a program and its arguments", hint);
+    } else if matches!(&found, Some(Argv::List(words)) if words.iter().any(has_nul))
+        || first.is_some_and(has_nul)
+    {
+        reader.report("program", "must not contain a null character", hint);
+    }
+    found.unwrap_or_else(|| Argv::Path(String::new()))
 }
 
-impl Reader<'_> {
-    fn wrong(&mut self, key: &str, message: impl Into<String>, hint: &str) {
-        let hint = Some(hint.to_owned());
-        self.problems.push(OptionProblem { key: key.to_owned(), message: message.into(), hint });
-    }
-
-    fn program(&mut self) -> Argv {
-        let hint = "such as program = \"./provider.py\" or [\"python3\", \"provider.py\"]";
-        let found = match self.options.get("program") {
-            None => {
-                self.wrong("", "`program` is missing", hint);
-                return Argv::Path(String::new());
-            }
-            Some(Value::String(path)) => Some(Argv::Path(path.clone())),
-            Some(value) => texts(value).map(Argv::List),
-        };
-        let first = match &found {
-            Some(Argv::Path(path)) => Some(path),
-            Some(Argv::List(words)) => words.first(),
-            None => None,
-        };
-        if first.is_none_or(String::is_empty) {
-            self.wrong("program", "it must be a path, or a list of program and arguments", hint);
-        } else if matches!(&found, Some(Argv::List(words)) if words.iter().any(has_nul))
-            || first.is_some_and(has_nul)
-        {
-            self.wrong("program", "it must not contain a null character", hint);
+fn env(reader: &mut OptionReader<'_>) -> Vec<String> {
+    let hint = "list names only, such as [\"CLOUD_TOKEN\"]; the values come from your environment";
+    let names = reader.value("env", "a list of variable names", hint, texts).unwrap_or_default();
+    let mut seen = BTreeSet::new();
+    for name in &names {
+        if let Some((left, _)) = name.split_once('=') {
+            // The value may be a secret, so only the name is repeated.
+            let shown = if is_secret_key(left) { "a name" } else { left };
+            reader.report("env", format!("{shown} must be listed without a value"), hint);
+        } else if name.is_empty() || has_nul(name) {
+            reader.report("env", "a name must not be empty", hint);
+        } else if !seen.insert(name) {
+            reader.report("env", format!("{name} is listed twice"), hint);
         }
-        found.unwrap_or_else(|| Argv::Path(String::new()))
     }
+    names
+}
 
-    fn env(&mut self) -> Vec<String> {
-        let Some(value) = self.options.get("env") else { return Vec::new() };
-        let hint = "a list of names such as [\"CLOUD_TOKEN\"]; values stay in your environment";
-        let Some(names) = texts(value) else {
-            self.wrong("env", "it must be a list of names", hint);
-            return Vec::new();
-        };
-        let mut seen = BTreeSet::new();
-        for name in &names {
-            if let Some((left, _)) = name.split_once('=') {
-                // The value may be a secret, so only the name is repeated.
-                let shown = if is_secret_key(left) { "a name" } else { left };
-                self.wrong("env", format!("{shown} must stand without a value"), hint);
-            } else if name.is_empty() || has_nul(name) {
-                self.wrong("env", "a name must not be empty", hint);
-            } else if !seen.insert(name) {
-                self.wrong("env", format!("{name} is listed twice"), hint);
-            }
-        }
-        names
-    }
+fn agent(reader: &mut OptionReader<'_>) -> Option<String> {
+    let hint = "give its path on the nodes, such as agent = \"/usr/local/bin/levelhead\"";
+    reader.value("agent", "a path", hint, |value| {
+        value.as_str().filter(|path| !path.is_empty() && !has_nul(path)).map(str::to_owned)
+    })
+}
 
-    fn agent(&mut self) -> Option<String> {
-        let value = self.options.get("agent")?;
-        let path = value.as_str().filter(|path| !path.is_empty() && !has_nul(path));
-        if path.is_none() {
-            let hint = "the program on the nodes, such as agent = \"/usr/local/bin/levelhead\"";
-            self.wrong("agent", "it must be a path", hint);
-        }
-        path.map(ToOwned::to_owned)
-    }
+fn millis(reader: &mut OptionReader<'_>, key: &str, min: u64, default: u64) -> Duration {
+    let hint = format!("give milliseconds, such as {default}");
+    Duration::from_millis(reader.integer(key, min..=TIME_MS_MAX, &hint).unwrap_or(default))
+}
 
-    fn time(&mut self, key: &str, least: u64, default: Duration) -> Duration {
-        let Some(value) = self.options.get(key) else { return default };
-        if let Some(ms) = value.as_u64().filter(|ms| (least..=TIME_MS_MAX).contains(ms)) {
-            return Duration::from_millis(ms);
-        }
-        let message = format!("it must be a whole number from {least} to {TIME_MS_MAX}");
-        self.wrong(key, message, &format!("milliseconds, such as {}", default.as_millis()));
-        default
-    }
-
-    fn flag(&mut self, key: &str, default: bool) -> bool {
-        let Some(value) = self.options.get(key) else { return default };
-        if let Some(flag) = value.as_bool() {
-            return flag;
-        }
-        self.wrong(key, "it must be true or false", "without quotes, such as true");
-        default
-    }
-
-    fn count(&mut self, key: &str, most: u32, default: u32) -> u32 {
-        let Some(value) = self.options.get(key) else { return default };
-        let number = value.as_u64().and_then(|number| u32::try_from(number).ok());
-        if let Some(number) = number.filter(|number| (1..=most).contains(number)) {
-            return number;
-        }
-        let message = format!("it must be a whole number from 1 to {most}");
-        self.wrong(key, message, &format!("calls, such as {default}"));
-        default
-    }
+fn calls(reader: &mut OptionReader<'_>, key: &str, max: u64, default: u32) -> u32 {
+    let calls = reader.integer(key, 1..=max, &format!("give a number of calls, such as {default}"));
+    calls.and_then(|calls| u32::try_from(calls).ok()).unwrap_or(default)
 }
 
 fn texts(value: &Value) -> Option<Vec<String>> {

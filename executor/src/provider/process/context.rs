@@ -13,7 +13,7 @@ use std::{
 };
 
 use reconciler_core::{
-    id::{AttemptId, LogicalNodeId, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::ProviderMetadata,
 };
 use rustix::process::{Pid, Signal};
@@ -24,7 +24,6 @@ use super::{
     error::Problem,
     lease::{
         cleanup::Sweeper,
-        fence::FenceFile,
         files::{LeaseDir, Owner, lease_name, parse_lease_name},
         ports::Ports,
     },
@@ -37,8 +36,9 @@ use super::{
     shim::Shim,
     tree::Census,
 };
+use crate::provider::common::fence_file::{FenceFile, check_fence};
 use crate::{
-    plugin::{EffectContext, FENCE_FILE, ProviderEnv},
+    plugin::{EffectContext, ProviderEnv},
     provider::common::mutex::locked,
 };
 
@@ -75,7 +75,7 @@ impl ProcessContext {
         // Nodes start in other directories than the driver's.
         place.base_dir = std::path::absolute(&place.base_dir).unwrap_or(place.base_dir);
         Self {
-            fence: FenceFile::new(place.state_dir.join(FENCE_FILE)),
+            fence: FenceFile::open(&place.state_dir),
             ports: Ports::default(),
             inherited: Inherited::read(),
             rotation: Arc::new(Rotation::new(log_max_bytes)),
@@ -92,6 +92,11 @@ impl ProcessContext {
             watched: Mutex::default(),
             place,
         }
+    }
+
+    /// Rejects the effect of a stale driver. Does not create the fence file.
+    pub(super) fn admit(&self, fence: Fence) -> Result<(), Problem> {
+        Ok(self.fence.admit(fence, false)?)
     }
 
     /// True once: for the first effect that was admitted here.
@@ -120,7 +125,7 @@ impl ProcessContext {
         let dir = self.dir(&ctx.slot, ctx.attempt);
         let owner = owned_by(&dir, ctx.run, &ctx.slot, ctx.attempt)?;
         if let Some(owner) = &owner {
-            super::lease::fence::refuse_if_older(ctx.fence, owner.fence)?;
+            check_fence(ctx.fence, owner.fence)?;
         }
         Ok((dir, owner))
     }

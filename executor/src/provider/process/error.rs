@@ -4,17 +4,19 @@ use std::{error::Error, io, path::PathBuf};
 
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
-    id::Fence,
     redact::Redacted,
 };
 
-use crate::provider::common::template::TemplateError;
+use crate::provider::common::{
+    fence_file::{FenceError, StaleFence},
+    template::TemplateError,
+};
 
 /// Why something was not done.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Problem {
-    #[error("fence {given} is older than {seen}: a newer controller is in charge")]
-    Fenced { given: Fence, seen: Fence },
+    #[error(transparent)]
+    Fenced(#[from] StaleFence),
     #[error("{path} belongs to somebody else ({why}); it was not touched")]
     Foreign { path: PathBuf, why: &'static str },
     #[error("{path} is not as this provider wrote it")]
@@ -66,7 +68,7 @@ impl Problem {
 
     fn class(&self) -> FailureClass {
         match self {
-            Self::Fenced { .. } => FailureClass::Fenced,
+            Self::Fenced(_) => FailureClass::Fenced,
             Self::Foreign { .. } | Self::Garbled { .. } | Self::Template(_) | Self::Invalid(_) => {
                 FailureClass::Invalid
             }
@@ -89,7 +91,7 @@ impl Problem {
     pub(super) fn ambiguous(&self) -> EffectFailure {
         let refused = matches!(
             self,
-            Self::Fenced { .. }
+            Self::Fenced(_)
                 | Self::Foreign { .. }
                 | Self::Garbled { .. }
                 | Self::Template(_)
@@ -114,6 +116,18 @@ impl Problem {
             cause = error.source();
         }
         Redacted::from(text)
+    }
+}
+
+impl From<FenceError> for Problem {
+    fn from(error: FenceError) -> Self {
+        match error {
+            FenceError::Stale(stale) => Self::Fenced(stale),
+            FenceError::Corrupt(path) => {
+                Self::Garbled { path, source: io::ErrorKind::InvalidData.into() }
+            }
+            FenceError::Io { action, path, source } => Self::io(action, path)(source),
+        }
     }
 }
 

@@ -10,24 +10,20 @@ use reconciler_core::{
     desired::RunNodeGroupSpec,
     id::{LogicalNodeId, Uuid},
 };
-use serde_json::Value;
 
-use super::{
-    data::Store,
-    provider::{ProcessProvider, capabilities},
-};
+use super::{data::Store, plugin::capabilities, provider::ProcessProvider};
 use crate::{
     output::LOG_BYTES_DEFAULT,
     plugin::{
         BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
         ProviderOptions,
     },
-    provider::common::template::uses_data,
+    provider::common::{
+        options::{OptionReader, reject_invalid},
+        template::uses_data,
+    },
 };
 
-const LOG_MAX_BYTES: &str = "log_max_bytes";
-/// A smaller file would not hold the last lines that are shown.
-const LOG_BYTES_MIN: u64 = 4 * 1024;
 /// Makes providers of kind `process`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProcessFactory;
@@ -46,7 +42,7 @@ impl ProviderFactory for ProcessFactory {
     }
 
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
-        options.iter().filter_map(|(key, value)| problem_of(key, value)).collect()
+        read(options).1
     }
 
     fn log_paths(&self, place: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
@@ -71,26 +67,14 @@ impl ProviderFactory for ProcessFactory {
         options: &ProviderOptions,
         place: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        if let Some(problem) = self.validate(options).first() {
-            return Err(BuildError::Options(format!("{}: {}", problem.key, problem.message)));
-        }
-        let cap = options.get(LOG_MAX_BYTES).and_then(Value::as_u64).unwrap_or(LOG_BYTES_DEFAULT);
-        Ok(Arc::new(ProcessProvider::new(place.clone(), cap)))
+        let log_max_bytes = reject_invalid(read(options))?;
+        Ok(Arc::new(ProcessProvider::new(place.clone(), log_max_bytes)))
     }
 }
 
-fn problem_of(key: &str, value: &Value) -> Option<OptionProblem> {
-    let problem = |message: &str, hint: &str| OptionProblem {
-        key: key.to_owned(),
-        message: message.to_owned(),
-        hint: Some(hint.to_owned()),
-    };
-    if key != LOG_MAX_BYTES {
-        return Some(problem("is not an option of this provider", "it knows `log_max_bytes`"));
-    }
-    match value.as_u64() {
-        Some(bytes) if bytes >= LOG_BYTES_MIN => None,
-        Some(_) => Some(problem("is too small", "give at least 4096")),
-        None => Some(problem("is not a number of bytes", "give a whole number, such as 10485760")),
-    }
+/// Reads `log_max_bytes`, which is the only option.
+fn read(options: &ProviderOptions) -> (u64, Vec<OptionProblem>) {
+    let mut reader = OptionReader::new(options);
+    let log_max_bytes = reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT);
+    (log_max_bytes, reader.finish(&["log_max_bytes"], |key| key))
 }

@@ -14,6 +14,7 @@ mod factory;
 mod lease;
 mod logs;
 pub(crate) mod os;
+mod plugin;
 mod provider;
 mod shim;
 mod sys;

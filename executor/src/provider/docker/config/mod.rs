@@ -3,6 +3,6 @@
 pub(crate) mod options;
 pub(crate) mod port_address;
 pub(crate) mod port_rule;
-pub(crate) mod reader;
+
 pub(crate) mod validate;
 pub(crate) mod volumes;

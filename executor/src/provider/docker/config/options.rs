@@ -10,10 +10,10 @@ use serde_json::Value;
 use super::{
     port_rule,
     port_rule::PortRule,
-    reader::{Reader, is_plain},
     volumes,
     volumes::{Bind, Volume},
 };
+use crate::provider::common::options::{OptionReader, is_plain};
 use crate::{
     plugin::{OptionProblem, ProviderOptions},
     provider::docker::{
@@ -48,8 +48,6 @@ const KEYS: [&str; 19] = [
 /// Ports that are given to nodes, unless the options say otherwise: below those that a system gives to its own
 /// outgoing connections.
 const PORT_RANGE: (u16, u16) = (20_000, 32_767);
-/// A smaller file would not hold the last lines that are shown.
-const LOG_BYTES_MIN: u64 = 4 * 1024;
 /// Labels that begin so carry identity and fence.
 const RESERVED_LABEL: &str = "levelhead";
 
@@ -110,7 +108,7 @@ impl Options {
 
 /// Reads `options`; what is wrong is left at its default and told.
 pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
-    let mut reader = Reader::new(options);
+    let mut reader = OptionReader::new(options);
     let found = Options {
         host: host::read(&mut reader),
         tls: host::read_tls(&mut reader),
@@ -127,66 +125,66 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         init: reader.flag("init"),
         entrypoint: reader.flag("entrypoint"),
         labels: labels(&mut reader),
-        log_max_bytes: log_max_bytes(&mut reader),
+        log_max_bytes: reader.log_max_bytes(),
         gpu_driver: reader.text("gpu_driver", "such as gpu_driver = \"nvidia\""),
         agent_path: absolute(&mut reader, "agent_path"),
         agent_source: absolute(&mut reader, "agent_source"),
     };
     if found.agent_path.is_some() && found.agent_source.is_some() {
         let message = "the image has the agent, or it is mounted: not both";
-        reader.wrong("agent_source", message, "remove one of `agent_path` and `agent_source`");
+        reader.report("agent_source", message, "remove one of `agent_path` and `agent_source`");
     }
     if found.tls.is_some() && found.host.as_deref().is_some_and(|host| host.starts_with("unix")) {
-        reader.wrong("tls", "a Unix socket has no TLS", "remove `tls`, or name a host with tcp://");
+        reader.report(
+            "tls",
+            "a Unix socket has no TLS",
+            "remove `tls`, or name a host with tcp://",
+        );
     }
-    let known = |key: &str| KEYS.contains(&key.split('.').next().unwrap_or(key));
-    for key in options.keys().filter(|key| !known(key)) {
-        let hint = format!("known options are {}", KEYS.join(", "));
-        reader.wrong(key, "there is no such option", &hint);
-    }
-    (found, reader.problems)
+    // The members of a table have dotted keys.
+    (found, reader.finish(&KEYS, |key| key.split('.').next().unwrap_or(key)))
 }
 
-fn pull(reader: &mut Reader<'_>) -> Pull {
+fn pull(reader: &mut OptionReader<'_>) -> Pull {
     match reader.options.get("pull").map(Value::as_str) {
         None | Some(Some("never")) => Pull::Never,
         Some(Some("missing")) => Pull::Missing,
         Some(_) => {
-            reader.wrong("pull", "it must be \"never\" or \"missing\"", "never is the default");
+            reader.report("pull", "it must be \"never\" or \"missing\"", "never is the default");
             Pull::Never
         }
     }
 }
 
-fn platform(reader: &mut Reader<'_>) -> Option<String> {
+fn platform(reader: &mut OptionReader<'_>) -> Option<String> {
     let hint = "such as platform = \"linux/amd64\"";
     let platform = reader.text("platform", hint)?;
     if Platform::parse(&platform).is_none() {
-        reader.wrong("platform", "it must be OS/ARCH or OS/ARCH/VARIANT", hint);
+        reader.report("platform", "it must be OS/ARCH or OS/ARCH/VARIANT", hint);
     }
     Some(platform)
 }
 
-fn publish(reader: &mut Reader<'_>) -> IpAddr {
+fn publish(reader: &mut OptionReader<'_>) -> IpAddr {
     let hint = "such as publish = \"127.0.0.1\", or \"0.0.0.0\" for every address of the machine";
     let Some(text) = reader.text("publish", hint) else { return Ipv4Addr::LOCALHOST.into() };
     text.parse().unwrap_or_else(|_no_address| {
-        reader.wrong("publish", "it must be an address", hint);
+        reader.report("publish", "it must be an address", hint);
         Ipv4Addr::LOCALHOST.into()
     })
 }
 
-fn absolute(reader: &mut Reader<'_>, key: &'static str) -> Option<String> {
+fn absolute(reader: &mut OptionReader<'_>, key: &'static str) -> Option<String> {
     let hint = format!("such as {key} = \"/usr/local/bin/levelhead\"");
     let path = reader.text(key, &hint)?;
     if path.starts_with('/') {
         return Some(path);
     }
-    reader.wrong(key, "it must be an absolute path", &hint);
+    reader.report(key, "it must be an absolute path", &hint);
     None
 }
 
-fn port_range(reader: &mut Reader<'_>) -> (u16, u16) {
+fn port_range(reader: &mut OptionReader<'_>) -> (u16, u16) {
     let hint = "such as port_range = \"20000-32767\"";
     let Some(text) = reader.text("port_range", hint) else { return PORT_RANGE };
     let ends = text.split_once('-').and_then(|(first, last)| {
@@ -195,47 +193,41 @@ fn port_range(reader: &mut Reader<'_>) -> (u16, u16) {
     match ends {
         Some((first, last)) if first > 0 && first <= last => (first, last),
         Some(_) | None => {
-            reader.wrong("port_range", "it must be a first and a last port", hint);
+            reader.report("port_range", "it must be a first and a last port", hint);
             PORT_RANGE
         }
     }
 }
 
-fn networks(reader: &mut Reader<'_>) -> Vec<String> {
+fn networks(reader: &mut OptionReader<'_>) -> Vec<String> {
     let networks = reader.texts("networks", "such as networks = [\"backend\"]");
     let alone = |name: &String| matches!(name.as_str(), "host" | "none");
     if networks.iter().any(|name| name.contains(':')) {
-        reader.wrong("networks", "it must name networks", "networks of other nodes are not shared");
+        reader.report(
+            "networks",
+            "it must name networks",
+            "networks of other nodes are not shared",
+        );
     } else if networks.len() > 1 && networks.iter().any(alone) {
         let message = "`host` and `none` stand alone";
-        reader.wrong("networks", message, "name one of them, or networks of the engine");
+        reader.report("networks", message, "name one of them, or networks of the engine");
     }
     networks
 }
 
-fn labels(reader: &mut Reader<'_>) -> BTreeMap<String, String> {
+fn labels(reader: &mut OptionReader<'_>) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
     for (name, (key, value)) in reader.members("labels") {
         match value.as_str() {
             Some(_) if name.starts_with(RESERVED_LABEL) => {
                 let hint = format!("labels that begin with `{RESERVED_LABEL}` carry identity");
-                reader.wrong(key, "it is reserved", &hint);
+                reader.report(key, "it is reserved", &hint);
             }
             Some(text) if is_plain(name) => {
                 labels.insert(name.to_owned(), text.to_owned());
             }
-            Some(_) | None => reader.wrong(key, "it must be a text", "write it in quotes"),
+            Some(_) | None => reader.report(key, "it must be a text", "write it in quotes"),
         }
     }
     labels
-}
-
-fn log_max_bytes(reader: &mut Reader<'_>) -> Option<u64> {
-    let value = reader.options.get("log_max_bytes")?;
-    let bytes = value.as_u64().filter(|bytes| *bytes >= LOG_BYTES_MIN);
-    if bytes.is_none() {
-        let message = "it must be a whole number of bytes, at least 4096";
-        reader.wrong("log_max_bytes", message, "such as log_max_bytes = 10485760");
-    }
-    bytes
 }

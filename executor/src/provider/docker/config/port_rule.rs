@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::reader::Reader;
+use crate::provider::common::options::OptionReader;
 
 /// What the options say of one port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(crate) struct PortRule {
 }
 
 /// Reads the option `ports`.
-pub(crate) fn read(reader: &mut Reader<'_>) -> BTreeMap<String, PortRule> {
+pub(crate) fn read(reader: &mut OptionReader<'_>) -> BTreeMap<String, PortRule> {
     let hint = "such as http = 80, or http = \"8080:80\" where the machine's port is fixed as well";
     let mut rules = BTreeMap::new();
     for (name, (key, value)) in reader.members("ports") {
@@ -32,7 +32,7 @@ pub(crate) fn read(reader: &mut Reader<'_>) -> BTreeMap<String, PortRule> {
         };
         match rule {
             Some(rule) => drop(rules.insert(name.to_owned(), rule)),
-            None => reader.wrong(key, "it is no port", hint),
+            None => reader.report(key, "it is no port", hint),
         }
     }
     rules

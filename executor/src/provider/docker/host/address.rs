@@ -7,15 +7,10 @@ use std::{
 };
 
 use super::cli::{CliEnv, Endpoint};
+use crate::provider::common::options::{OptionReader, is_plain};
 use crate::{
     plugin::ProviderEnv,
-    provider::docker::{
-        config::{
-            options::Options,
-            reader::{Reader, is_plain},
-        },
-        lease::fence_file,
-    },
+    provider::docker::{config::options::Options, lease::fence_file},
 };
 
 /// The socket of the local engine.
@@ -41,17 +36,17 @@ pub(crate) enum Host {
 }
 
 /// Reads the option `host`.
-pub(in crate::provider::docker) fn read(reader: &mut Reader<'_>) -> Option<String> {
+pub(in crate::provider::docker) fn read(reader: &mut OptionReader<'_>) -> Option<String> {
     let hint = "such as \"unix:///var/run/docker.sock\" or \"tcp://build-1:2376\"";
     let host = reader.text("host", hint)?;
     if let Err(message) = address(&host) {
-        reader.wrong("host", message, hint);
+        reader.report("host", message, hint);
     }
     Some(host)
 }
 
 /// Reads the option `tls`.
-pub(in crate::provider::docker) fn read_tls(reader: &mut Reader<'_>) -> Option<TlsFiles> {
+pub(in crate::provider::docker) fn read_tls(reader: &mut OptionReader<'_>) -> Option<TlsFiles> {
     let members = reader.members("tls");
     if members.is_empty() {
         return None;
@@ -59,7 +54,7 @@ pub(in crate::provider::docker) fn read_tls(reader: &mut Reader<'_>) -> Option<T
     let hint = "tls has `ca`, `cert` and `key`, each a path of a PEM file";
     for (name, (key, _)) in &members {
         if !["ca", "cert", "key"].contains(name) {
-            reader.wrong(key, "there is no such option", hint);
+            reader.report(key, "there is no such option", hint);
         }
     }
     let file = |name: &str| {
@@ -70,7 +65,7 @@ pub(in crate::provider::docker) fn read_tls(reader: &mut Reader<'_>) -> Option<T
     if let (Some(ca), Some(cert), Some(key)) = (ca, cert, key) {
         return Some(TlsFiles { ca, cert, key });
     }
-    reader.wrong("tls", "it lacks a file", hint);
+    reader.report("tls", "it lacks a file", hint);
     None
 }
 

@@ -67,8 +67,7 @@ impl CliEnv {
     pub(super) fn context(&self, name: &str) -> Result<Endpoint, String> {
         let source = format!("docker context `{}`", name.escape_debug());
         let contexts = self.config.clone().unwrap_or_default().join("contexts");
-        let digest = Sha256::digest(name.as_bytes());
-        let id = digest.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+        let id = hex::encode(Sha256::digest(name.as_bytes()));
         let path = contexts.join("meta").join(&id).join("meta.json");
         let address = json(&path).and_then(|meta| {
             let host = meta.pointer("/Endpoints/docker/Host").and_then(Value::as_str);

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
 use super::{platform::Platform, pull};
+use crate::provider::common::fence_file::write_atomically;
 use crate::{
     plugin::{ImageRequest, ImageWant},
     provider::{
@@ -25,7 +26,6 @@ use crate::{
             config::options::{Options, Pull},
             engine::Engine,
             error::{EngineError, Problem},
-            lease::fence_file::replace,
         },
     },
 };
@@ -260,7 +260,7 @@ fn read(dir: &Path) -> io::Result<Locks> {
 }
 
 fn write(dir: &Path, locks: &Locks) -> io::Result<()> {
-    replace(dir, FILE, &serde_json::to_vec(locks)?)
+    write_atomically(dir, FILE, &serde_json::to_vec(locks)?)
 }
 
 #[cfg(test)]

@@ -3,10 +3,11 @@
 use reconciler_core::observed::LeaseFacts;
 
 use super::labels::{Mark, Role};
+use crate::provider::common::fence_file::check_fence;
 use crate::{
     plugin::EffectContext,
     provider::docker::{
-        context::{DockerContext, Listed, admit},
+        context::{DockerContext, Listed},
         error::Problem,
     },
 };
@@ -28,7 +29,7 @@ pub(crate) async fn ours(
         if !mark.is_of(ctx.run, &ctx.slot, ctx.attempt.uuid) {
             return Err(foreign(format!("it is of slot {}", mark.slot)));
         }
-        admit(ctx.fence, mark.fence)?;
+        check_fence(ctx.fence, mark.fence)?;
     }
     all.sort_by_key(|one| one.is(Role::Node));
     Ok(all)

@@ -37,7 +37,7 @@ pub(crate) fn run(
     run: &HookRun,
 ) -> Result<(), EffectFailure> {
     let definite = |problem: Problem| problem.definite();
-    ground.fence.admit(ctx.fence, false).map_err(definite)?;
+    ground.admit(ctx.fence).map_err(definite)?;
     let lane = ground.lane(ctx.attempt.uuid);
     let _busy = lane.enter();
     let (dir, owner) = ground.owned(ctx).map_err(definite)?;

@@ -91,7 +91,7 @@ pub(crate) fn start(
     sink: &SessionSink,
 ) -> Result<ProviderMetadata, EffectFailure> {
     let definite = |problem: Problem| problem.definite();
-    ground.fence.admit(ctx.fence, false).map_err(definite)?;
+    ground.admit(ctx.fence).map_err(definite)?;
     let lane = ground.lane(ctx.attempt.uuid);
     let _busy = lane.enter();
     let (dir, owner) = ground.owned(ctx).map_err(definite)?;
@@ -119,7 +119,7 @@ pub(crate) fn start(
 /// Checks that the workload of a session that is to be closed still runs.
 pub(crate) fn complete(ground: &ProcessContext, ctx: &EffectContext) -> Result<(), EffectFailure> {
     let definite = |problem: Problem| problem.definite();
-    ground.fence.admit(ctx.fence, false).map_err(definite)?;
+    ground.admit(ctx.fence).map_err(definite)?;
     if ground.running(ctx.attempt.uuid).is_none() {
         let (dir, Some(owner)) = ground.owned(ctx).map_err(definite)? else { return Ok(()) };
         if !runs(ground, &dir, owner.attempt).map_err(definite)? {

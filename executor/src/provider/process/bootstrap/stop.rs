@@ -51,7 +51,7 @@ fn cancel_any(
     known: Option<&Process>,
     grace: Duration,
 ) -> Result<Stopped, Problem> {
-    ground.fence.admit(ctx.fence, false)?;
+    ground.admit(ctx.fence)?;
     let lane = ground.lane(ctx.attempt.uuid);
     let _busy = lane.overtake();
     let left = ctx.deadline.saturating_duration_since(Instant::now());

@@ -143,7 +143,7 @@ fn site(dir: &LeaseDir, workload: &WorkloadState) -> Site {
 /// Lists what stands here for `run`.
 pub(crate) fn list(ground: &ProcessContext, run: Uuid) -> Listing {
     let state_dir = &ground.place.state_dir;
-    if ground.fence.was_used() && !state_dir.exists() {
+    if ground.fence.is_open() && !state_dir.exists() {
         let text = format!("{} was removed while it was in use", state_dir.display());
         return Listing::Unknown(Redacted::from(text));
     }

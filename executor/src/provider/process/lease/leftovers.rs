@@ -16,7 +16,7 @@ use crate::provider::process::context::ProcessContext;
 
 /// Clears what a listing found, but for what may still be under way.
 pub(crate) fn clear(ground: &ProcessContext, rests: &[PathBuf]) {
-    let seen = ground.fence.seen();
+    let seen = ground.fence.current();
     for rest in rests.iter().filter(|rest| is_done_with(rest, seen)) {
         ground.sweeper.take(rest.clone());
     }

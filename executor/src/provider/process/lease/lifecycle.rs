@@ -48,7 +48,7 @@ fn create_or_adopt(
     ctx: &EffectContext,
     request: &NodeRequest,
 ) -> Result<Leased, Problem> {
-    if !ground.fence.was_used() {
+    if !ground.fence.is_open() {
         make_place(&ground.place.state_dir)?;
     }
     ground.fence.admit(ctx.fence, true)?;
@@ -140,7 +140,7 @@ pub(crate) fn destroy(ground: &ProcessContext, ctx: &EffectContext) -> Result<()
 }
 
 fn destroy_or_finish(ground: &ProcessContext, ctx: &EffectContext) -> Result<(), Problem> {
-    ground.fence.admit(ctx.fence, false)?;
+    ground.admit(ctx.fence)?;
     clear_of_older(ground);
     let lane = ground.lane(ctx.attempt.uuid);
     let _busy = lane.overtake();

@@ -1,7 +1,7 @@
 //! Lease directories and ports.
 
 pub(crate) mod cleanup;
-pub(crate) mod fence;
+
 pub(crate) mod files;
 pub(crate) mod inspect;
 pub(crate) mod leftovers;

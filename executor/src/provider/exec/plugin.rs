@@ -18,7 +18,7 @@ use super::{
     agent::by_agent,
     backend::Identity,
     call::failed,
-    fence::FenceFile,
+    fence::FenceLock,
     program::Program,
     request::{Call, HookCall, Request, spec_value},
     response,
@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     plugin::{
-        Backend, BoxFuture, Capabilities, EffectContext, Exit, Leased, Provider,
+        Backend, BoxFuture, Capabilities, EffectContext, Leased, ProviderPlugin, ProvisionPlugin,
         SessionObservation, SessionSink, StartRequest, Stopped,
     },
     provider::common::template::{TemplateError, Values, filled},
@@ -39,10 +39,10 @@ const LISTING_MAX: usize = 32 * 1024 * 1024;
 
 /// A provider that is a program of the user's own.
 #[derive(Debug)]
-pub(crate) struct ExecProvider {
+pub(crate) struct ExecPlugin {
     pub(super) program: Program,
     pub(super) identity: Identity,
-    pub(super) fences: FenceFile,
+    pub(super) fences: FenceLock,
     capabilities: Capabilities,
     pub(super) timeout: Duration,
     young: Young,
@@ -50,12 +50,12 @@ pub(crate) struct ExecProvider {
     agent: Option<String>,
 }
 
-impl ExecProvider {
+impl ExecPlugin {
     /// Makes one; `timeout` bounds each call.
     pub(super) fn new(
         program: Program,
         identity: Identity,
-        fences: FenceFile,
+        fences: FenceLock,
         capabilities: Capabilities,
         timeout: Duration,
     ) -> Self {
@@ -69,9 +69,9 @@ impl ExecProvider {
     }
 }
 
-impl Provider for ExecProvider {
-    fn capabilities(&self) -> &Capabilities {
-        &self.capabilities
+impl ProviderPlugin for ExecPlugin {
+    fn capabilities(&self) -> Capabilities {
+        self.capabilities.clone()
     }
 
     fn backend(&self) -> Option<&dyn Backend> {
@@ -156,8 +156,10 @@ impl Provider for ExecProvider {
             absent_is_done(result, ())
         })
     }
+}
 
-    fn start_bootstrap<'a>(
+impl ProvisionPlugin for ExecPlugin {
+    fn start_workload<'a>(
         &'a self,
         ctx: &'a EffectContext,
         start: &'a StartRequest,
@@ -204,16 +206,6 @@ impl Provider for ExecProvider {
             sink(SessionObservation { seq: 2, stage, line });
             result
         })
-    }
-
-    fn cancel_bootstrap<'a>(
-        &'a self,
-        ctx: &'a EffectContext,
-        lease: &'a LeaseFacts,
-        workload: &'a ProviderMetadata,
-        grace: Duration,
-    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(async move { self.stop_workload(ctx, lease, workload, grace).await.map(drop) })
     }
 
     fn stop_workload<'a>(
@@ -290,14 +282,6 @@ impl Provider for ExecProvider {
             };
             self.effect(ctx, call, timeout, |_| Ok(())).await
         })
-    }
-
-    fn watch(
-        &self,
-        _lease: &LeaseFacts,
-        _workload: &ProviderMetadata,
-    ) -> Option<BoxFuture<'static, Exit>> {
-        None
     }
 }
 

@@ -1,4 +1,4 @@
-//! `DockerProvider`: each call of the seam, handed to the part that does it.
+//! `DockerPlugin`: each call of the seam, handed to the part that does it.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::plugin::{
     BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest, ImageResponse, Leased,
-    ProbeCall, Provider, SessionSink, StartRequest, Stopped, Warning,
+    ProbeCall, ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped, Warning,
 };
 
 /// How often an engine is listed without any other reason; its events tell the rest.
@@ -54,15 +54,13 @@ pub(super) const fn capabilities() -> Capabilities {
 
 /// Nodes as containers of one Docker Engine.
 #[derive(Debug)]
-pub(crate) struct DockerProvider {
+pub(crate) struct DockerPlugin {
     ground: Arc<DockerContext>,
-    capabilities: Capabilities,
 }
 
-impl DockerProvider {
+impl DockerPlugin {
     pub(super) fn new(ground: DockerContext) -> Self {
-        let capabilities = Capabilities { mounts: mounts::told(&ground.options), ..capabilities() };
-        Self { ground: Arc::new(ground), capabilities }
+        Self { ground: Arc::new(ground) }
     }
 
     /// Updates the tags of locked images in the background.
@@ -72,13 +70,13 @@ impl DockerProvider {
     }
 }
 
-impl Provider for DockerProvider {
+impl ProviderPlugin for DockerPlugin {
     fn is_cheap_to_inspect(&self) -> bool {
         true
     }
 
-    fn capabilities(&self) -> &Capabilities {
-        &self.capabilities
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { mounts: mounts::told(&self.ground.options), ..capabilities() }
     }
 
     fn backend(&self) -> Option<&dyn crate::plugin::Backend> {
@@ -153,23 +151,37 @@ impl Provider for DockerProvider {
         Box::pin(lifecycle::destroy(&self.ground, ctx, lease))
     }
 
-    fn start_bootstrap<'a>(
+    fn port_address<'a>(
+        &'a self,
+        lease: &'a LeaseFacts,
+        endpoint: &'a Endpoint,
+        port: u16,
+    ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
+        Box::pin(super::config::port_address::find(&self.ground, lease, endpoint, port))
+    }
+
+    fn promote_data(&self, slot: &LogicalNodeId, attempt: AttemptId) {
+        self.ground.data.promote(slot, attempt.uuid);
+    }
+
+    fn proxy_close_delay(&self) -> Option<Duration> {
+        (!self.ground.options.is_on_host()).then_some(RELAY)
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.ground.wakes.close();
+        Box::pin(self.ground.pins.update(&self.ground))
+    }
+}
+
+impl ProvisionPlugin for DockerPlugin {
+    fn start_workload<'a>(
         &'a self,
         ctx: &'a EffectContext,
         start: &'a StartRequest,
         sink: SessionSink,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         Box::pin(session::start(&self.ground, ctx, start, sink))
-    }
-
-    fn cancel_bootstrap<'a>(
-        &'a self,
-        ctx: &'a EffectContext,
-        lease: &'a LeaseFacts,
-        workload: &'a ProviderMetadata,
-        grace: Duration,
-    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(async move { self.stop_workload(ctx, lease, workload, grace).await.map(drop) })
     }
 
     fn stop_workload<'a>(
@@ -180,16 +192,6 @@ impl Provider for DockerProvider {
         grace: Duration,
     ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
         Box::pin(session::cancel(&self.ground, ctx, lease, grace))
-    }
-
-    /// There is no session to close: a container needs nobody who watches its start.
-    fn complete_bootstrap<'a>(
-        &'a self,
-        _ctx: &'a EffectContext,
-        _lease: &'a LeaseFacts,
-        _workload: &'a ProviderMetadata,
-    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(std::future::ready(Ok(())))
     }
 
     fn run_hook<'a>(
@@ -204,24 +206,7 @@ impl Provider for DockerProvider {
         Box::pin(probe::ask(&self.ground, ask))
     }
 
-    fn port_address<'a>(
-        &'a self,
-        lease: &'a LeaseFacts,
-        endpoint: &'a Endpoint,
-        port: u16,
-    ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
-        Box::pin(super::config::port_address::find(&self.ground, lease, endpoint, port))
-    }
-
-    fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {
-        self.ground.data.promote(slot, attempt.uuid);
-    }
-
-    fn relay(&self) -> Option<Duration> {
-        (!self.ground.options.is_on_host()).then_some(RELAY)
-    }
-
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+    fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(tail(&self.ground, lease.id.as_str()))
     }
 
@@ -235,12 +220,7 @@ impl Provider for DockerProvider {
         Some(Box::pin(events::watch(&self.ground, id, started)))
     }
 
-    fn forget(&self, slot: &LogicalNodeId, _fence: Fence) {
+    fn remove_logs(&self, slot: &LogicalNodeId, _fence: Fence) {
         logs::forget(&self.ground, slot);
-    }
-
-    fn close(&self) -> BoxFuture<'_, ()> {
-        self.ground.wakes.close();
-        Box::pin(self.ground.pins.update(&self.ground))
     }
 }
