@@ -1,10 +1,11 @@
-//! Where the file and the live shape differ: in counts, and in what a node is (D14).
+//! Compares the config file with the live shape, by node count and by revision.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{desired::ClusterShape, id::GroupId};
 
-/// The groups whose counts differ, each with the file's count and the live one; an absent group counts as zero.
+/// Returns `(group, file count, live count)` for each group whose counts differ. A missing group
+/// counts as zero.
 pub fn differs(
     file: &BTreeMap<GroupId, u32>,
     live: &BTreeMap<GroupId, u32>,
@@ -18,12 +19,13 @@ pub fn differs(
         .collect()
 }
 
-/// The first digits of the revision of each group.
+/// Returns the short revision digest of each group.
 pub fn revisions(shape: &ClusterShape) -> BTreeMap<GroupId, String> {
     shape.groups().map(|spec| (spec.group.clone(), spec.revision.short())).collect()
 }
 
-/// The groups of both whose nodes are to be something else: each with the revision of the file and the live one.
+/// Returns `(group, file revision, live revision)` for each group that is in both maps with
+/// different revisions.
 pub fn revised(
     file: &BTreeMap<GroupId, String>,
     live: &BTreeMap<GroupId, String>,

@@ -1,5 +1,5 @@
-//! Turns a desired-state file into a shape, its providers and the run's own settings, or names all that is
-//! wrong with it.
+//! Loads a config file into a shape, its providers and the run's settings, or reports every problem
+//! in it.
 
 use std::{
     collections::BTreeMap,
@@ -25,56 +25,58 @@ use super::{
 };
 use crate::config::sections::agent::AgentListenConfig;
 
-/// The version of the file format that this program reads.
+/// The config file format version that this program reads.
 pub const FORMAT_VERSION: u32 = 1;
 
-/// Who confirms a plan (D3).
+/// Whether the driver applies changes to the config file without asking.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Confirm {
-    /// The driver confirms its own plans.
+    /// The driver applies them immediately.
     #[default]
     Auto,
-    /// An operator confirms each plan.
+    /// An operator must confirm each plan.
     Manual,
 }
 
-/// What a valid file declares.
+/// The content of a valid config file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loaded {
-    /// The file.
+    /// The path of the file.
     pub path: PathBuf,
-    /// The SHA-256 of its bytes, in hexadecimal.
+    /// The SHA-256 of the file's bytes, in hexadecimal.
     pub digest: String,
-    /// The shape, as generation 1; the driver numbers it.
+    /// The desired shape. Its generation is 1; the driver assigns the real one.
     pub shape: ClusterShape,
-    /// Every provider that a group may name.
+    /// The providers that groups can use, by name.
     pub providers: BTreeMap<ProviderName, ProviderDecl>,
-    /// Where the driver listens to agents.
+    /// The address on which the driver accepts agent connections.
     pub agents: AgentListenConfig,
-    /// Who confirms a plan.
+    /// Whether changes to the file need confirmation.
     pub confirm: Confirm,
-    /// Effects in flight at once.
+    /// The maximum number of concurrent effects.
     pub parallelism: u32,
 }
 
-/// Reads and checks a desired-state file.
+/// Reads and validates a config file.
 ///
 /// # Errors
-/// Says why the file cannot be read, or everything that is wrong with its content at once.
-pub fn load(path: &Path, catalogue: &ProviderRegistry) -> Result<Loaded, ConfigError> {
-    check(&source::read(path)?, catalogue)
+///
+/// Fails if the file cannot be read or is invalid. The error lists every problem found.
+pub fn load(path: &Path, registry: &ProviderRegistry) -> Result<Loaded, ConfigError> {
+    check(&source::read(path)?, registry)
 }
 
-/// Checks a text that is already at hand.
+/// Validates a config file that is already in memory.
 ///
 /// # Errors
-/// Names everything that is wrong with it at once.
-pub fn check(source: &Source, catalogue: &ProviderRegistry) -> Result<Loaded, ConfigError> {
+///
+/// Fails if the content is invalid. The error lists every problem found.
+pub fn check(source: &Source, registry: &ProviderRegistry) -> Result<Loaded, ConfigError> {
     let (tree, syntax) = syntax::parse(&source.text);
     let mut out = Report::default();
     let root = Section::root(tree.get_ref(), &mut out);
-    let loaded = root_settings(&root, source, catalogue, &mut out);
+    let loaded = root_settings(&root, source, registry, &mut out);
     match loaded {
         Some(loaded) if out.is_empty() && syntax.is_empty() => Ok(loaded),
         Some(_) | None => {
@@ -84,18 +86,19 @@ pub fn check(source: &Source, catalogue: &ProviderRegistry) -> Result<Loaded, Co
     }
 }
 
-/// The run that a file is about, also where the rest of it is not valid: enough to look at the run.
+/// Returns the run's name and UUID even if the rest of the file is invalid. They are enough to
+/// inspect the run.
 pub fn identify(source: &Source) -> Option<(RunName, Uuid)> {
     let (tree, _syntax) = syntax::parse(&source.text);
-    let mut unheard = Report::default();
-    let root = Section::root(tree.get_ref(), &mut unheard);
-    Some((run(&root, &mut unheard)?, uuid(&root, &mut unheard)?))
+    let mut ignored = Report::default();
+    let root = Section::root(tree.get_ref(), &mut ignored);
+    Some((run(&root, &mut ignored)?, uuid(&root, &mut ignored)?))
 }
 
 fn root_settings(
     root: &Section<'_>,
     source: &Source,
-    catalogue: &ProviderRegistry,
+    registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Option<Loaded> {
     version(root, out);
@@ -104,14 +107,14 @@ fn root_settings(
     let confirm = confirm(root, out);
     let parallelism = root.whole("parallelism", 1..=limits::PARALLELISM_MAX, out);
     let agents = agent::read(root, out);
-    let providers = provider::read(root, catalogue, out);
+    let providers = provider::read(root, registry, out);
     let read = group::read(root, &providers, out).into_iter();
     let (settings, groups): (Vec<_>, Vec<_>) =
         read.map(|(group, settings)| ((group.group.clone(), settings), group)).unzip();
-    let declared = providers.sound.iter();
+    let declared = providers.valid.iter();
     let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
     capacity::check(root, declared, &groups, out);
-    provider_errors::check(root, &groups, &providers, catalogue, &agents, out);
+    provider_errors::check(root, &groups, &providers, registry, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
@@ -120,13 +123,14 @@ fn root_settings(
             path: source.path.clone(),
             digest: source.digest.clone(),
             shape,
-            providers: providers.sound,
+            providers: providers.valid,
             agents,
             confirm,
             parallelism: parallelism.map_or(limits::PARALLELISM_DEFAULT, |given| given.value),
         }),
         Err(error) => {
-            // Each of its reasons was reported at its own place; this keeps a new reason from being lost.
+            // Every known cause has already been reported at its own location. This is a fallback
+            // for new ones.
             if out.is_empty() {
                 let hint = "declare fewer nodes or groups";
                 out.push(Diagnostic::new(root.span.clone(), error.to_string()).hint(hint));
@@ -137,8 +141,8 @@ fn root_settings(
 }
 
 fn version(root: &Section<'_>, out: &mut Report) {
-    let hint = format!("write version = {FORMAT_VERSION}");
-    root.require("version", &format!("{hint} at the top"), out);
+    let hint = format!("write `version = {FORMAT_VERSION}`");
+    root.require("version", &format!("{hint} at the top of the file"), out);
     let Some(found) = root.whole("version", 0..=u32::MAX, out) else { return };
     if found.value != FORMAT_VERSION {
         let message = format!("format version {} is not supported", found.value);
@@ -147,13 +151,13 @@ fn version(root: &Section<'_>, out: &mut Report) {
 }
 
 fn run(root: &Section<'_>, out: &mut Report) -> Option<RunName> {
-    root.require("run", "name the run: run = \"local\"", out);
+    root.require("run", "add a name for the run, such as `run = \"local\"`", out);
     let text = root.text("run", out)?;
     match text.value.parse() {
         Ok(run) => Some(run),
         Err(error) => {
             let error: reconciler_core::id::IdError = error;
-            let hint = "use a-z, 0-9 and inner hyphens, a letter first, at most 63 characters";
+            let hint = "use up to 63 lower-case letters, digits and hyphens, starting with a letter";
             out.push(Diagnostic::new(text.span, error.to_string()).hint(hint));
             None
         }
@@ -161,13 +165,13 @@ fn run(root: &Section<'_>, out: &mut Report) -> Option<RunName> {
 }
 
 fn uuid(root: &Section<'_>, out: &mut Report) -> Option<Uuid> {
-    let hint = "`levelhead init --uuid` prints a fresh one";
-    root.require("uuid", &format!("it is the identity of the run; {hint}"), out);
+    let hint = "generate one with `levelhead init --uuid`";
+    root.require("uuid", &format!("every run needs a unique ID; {hint}"), out);
     let text = root.text("uuid", out)?;
     match text.value.parse::<Uuid>() {
         Ok(uuid) if uuid.as_bytes().iter().any(|byte| *byte != 0) => Some(uuid),
         Ok(_) => {
-            let message = "the UUID is all zeros, which identifies nothing";
+            let message = "the UUID must not be all zeros";
             out.push(Diagnostic::new(text.span, message).hint(hint));
             None
         }
@@ -184,8 +188,8 @@ fn confirm(root: &Section<'_>, out: &mut Report) -> Confirm {
         "auto" => Confirm::Auto,
         "manual" => Confirm::Manual,
         other => {
-            let message = format!("unknown way to confirm `{other}`");
-            let hint = "use \"auto\" (the driver confirms its own plans) or \"manual\" (you do)";
+            let message = format!("unknown value `{other}` for `confirm`");
+            let hint = "use \"auto\" to apply file changes immediately, or \"manual\" to confirm each";
             out.push(Diagnostic::new(text.span, message).hint(hint));
             Confirm::default()
         }

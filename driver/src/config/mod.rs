@@ -1,7 +1,8 @@
-//! The desired-state file: read, checked as a whole with every problem named at its place, turned into a shape.
+//! Loads and validates the config file (`cluster.toml`).
 //!
-//! Only here is user TOML read. What a shape means is decided in `reconciler-core`; when a file is applied, in
-//! the loop.
+//! [`load`] turns a file into a shape, or reports every problem with its location. This is the only
+//! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
+//! loop decides when to apply it.
 
 mod compare;
 pub(crate) mod diagnostics;

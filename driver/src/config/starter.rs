@@ -1,8 +1,8 @@
-//! The commented starter file that `levelhead init` writes: valid as it is, and a lesson in the format.
+//! The starter file that `levelhead init` writes.
 
 use reconciler_core::id::{RunName, Uuid};
 
-/// The starter file for a run.
+/// Returns a valid, commented config file for a new run.
 pub fn starter(run: &RunName, uuid: Uuid) -> String {
     TEMPLATE.replace("@RUN@", run.as_str()).replace("@UUID@", &uuid.to_string())
 }

@@ -1,39 +1,40 @@
-//! Writes live counts back into the text of a desired-state file (D14).
+//! Writes live node counts back into a config file.
 //!
-//! Only the digits of the counts are replaced, at the places that the parser names, so that every comment,
-//! space and line end stays as it was written.
+//! Only the digits of each count are replaced, so comments, spacing and line ends are preserved.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use reconciler_core::{id::GroupId, limits};
 use toml::de::{DeTable, DeValue};
 
-/// Why counts could not be written back; the text was not changed.
+/// An error from [`with_counts`].
 #[derive(Debug, thiserror::Error)]
 pub enum WriteBackError {
-    /// The text is not TOML.
+    /// The text is not valid TOML.
     #[error("the file is not valid TOML")]
     Syntax(#[source] toml::de::Error),
     /// The file does not declare the group.
-    #[error("group `{0}` does not stand in the file")]
+    #[error("group `{0}` is not declared in the file")]
     NoGroup(GroupId),
-    /// The group has no whole number as its count.
-    #[error("group `{0}` has no count in the file that could be replaced")]
+    /// The group's `count` is missing or is not an integer.
+    #[error("group `{0}` has no integer `count` in the file")]
     NoCount(GroupId),
-    /// The count is over the limit.
+    /// The count exceeds the limit.
     #[error("group `{group}` cannot have {count} nodes; at most {max} are allowed", max = limits::GROUP_COUNT_MAX)]
     TooLarge {
         /// The group.
         group: GroupId,
-        /// The count.
+        /// The requested count.
         count: u32,
     },
 }
 
-/// The text with other counts for the named groups.
+/// Returns `text` with the counts of the given groups replaced.
 ///
 /// # Errors
-/// Refuses text that is not TOML, a group or count that does not stand in it, and a count over the limit.
+///
+/// Fails if the text is not valid TOML, a group or its count is missing, or a count exceeds the
+/// limit.
 pub fn with_counts(text: &str, counts: &BTreeMap<GroupId, u32>) -> Result<String, WriteBackError> {
     let tree = DeTable::parse(text).map_err(WriteBackError::Syntax)?;
     let mut edits: Vec<(Range<usize>, u32)> = Vec::new();
@@ -54,7 +55,7 @@ pub fn with_counts(text: &str, counts: &BTreeMap<GroupId, u32>) -> Result<String
             edits.push((value.span(), *count));
         }
     }
-    // From the end, so that earlier places stay where they are.
+    // Edit from the end, so that earlier spans stay valid.
     edits.sort_by_key(|(span, _)| std::cmp::Reverse(span.start));
     let mut out = text.to_owned();
     for (span, count) in edits {

@@ -46,11 +46,10 @@ fn the_example_comes_up_once_and_goes_without_a_trace() {
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/local.toml");
     let example = fs::read_to_string(example).unwrap();
     // Of its own: an identity, and nodes that do not become stable while the test looks.
-    let text = example
-        .replace("6c1f3a52-8f0b-4b9e-9d4e-2a7c51e0d9b4", world.uuid())
-        .replace("stable = \"10s\" ", "stable = \"30m\" ");
+    let text = example.replace("6c1f3a52-8f0b-4b9e-9d4e-2a7c51e0d9b4", world.uuid());
     assert_eq!(text.matches(world.uuid()).count(), 1);
-    world.write_raw(&format!("{text}\n[group.worker.policy]\nstable = \"30m\"\n"));
+    let stable = |group: &str| format!("[group.{group}.policy]\nstable = \"30m\"\n");
+    world.write_raw(&format!("{text}\n{}{}", stable("web"), stable("worker")));
 
     world.expect(0, &["up", "--yes", "FILE"]);
     let pids = world.pids();

@@ -1,6 +1,6 @@
-//! One thing that is wrong with a file, and the list that collects all of them before any is shown.
+//! A problem found in a config file, and the report that collects all of them.
 //!
-//! Texts pass the redaction gate here; how a list is shown stands in `render`.
+//! Every text is redacted when it is stored. The `render` module formats the result.
 
 use std::{collections::BTreeSet, ops::Range};
 
@@ -8,32 +8,32 @@ use reconciler_core::redact::{Redacted, excerpt};
 
 use crate::config::parse::lines::Lines;
 
-/// One thing that is wrong, with the place where it stands.
+/// A problem in a config file, with its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// The offending bytes.
+    /// The byte range of the offending text.
     pub span: Range<usize>,
-    /// What is wrong, as a lower-case fragment.
+    /// The error message, in lower case without a full stop.
     pub message: Redacted,
-    /// A few words under the offending span.
+    /// A short label shown under the span.
     pub label: Option<Redacted>,
-    /// What to do.
+    /// A suggested fix.
     pub hint: Option<Redacted>,
-    /// Another place that has a part in it, and what it is.
+    /// A second location that is involved, with its label.
     pub related: Option<(Range<usize>, Redacted)>,
-    /// True if it may only follow from broken syntax, and then goes unsaid: what seems to lack, or to stand in
-    /// the wrong place, may stand behind the break.
+    /// True if a syntax error elsewhere could have caused this problem, such as a key that only
+    /// seems to be missing. It is dropped if the file has syntax errors.
     pub doubtful: bool,
-    /// True if the span holds a credential, which no excerpt may quote (P8).
+    /// True if the span contains a credential, which excerpts must mask.
     pub secret: bool,
 }
 
 impl Diagnostic {
-    /// Something wrong at `span`.
+    /// Creates a diagnostic for `span`.
     pub fn new(span: Range<usize>, message: impl AsRef<str>) -> Self {
         Self {
             span,
-            message: shown(message.as_ref()),
+            message: sanitize(message.as_ref()),
             label: None,
             hint: None,
             related: None,
@@ -42,35 +42,35 @@ impl Diagnostic {
         }
     }
 
-    /// Adds a few words under the span.
+    /// Adds a short label under the span.
     #[must_use]
     pub fn label(mut self, label: impl AsRef<str>) -> Self {
-        self.label = Some(shown(label.as_ref()));
+        self.label = Some(sanitize(label.as_ref()));
         self
     }
 
-    /// Adds what to do.
+    /// Adds a suggested fix.
     #[must_use]
     pub fn hint(mut self, hint: impl AsRef<str>) -> Self {
-        self.hint = Some(shown(hint.as_ref()));
+        self.hint = Some(sanitize(hint.as_ref()));
         self
     }
 
-    /// Adds another place that has a part in it.
+    /// Adds a second location that is involved.
     #[must_use]
     pub fn related(mut self, span: Range<usize>, label: impl AsRef<str>) -> Self {
-        self.related = Some((span, shown(label.as_ref())));
+        self.related = Some((span, sanitize(label.as_ref())));
         self
     }
 
-    /// Marks its span as a credential.
+    /// Marks the span as a credential.
     #[must_use]
     pub fn secret(mut self) -> Self {
         self.secret = true;
         self
     }
 
-    /// Marks it as one that broken syntax may have caused.
+    /// Marks the problem as a possible consequence of a syntax error.
     #[must_use]
     pub fn doubtful(mut self) -> Self {
         self.doubtful = true;
@@ -78,34 +78,33 @@ impl Diagnostic {
     }
 }
 
-/// Redacts `text`, then shortens what it quotes. In the other order, half of a secret could escape redaction.
-fn shown(text: &str) -> Redacted {
+/// Redacts `text`, then truncates it. In the other order, half of a secret could escape redaction.
+fn sanitize(text: &str) -> Redacted {
     Redacted::new(&excerpt(Redacted::new(text).as_str()))
 }
 
-/// Everything that is wrong with one file.
+/// All problems found in one file.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     list: Vec<Diagnostic>,
 }
 
 impl Report {
-    /// Adds one.
     pub(crate) fn push(&mut self, diagnostic: Diagnostic) {
         self.list.push(diagnostic);
     }
 
-    /// True if nothing is wrong.
     pub(crate) fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// How many there are; compared before and after a part, to know whether that part is sound.
+    /// The number of problems. Readers compare it before and after a table to learn whether the
+    /// table is valid.
     pub(crate) fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// The list in order of position, without what only follows from broken syntax.
+    /// Returns all problems sorted by position, except those that a syntax error may have caused.
     pub(crate) fn finish(self, lines: &Lines, syntax: Vec<Diagnostic>) -> Vec<Diagnostic> {
         let broken: BTreeSet<_> = syntax.iter().map(|d| lines.number(d.span.start)).collect();
         let follows = |d: &Diagnostic| {
@@ -113,7 +112,7 @@ impl Report {
         };
         let mut all = syntax;
         all.extend(self.list.into_iter().filter(|d| !follows(d)));
-        // At one place they stay in the order in which they were found, which is the order of the format.
+        // The sort is stable, so problems at one position stay in the order of the file format.
         all.sort_by_key(|d| (d.span.start, d.span.end));
         all.dedup();
         all

@@ -1,6 +1,7 @@
-//! Stars out what looks like a credential in a quoted part of the file, byte for byte, so that spans still fit.
+//! Masks anything that looks like a credential before the file is quoted in an error.
 //!
-//! It works on the raw text, because a file with broken syntax is quoted as well.
+//! Each byte becomes one `*`, so spans stay valid. It works on raw text, because files with syntax
+//! errors are quoted too.
 
 use std::ops::Range;
 
@@ -8,14 +9,14 @@ use reconciler_core::redact::is_secret_key;
 
 use crate::config::{sections::keys, validate::credential};
 
-/// `text` with the values of secret-looking keys and the spans `known` starred out.
+/// Returns `text` with the `known` spans and the values of secret-looking keys masked.
 pub(crate) fn mask(text: &str, known: impl IntoIterator<Item = Range<usize>>) -> String {
     let mut spans: Vec<Range<usize>> = known.into_iter().collect();
     let mut offset = 0;
     let mut before = ["", ""];
     for line in text.split_inclusive('\n') {
         let by_key = secrets(line);
-        // Where a key tells which part of a word is the value, the key stays readable.
+        // In `key=value`, mask only the value and keep the key readable.
         let mut words = credential::find(line, &mut before);
         words.retain(|word| !by_key.iter().any(|span| word.contains(&span.start)));
         let found = by_key.into_iter().chain(words);
@@ -35,7 +36,7 @@ pub(crate) fn mask(text: &str, known: impl IntoIterator<Item = Range<usize>>) ->
     out
 }
 
-/// One star per byte, so that offsets stay; line ends and quotes are kept.
+/// Appends one `*` per byte, keeping line ends and quotes.
 fn push_stars(out: &mut String, hidden: &str) {
     for c in hidden.chars() {
         let shown = if matches!(c, '\n' | '\r' | '"' | '\'') { c } else { '*' };
@@ -43,7 +44,7 @@ fn push_stars(out: &mut String, hidden: &str) {
     }
 }
 
-/// The spans in one line that follow a secret-looking key or the word `bearer`.
+/// Returns the spans in a line that follow a secret-looking key or the word `bearer`.
 fn secrets(line: &str) -> Vec<Range<usize>> {
     let mut spans: Vec<Range<usize>> = Vec::new();
     for (at, _) in line.match_indices(['=', ':']) {
@@ -55,8 +56,9 @@ fn secrets(line: &str) -> Vec<Range<usize>> {
         let start = key.char_indices().rev().find(|(_, c)| !in_key(*c));
         let start = start.map_or(0, |(at, c)| at + c.len_utf8());
         let key = key.get(start..).unwrap_or_default();
-        // Keys of the format itself never hold one, whatever their names contain (`max_lost_per_pass`).
-        if is_secret_key(key) && !keys::is_own(key) {
+        // The format's own keys never hold a secret, even if the name suggests one
+        // (`max_lost_per_pass`).
+        if is_secret_key(key) && !keys::is_known(key) {
             spans.push(value_after(line, at + 1));
         }
     }
@@ -71,14 +73,14 @@ fn secrets(line: &str) -> Vec<Range<usize>> {
     spans
 }
 
-/// The value that starts at `from`: a quoted text, or all up to a separator.
+/// Returns the span of the value at `from`: a quoted string, or everything up to a separator.
 fn value_after(line: &str, from: usize) -> Range<usize> {
     let rest = line.get(from..).unwrap_or_default();
     let start = from + (rest.len() - rest.trim_start().len());
     let value = line.get(start..).unwrap_or_default();
     let quote = value.chars().next().filter(|c| matches!(c, '"' | '\''));
     let length = match quote {
-        // An escaped quote does not end a text; taking one quote too many only hides more.
+        // Skip escaped quotes. Skipping one too many is safe: it only masks more.
         Some(quote) => value
             .char_indices()
             .skip(1)

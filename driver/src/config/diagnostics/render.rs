@@ -1,6 +1,6 @@
-//! Shows what is wrong with a file: as underlined excerpts for people, as plain values for programs.
+//! Formats config errors as annotated source excerpts or as JSON.
 //!
-//! Excerpts quote the file, so whatever stands there as a credential is starred out first (P8).
+//! Excerpts quote the file, so credentials in it are masked first.
 
 use std::{fmt, ops::Range, path::PathBuf};
 
@@ -19,24 +19,24 @@ use crate::config::parse::{
     source::{ReadError, Source},
 };
 
-/// Most diagnostics that are shown; nobody reads further before correcting these.
+/// The maximum number of diagnostics that [`ConfigError::render`] prints. The rest are counted.
 pub const SHOWN_MAX: usize = 64;
 
-/// Why a desired-state file was refused (exit 65).
+/// An error from loading a config file. The CLI exits with status 65.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// It could not be read.
+    /// The file could not be read.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// Its content is not valid.
+    /// The file's content is invalid.
     #[error("{}", .0.summary())]
     Invalid(Box<Problems>),
 }
 
-/// Everything that is wrong with the content of one file.
+/// All problems found in the content of one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problems {
-    /// The file.
+    /// The path of the file.
     pub path: PathBuf,
     text: String,
     lines: Lines,
@@ -44,34 +44,34 @@ pub struct Problems {
     broken: bool,
 }
 
-/// One problem as plain values, for `--json`.
+/// One problem in serializable form, for `--json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProblemView {
-    /// The file.
+    /// The path of the file.
     pub file: String,
-    /// Line of the first offending character, from 1; 0 if the problem has no place.
+    /// The 1-based line of the first offending character, or 0 if the problem has no location.
     pub line: usize,
-    /// Its column in characters, from 1; 0 if the problem has no place.
+    /// The 1-based column in characters, or 0 if the problem has no location.
     pub column: usize,
-    /// The place behind the last offending character.
+    /// The position just after the last offending character.
     pub end: PlaceView,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// What to do.
+    /// A suggested fix.
     pub hint: Option<String>,
 }
 
-/// A place in a file.
+/// A position in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PlaceView {
-    /// The line, from 1.
+    /// The 1-based line.
     pub line: usize,
-    /// The column in characters, from 1.
+    /// The 1-based column, in characters.
     pub column: usize,
 }
 
 impl ConfigError {
-    /// Everything that is wrong, for a terminal; `styled` adds colours.
+    /// Formats all problems for a terminal, with colours if `styled` is true.
     pub fn render(&self, styled: bool) -> String {
         let renderer = if styled { Renderer::styled() } else { Renderer::plain() };
         match self {
@@ -85,7 +85,7 @@ impl ConfigError {
         }
     }
 
-    /// Everything that is wrong, as plain values in order of position.
+    /// Returns all problems in serializable form, sorted by position.
     pub fn to_views(&self) -> Vec<ProblemView> {
         match self {
             Self::Read(error) => vec![read_view(error)],
@@ -93,7 +93,7 @@ impl ConfigError {
         }
     }
 
-    /// Everything that is wrong, as JSON.
+    /// Returns all problems as a JSON array.
     pub fn to_json(&self) -> serde_json::Value {
         self.to_views()
             .into_iter()
@@ -110,7 +110,8 @@ impl ConfigError {
             .collect()
     }
 
-    /// The diagnostics in order of position; none if the file could not be read.
+    /// Returns the diagnostics sorted by position. The slice is empty if the file could not be
+    /// read.
     pub fn diagnostics(&self) -> &[Diagnostic] {
         match self {
             Self::Read(_) => &[],
@@ -127,7 +128,7 @@ impl Problems {
         Self { path: source.path.clone(), text: source.text.clone(), lines, list, broken }
     }
 
-    /// True if some of it is no TOML: then more may be wrong than could be found.
+    /// Returns true if the file has TOML syntax errors, which may hide further problems.
     pub const fn has_broken_syntax(&self) -> bool {
         self.broken
     }
@@ -145,10 +146,10 @@ impl Problems {
         let known = self.list.iter().filter(|d| d.secret).map(|d| d.span.clone());
         let masked = mask(&self.text, known);
         let name = self.name();
-        let page = Page { text: &masked, lines: &self.lines, name: &name };
+        let file = MaskedFile { text: &masked, lines: &self.lines, name: &name };
         let shown = self.list.iter().take(SHOWN_MAX);
         let mut parts: Vec<String> =
-            shown.map(|diagnostic| renderer.render(&[excerpt(&page, diagnostic)])).collect();
+            shown.map(|diagnostic| renderer.render(&[excerpt(&file, diagnostic)])).collect();
         let more = self.list.len().saturating_sub(SHOWN_MAX);
         if more > 0 {
             parts.push(format!("and {more} more"));
@@ -156,19 +157,18 @@ impl Problems {
         parts.join("\n\n")
     }
 
-    /// Line and column of an offset.
-    fn place(&self, offset: usize) -> PlaceView {
+    fn position(&self, offset: usize) -> PlaceView {
         let before = self.text.get(self.lines.start(offset)..offset).unwrap_or_default();
         PlaceView { line: self.lines.number(offset) + 1, column: before.chars().count() + 1 }
     }
 
     fn view(&self, diagnostic: &Diagnostic) -> ProblemView {
-        let start = self.place(diagnostic.span.start);
+        let start = self.position(diagnostic.span.start);
         ProblemView {
             file: self.name(),
             line: start.line,
             column: start.column,
-            end: self.place(diagnostic.span.end),
+            end: self.position(diagnostic.span.end),
             message: diagnostic.message.to_string(),
             hint: diagnostic.hint.as_ref().map(ToString::to_string),
         }
@@ -181,14 +181,14 @@ impl fmt::Display for PlaceView {
     }
 }
 
-/// The excerpt of one diagnostic: its lines with the span underlined, and the hint.
-fn excerpt<'a>(page: &Page<'a>, diagnostic: &'a Diagnostic) -> Group<'a> {
+/// Builds the report for one diagnostic: the source line, the underlined span and the hint.
+fn excerpt<'a>(file: &MaskedFile<'a>, diagnostic: &'a Diagnostic) -> Group<'a> {
     let label = diagnostic.label.as_ref().map(Redacted::as_str);
-    let quote = page.quote(AnnotationKind::Primary, &diagnostic.span, label);
+    let quote = file.quote(AnnotationKind::Primary, &diagnostic.span, label);
     let title = Level::ERROR.primary_title(diagnostic.message.as_str());
     let mut group = Group::with_title(title).element(quote);
     if let Some((span, label)) = &diagnostic.related {
-        group = group.element(page.quote(AnnotationKind::Context, span, Some(label.as_str())));
+        group = group.element(file.quote(AnnotationKind::Context, span, Some(label.as_str())));
     }
     if let Some(hint) = &diagnostic.hint {
         group = group.element(Level::HELP.message(hint.as_str()));
@@ -196,15 +196,15 @@ fn excerpt<'a>(page: &Page<'a>, diagnostic: &'a Diagnostic) -> Group<'a> {
     group
 }
 
-/// A file as it may be quoted.
-struct Page<'a> {
+/// A file with its credentials masked, safe to quote.
+struct MaskedFile<'a> {
     text: &'a str,
     lines: &'a Lines,
     name: &'a str,
 }
 
-impl<'a> Page<'a> {
-    /// The first line of a span with the span underlined; a span over many lines is shown by its first.
+impl<'a> MaskedFile<'a> {
+    /// Quotes the first line of `span` and underlines the span.
     fn quote(
         &self,
         kind: AnnotationKind,
@@ -243,13 +243,13 @@ fn read_view(error: &ReadError) -> ProblemView {
     }
 }
 
-/// Text from elsewhere, such as a path, on one line.
+/// Replaces control characters in untrusted text, such as a path, so that it prints on one line.
 fn one_line(text: &str) -> String {
     let shown = |c| if c == ' ' || shows(c) { c } else { char::REPLACEMENT_CHARACTER };
     normalize_untrusted_str(text).chars().map(shown).collect()
 }
 
-/// An error with its causes on one line.
+/// Formats an error and its sources on one line.
 fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

@@ -1,11 +1,11 @@
-//! Finds the name that was probably meant.
+//! Suggestions for misspelled names.
 
-/// The candidate nearest to `word`, if any is near enough to be worth naming.
+/// Returns the candidate most similar to `word`, if one is close enough to be a likely typo.
 pub(crate) fn nearest<'a>(
     word: &str,
     candidates: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {
-    // A word that is far longer than any name is no typing error, and comparing it would only cost time.
+    // A word this long is not a typo of any name, and comparing it would be slow.
     if word.len() > 64 {
         return None;
     }
@@ -19,7 +19,7 @@ pub(crate) fn nearest<'a>(
         .map(|(_, candidate)| candidate)
 }
 
-/// Names as a list for a hint: `` `a`, `b` ``.
+/// Formats names as a list for a hint: `` `a`, `b` ``.
 pub(crate) fn listed<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<_> = names.into_iter().map(|name| format!("`{name}`")).collect();
     if quoted.is_empty() { "none".to_owned() } else { quoted.join(", ") }

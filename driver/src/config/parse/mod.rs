@@ -1,4 +1,4 @@
-//! Reads TOML values with their spans. It knows no keys.
+//! Reads TOML values with their spans. It knows nothing about specific keys.
 
 pub(crate) mod lines;
 pub(crate) mod quantity;

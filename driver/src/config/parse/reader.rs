@@ -1,6 +1,7 @@
-//! Typed access to one table of the file: a wrong type or an unknown key becomes a diagnostic, never a stop.
+//! Typed access to a TOML table. A wrong type or an unknown key adds a diagnostic, and reading
+//! continues.
 //!
-//! A table that is absent reads as one without keys, so that the defaults of its keys apply.
+//! A missing table reads as an empty one, so the defaults of its keys apply.
 
 use std::ops::Range;
 
@@ -13,65 +14,62 @@ use toml::{
 use super::{quantity, quantity::BadQuantity};
 use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
-    sections::{keys, keys::Part},
+    sections::{keys, keys::TableSchema},
 };
 
-/// A value and the place that it was read from.
+/// A value with its location in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct At<T> {
-    /// The value.
     pub(crate) value: T,
-    /// Where it stands.
     pub(crate) span: Range<usize>,
 }
 
-/// One table of the file.
+/// A table of the config file.
 #[derive(Clone, Debug)]
 pub(crate) struct Section<'d> {
     table: Option<&'d DeTable<'d>>,
     at_top: bool,
-    /// Where it stands; the place of its parent if it is absent.
+    /// The location of the table, or of its parent if the table is missing.
     pub(crate) span: Range<usize>,
 }
 
 impl<'d> Section<'d> {
-    /// Opens `value` as the table `part` and reports the keys that it should not have.
-    pub(crate) fn open(value: &'d Spanned<DeValue<'d>>, part: &Part, out: &mut Report) -> Self {
-        let section = Self::free(value, part.what, out);
-        section.check_keys(part, out);
+    /// Opens `value` as a table and reports keys that `schema` does not allow.
+    pub(crate) fn open(value: &'d Spanned<DeValue<'d>>, schema: &TableSchema, out: &mut Report) -> Self {
+        let section = Self::free(value, &format!("for {}", schema.what), out);
+        section.check_keys(schema, out);
         section
     }
 
-    /// Opens `value` as a table whose keys are free.
+    /// Opens `value` as a table that allows any key.
     pub(crate) fn free(value: &'d Spanned<DeValue<'d>>, what: &str, out: &mut Report) -> Self {
         let table = value.get_ref().as_table();
         if table.is_none() {
-            out.push(wrong_type(value, &format!("a table ({what})")));
+            out.push(wrong_type(value, &format!("a table {what}")));
         }
         Self { table, at_top: false, span: value.span() }
     }
 
-    /// The whole file as a section.
+    /// Opens the top-level table.
     pub(crate) fn root(table: &'d DeTable<'d>, out: &mut Report) -> Self {
         let section = Self { table: Some(table), at_top: true, span: 0..0 };
         section.check_keys(&keys::ROOT, out);
         section
     }
 
-    fn check_keys(&self, part: &Part, out: &mut Report) {
+    fn check_keys(&self, schema: &TableSchema, out: &mut Report) {
         for (key, _) in self.entries() {
-            if !part.keys.contains(&key.value) {
+            if !schema.keys.contains(&key.value) {
                 let message = format!("unknown key `{}`", key.value);
-                let label = format!("not a key of {}", part.what);
-                let hint = keys::advice(part, key.value);
+                let label = format!("not allowed in {}", schema.what);
+                let hint = keys::advice(schema, key.value);
                 let unknown = Diagnostic::new(key.span, message).label(label).hint(hint);
-                // Behind a broken header, a group's keys seem to belong to the top of the file.
+                // After a broken table header, a group's keys appear to be top-level keys.
                 out.push(if self.at_top { unknown.doubtful() } else { unknown });
             }
         }
     }
 
-    /// Every key with its value.
     pub(crate) fn entries(
         &self,
     ) -> impl Iterator<Item = (At<&'d str>, &'d Spanned<DeValue<'d>>)> + use<'d> {
@@ -81,17 +79,17 @@ impl<'d> Section<'d> {
             .map(|(key, value)| (At { value: key.get_ref().as_ref(), span: key.span() }, value))
     }
 
-    /// The value of `key` as it stands.
+    /// Returns the unparsed value of `key`.
     pub(crate) fn raw(&self, key: &str) -> Option<&'d Spanned<DeValue<'d>>> {
         self.table.and_then(|table| table.get(key))
     }
 
-    /// The table under `key`.
-    pub(crate) fn sub(&self, key: &str, part: &Part, out: &mut Report) -> Self {
-        self.raw(key).map_or_else(|| self.absent(), |value| Self::open(value, part, out))
+    /// Opens the table under `key`.
+    pub(crate) fn sub(&self, key: &str, schema: &TableSchema, out: &mut Report) -> Self {
+        self.raw(key).map_or_else(|| self.absent(), |value| Self::open(value, schema, out))
     }
 
-    /// The table under `key`, whose own keys are free.
+    /// Opens the table under `key`, allowing any key in it.
     pub(crate) fn sub_free(&self, key: &str, what: &str, out: &mut Report) -> Self {
         self.raw(key).map_or_else(|| self.absent(), |value| Self::free(value, what, out))
     }
@@ -100,7 +98,7 @@ impl<'d> Section<'d> {
         Self { table: None, at_top: false, span: self.span.clone() }
     }
 
-    /// Reports that `key` is missing, if it is.
+    /// Reports an error if the table exists and `key` is missing.
     pub(crate) fn require(&self, key: &str, hint: &str, out: &mut Report) {
         if self.table.is_some_and(|table| !table.contains_key(key)) {
             let missing = Diagnostic::new(self.span.clone(), format!("`{key}` is missing"));
@@ -108,12 +106,12 @@ impl<'d> Section<'d> {
         }
     }
 
-    /// The text under `key`.
+    /// Reads a string.
     pub(crate) fn text(&self, key: &str, out: &mut Report) -> Option<At<&'d str>> {
         text(self.raw(key)?, "a string", out)
     }
 
-    /// The whole number under `key`, if it lies in the range.
+    /// Reads an integer that must be within `range`.
     pub(crate) fn whole(
         &self,
         key: &str,
@@ -122,7 +120,7 @@ impl<'d> Section<'d> {
     ) -> Option<At<u32>> {
         let value = self.raw(key)?;
         let DeValue::Integer(number) = value.get_ref() else {
-            out.push(wrong_type(value, "a whole number"));
+            out.push(wrong_type(value, "an integer"));
             return None;
         };
         let wide = i128::from_str_radix(number.as_str(), number.radix()).ok();
@@ -131,17 +129,17 @@ impl<'d> Section<'d> {
             let (least, most) = (range.start(), range.end());
             let side = if wide.is_some_and(|n| n < i128::from(*least)) { "small" } else { "large" };
             let message = format!("`{key}` is too {side}: {number}");
-            let hint = format!("write a whole number from {least} to {most}");
+            let hint = format!("use an integer from {least} to {most}");
             out.push(Diagnostic::new(value.span(), message).hint(hint));
         }
         found.map(|value_found| At { value: value_found, span: value.span() })
     }
 
-    /// The length of time under `key`.
+    /// Reads a duration.
     pub(crate) fn duration(&self, key: &str, out: &mut Report) -> Option<At<Millis>> {
         let value = self.raw(key)?;
         if let DeValue::Integer(number) = value.get_ref() {
-            let hint = format!("write the unit: \"{number}s\" or \"{number}ms\"");
+            let hint = format!("add a unit: \"{number}s\" or \"{number}ms\"");
             out.push(wrong_type(value, "a duration such as \"10s\"").hint(hint));
             return None;
         }
@@ -149,14 +147,14 @@ impl<'d> Section<'d> {
         quantity(text, quantity::duration, out)
     }
 
-    /// The list of texts under `key`.
+    /// Reads an array of strings.
     pub(crate) fn texts(&self, key: &str, out: &mut Report) -> Option<At<Vec<At<&'d str>>>> {
         let value = self.raw(key)?;
         let DeValue::Array(items) = value.get_ref() else {
             let mut wrong = wrong_type(value, "an array of strings");
             if let DeValue::String(one) = value.get_ref() {
                 let words: Vec<_> = one.split_whitespace().map(|w| format!("\"{w}\"")).collect();
-                wrong = wrong.hint(format!("write [{}]; no shell splits it", words.join(", ")));
+                wrong = wrong.hint(format!("use an array with one string per item: [{}]", words.join(", ")));
             }
             out.push(wrong);
             return None;
@@ -165,16 +163,16 @@ impl<'d> Section<'d> {
         Some(At { value: items, span: value.span() })
     }
 
-    /// The texts by name under `key`.
+    /// Reads a table of strings.
     pub(crate) fn text_map(&self, key: &str, out: &mut Report) -> Vec<(At<&'d str>, At<&'d str>)> {
-        let map = self.sub_free(key, "names and strings", out);
+        let map = self.sub_free(key, "with string values", out);
         map.entries()
             .filter_map(|(name, value)| Some((name, text(value, "a string", out)?)))
             .collect()
     }
 }
 
-/// Reads a quantity out of a text.
+/// Parses a string with `read` and reports a failure.
 pub(crate) fn quantity<T>(
     text: At<&str>,
     read: impl FnOnce(&str) -> Result<T, BadQuantity>,
@@ -189,7 +187,7 @@ pub(crate) fn quantity<T>(
     }
 }
 
-/// Reads a text, which no operating system lets contain a NUL.
+/// Reads a string. NUL is rejected, because it cannot be passed to a process.
 pub(crate) fn text<'d>(
     value: &'d Spanned<DeValue<'d>>,
     wanted: &str,
@@ -200,18 +198,18 @@ pub(crate) fn text<'d>(
         return None;
     };
     if text.contains('\0') {
-        let message = "the text contains a NUL character";
+        let message = "the string contains a NUL character";
         out.push(Diagnostic::new(value.span(), message).hint("remove the `\\u0000`"));
         return None;
     }
     Some(At { value: text.as_ref(), span: value.span() })
 }
 
-/// The diagnostic for a value of the wrong type.
+/// Builds the diagnostic for a value of the wrong type.
 pub(crate) fn wrong_type(value: &Spanned<DeValue<'_>>, wanted: &str) -> Diagnostic {
     let found = match value.get_ref() {
         DeValue::String(_) => "a string",
-        DeValue::Integer(_) => "a whole number",
+        DeValue::Integer(_) => "an integer",
         DeValue::Float(_) => "a float",
         DeValue::Boolean(_) => "a boolean",
         DeValue::Datetime(_) => "a date or time",
@@ -222,11 +220,11 @@ pub(crate) fn wrong_type(value: &Spanned<DeValue<'_>>, wanted: &str) -> Diagnost
         .hint(type_hint(value.get_ref(), wanted))
 }
 
-/// How to write what was probably meant.
+/// Suggests how to write the value that was probably intended.
 fn type_hint(found: &DeValue<'_>, wanted: &str) -> String {
-    let quoted = |text: &str| format!("write it in quotes: \"{text}\"");
+    let quoted = |text: &str| format!("add quotes: \"{text}\"");
     match (wanted, found) {
-        ("a whole number", DeValue::String(text)) if text.parse::<u32>().is_ok() => {
+        ("an integer", DeValue::String(text)) if text.parse::<u32>().is_ok() => {
             format!("remove the quotes: {text}")
         }
         ("a string", DeValue::Integer(number)) => quoted(&number.to_string()),
@@ -241,6 +239,6 @@ fn type_hint(found: &DeValue<'_>, wanted: &str) -> String {
             | DeValue::Datetime(_)
             | DeValue::Array(_)
             | DeValue::Table(_),
-        ) => format!("write {wanted}"),
+        ) => format!("use {wanted}"),
     }
 }

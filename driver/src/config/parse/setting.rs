@@ -1,4 +1,5 @@
-//! A setting that may come from the file or from the defaults, and what is told where two of them contradict.
+//! Duration settings that come from the file or from a default, and errors for settings that
+//! conflict.
 
 use std::ops::Range;
 
@@ -7,7 +8,7 @@ use reconciler_core::time::Millis;
 use super::{quantity, reader::At};
 use crate::config::diagnostics::diagnostic::{Diagnostic, Report};
 
-/// A setting with its key, given in the file or taken from the defaults.
+/// A duration and its key. `span` is `None` if the value is the default.
 pub(crate) struct Setting {
     pub(crate) key: &'static str,
     pub(crate) value: Millis,
@@ -25,18 +26,18 @@ impl Setting {
         format!("`{}` is {}{origin}", self.key, quantity::show(self.value))
     }
 
-    /// Refuses zero, where zero means that nothing can ever succeed.
-    pub(crate) fn refuse_zero(&self, why: &str, out: &mut Report) {
+    /// Reports an error if the file sets the value to zero. `why` explains the consequence.
+    pub(crate) fn reject_zero(&self, why: &str, out: &mut Report) {
         if let (Millis::ZERO, Some(span)) = (self.value, &self.span) {
-            let message = format!("`{}` is zero: {why}", self.key);
-            let hint = "write a longer time, or leave the key out for the default";
+            let message = format!("`{}` must not be zero: {why}", self.key);
+            let hint = "use a longer duration, or remove the key to use the default";
             out.push(Diagnostic::new(span.clone(), message).hint(hint));
         }
     }
 }
 
-/// Reports that `large` should exceed `small`, at whichever of the two stands in the file.
-pub(crate) fn contradiction(small: &Setting, large: &Setting, message: &str, out: &mut Report) {
+/// Reports that `large` must exceed `small`, at whichever of the two the file sets.
+pub(crate) fn report_conflict(small: &Setting, large: &Setting, message: &str, out: &mut Report) {
     let (primary, other) = if large.span.is_some() { (large, small) } else { (small, large) };
     let Some(span) = primary.span.clone() else { return };
     let diagnostic = Diagnostic::new(span, message).label(primary.label());

@@ -1,7 +1,7 @@
-//! Reads the desired-state file from disk: a regular file or a link to one, of bounded size, in UTF-8, and unchanged
-//! while it was read.
+//! Reads the config file from disk.
 //!
-//! What its text means is decided elsewhere in this module.
+//! It must be a regular file or a link to one, be UTF-8, fit the size limit, and not change while
+//! it is read.
 
 use std::{
     fs::File,
@@ -13,98 +13,99 @@ use std::{
 use rustix::fs::{Mode, OFlags};
 use sha2::{Digest, Sha256};
 
-/// Largest file that is read: thousands of groups fit; anything larger is another file by mistake.
+/// The maximum size of a config file. Thousands of groups fit, so a larger file is probably the
+/// wrong one.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// A file's text, bound to its bytes by their digest.
+/// The text of a config file, with its path and digest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// Where it was read from.
+    /// The path that it was read from.
     pub path: PathBuf,
-    /// Its text.
+    /// The content.
     pub text: String,
-    /// The SHA-256 of its bytes, in hexadecimal.
+    /// The SHA-256 of the content, in hexadecimal.
     pub digest: String,
 }
 
 impl Source {
-    /// A text that is already at hand, as if it had been read from `path`.
+    /// Wraps text that is already in memory, as if it had been read from `path`.
     pub fn new(path: impl Into<PathBuf>, text: impl Into<String>) -> Self {
         let text = text.into();
         Self { path: path.into(), digest: hex::encode(Sha256::digest(&text)), text }
     }
 }
 
-/// Why a file was not read.
+/// An error from reading a config file.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// It cannot be opened or read.
+    /// The file cannot be opened or read.
     #[error("cannot read {path}")]
     Io {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// Its symbolic links form a loop.
+    /// The path's symbolic links form a loop.
     #[error("{path} has too many levels of symbolic links")]
     Link {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
     },
-    /// It is a directory, pipe, socket or device.
+    /// The path is a directory, pipe, socket or device.
     #[error("{path} is not a regular file")]
     NotRegular {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
     },
-    /// It is too large.
+    /// The file is larger than [`FILE_BYTES_MAX`].
     #[error("{path} is larger than {FILE_BYTES_MAX} bytes")]
     TooLarge {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
     },
-    /// It is not UTF-8.
+    /// The file is not valid UTF-8.
     #[error("{path}:{line}:{column}: byte {offset} is not valid UTF-8")]
     NotUtf8 {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// Line of the first bad byte, from 1.
+        /// The 1-based line of the first invalid byte.
         line: usize,
-        /// Column of the first bad byte in characters, from 1.
+        /// The 1-based column of the first invalid byte, in characters.
         column: usize,
-        /// Its offset.
+        /// The offset of the first invalid byte.
         offset: usize,
     },
-    /// It changed or was replaced while it was read.
-    #[error("{path} changed while it was read")]
+    /// The file was modified or replaced while it was being read.
+    #[error("{path} changed while it was being read")]
     Changed {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
     },
 }
 
 impl ReadError {
-    /// What to do about it.
+    /// Returns a suggested fix.
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound => {
-                "`levelhead init` writes a starter file"
+                "create a config file with `levelhead init`"
             }
             Self::Io { .. } => "check the path and its permissions",
             Self::Link { .. } => "make the link point to a regular file",
-            Self::NotRegular { .. } => "name a regular file",
-            Self::TooLarge { .. } => "check that this is the desired-state file",
+            Self::NotRegular { .. } => "give the path of a config file",
+            Self::TooLarge { .. } => "check that this is the right config file",
             Self::NotUtf8 { .. } => "save the file as UTF-8",
-            Self::Changed { .. } => "try again when the file is at rest",
+            Self::Changed { .. } => "try again after the file has been saved",
         }
     }
 }
 
-/// What tells one state of one file from another.
+/// The metadata that changes when a file is modified or replaced.
 #[derive(PartialEq, Eq)]
-struct Identity {
+struct FileVersion {
     device: u64,
     inode: u64,
     size: u64,
@@ -112,7 +113,7 @@ struct Identity {
     changed: (i64, i64),
 }
 
-impl Identity {
+impl FileVersion {
     fn of(meta: &std::fs::Metadata) -> Self {
         Self {
             device: meta.dev(),
@@ -124,11 +125,12 @@ impl Identity {
     }
 }
 
-/// Reads a desired-state file.
+/// Reads a config file without parsing it.
 ///
 /// # Errors
-/// Refuses anything but a regular file, more than [`FILE_BYTES_MAX`] bytes, text that is not UTF-8, and a
-/// file that changes while it is read.
+///
+/// Fails if the file cannot be opened, is not a regular file, is larger than [`FILE_BYTES_MAX`], is
+/// not UTF-8, or changes while it is read.
 pub fn read(path: &Path) -> Result<Source, ReadError> {
     let io = |source| ReadError::Io { path: path.to_owned(), source };
     let mut file = open(path)?;
@@ -136,15 +138,15 @@ pub fn read(path: &Path) -> Result<Source, ReadError> {
     if !meta.is_file() {
         return Err(ReadError::NotRegular { path: path.to_owned() });
     }
-    let before = Identity::of(&meta);
+    let before = FileVersion::of(&meta);
     let mut bytes = Vec::new();
     file.by_ref().take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(io)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(ReadError::TooLarge { path: path.to_owned() });
     }
-    // The open file and what now stands under its name must both still be what was opened.
-    let now = Identity::of(&file.metadata().map_err(io)?);
-    let named = std::fs::metadata(path).map(|meta| Identity::of(&meta));
+    // Check both the open file and the path, which may now point to another file.
+    let now = FileVersion::of(&file.metadata().map_err(io)?);
+    let named = std::fs::metadata(path).map(|meta| FileVersion::of(&meta));
     if now != before || named.ok().is_none_or(|named| named != before) {
         return Err(ReadError::Changed { path: path.to_owned() });
     }
@@ -153,7 +155,7 @@ pub fn read(path: &Path) -> Result<Source, ReadError> {
 }
 
 fn open(path: &Path) -> Result<File, ReadError> {
-    // Without NONBLOCK, opening a pipe that nobody writes to would wait for ever.
+    // Without `NONBLOCK`, opening a pipe that has no writer would block forever.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
     match rustix::fs::open(path, flags, Mode::empty()) {
         Ok(fd) => Ok(File::from(fd)),

@@ -1,6 +1,6 @@
-//! Parses the text into a tree with spans and turns every syntax error into a diagnostic.
+//! Parses TOML into a tree with spans, and turns each syntax error into a diagnostic.
 //!
-//! The parser goes on after an error, so that one run names them all; what the tree means is read elsewhere.
+//! The parser recovers from errors, so one run reports all of them.
 
 use std::{borrow::Cow, ops::Range};
 
@@ -11,10 +11,11 @@ use toml::{
 
 use crate::config::diagnostics::diagnostic::Diagnostic;
 
-/// How many duplicates are traced to their first place; each costs one parse of what precedes it.
+/// The number of duplicate keys whose first occurrence is looked up. Each lookup parses the
+/// preceding text again.
 const TRACED_MAX: usize = 16;
 
-/// The tree of `text`, and what is wrong with its syntax.
+/// Returns the parsed tree and the syntax errors.
 pub(crate) fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
     let (tree, errors) = DeTable::parse_recoverable(text);
     let mut twice: Vec<Vec<String>> = Vec::new();
@@ -23,37 +24,37 @@ pub(crate) fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
     for error in errors {
         let span = clamp(text, error.span().unwrap_or(text.len()..text.len()));
         if error.message() != "duplicate key" {
-            // What the format calls a basic string would read like the start of a credential.
+            // Redaction would mistake TOML's term "basic string" for a Basic credential.
             let message = error.message().replace("basic string", "string");
             let message = format!("invalid TOML: {message}");
             diagnostics.push(Diagnostic::new(span, message).hint(advice(error.message())));
             continue;
         }
-        let first = if traced < TRACED_MAX { first_place(text, &span) } else { None };
+        let first = if traced < TRACED_MAX { first_occurrence(text, &span) } else { None };
         traced += 1;
-        if let Some(place) = &first {
-            // What a repeated table repeats is said with the table.
+        if let Some(location) = &first {
+            // Do not report the keys inside a table that is itself a duplicate.
             let within =
-                |path: &Vec<String>| place.path.len() > path.len() && place.path.starts_with(path);
+                |path: &Vec<String>| location.path.len() > path.len() && location.path.starts_with(path);
             if twice.iter().any(within) {
                 continue;
             }
-            twice.push(place.path.clone());
+            twice.push(location.path.clone());
         }
         diagnostics.push(duplicate(text, span, first));
     }
     (tree, diagnostics)
 }
 
-/// What to do about the parser's own messages; a message that is not known gets the rule of all lines.
+/// Returns a hint for a parser message, or a general one if the message is unknown.
 fn advice(message: &str) -> &'static str {
     const ADVICE: [(&str, &str); 6] = [
         ("unclosed table", "close the header with `]`"),
         ("unclosed array", "close the array with `]`"),
         ("unclosed inline table", "close the table with `}`"),
-        ("must be quoted", "put the text in double quotes"),
-        ("string", "put the text in double quotes, on one line"),
-        ("cannot extend", "give this table in one place only"),
+        ("must be quoted", "put the string in double quotes"),
+        ("string", "put the string in double quotes, on one line"),
+        ("cannot extend", "define this table in only one place"),
     ];
     let known = ADVICE.iter().find(|(part, _)| message.contains(part));
     known.map_or("write one `NAME = …` per line, and headers as [group.NAME]", |(_, advice)| {
@@ -61,7 +62,7 @@ fn advice(message: &str) -> &'static str {
     })
 }
 
-/// Keeps a span inside the text and on character boundaries.
+/// Clamps a span to the text and to character boundaries.
 fn clamp(text: &str, span: Range<usize>) -> Range<usize> {
     let mut start = span.start.min(text.len());
     while !text.is_char_boundary(start) {
@@ -74,34 +75,34 @@ fn clamp(text: &str, span: Range<usize>) -> Range<usize> {
     start..end
 }
 
-fn duplicate(text: &str, span: Range<usize>, first: Option<Place>) -> Diagnostic {
+fn duplicate(text: &str, span: Range<usize>, first: Option<KeyLocation>) -> Diagnostic {
     let name = text.get(span.clone()).unwrap_or_default().trim_matches(['"', '\'']);
     let groups = ["group".to_owned(), name.to_owned()];
-    let what = if first.as_ref().is_some_and(|place| place.path == groups) {
+    let what = if first.as_ref().is_some_and(|location| location.path == groups) {
         format!("group `{name}` is declared twice")
     } else {
-        format!("`{name}` is given twice")
+        format!("`{name}` is defined twice")
     };
     let diagnostic = Diagnostic::new(span, what)
         .label("again here")
-        .hint("keep one of them; a table may be opened only once");
+        .hint("remove one of them, or merge them if they are tables");
     match first {
-        Some(place) => diagnostic.related(place.span, "first here"),
+        Some(location) => diagnostic.related(location.span, "first here"),
         None => diagnostic,
     }
 }
 
-/// Where a key stands, and the keys that lead to it.
-struct Place {
+/// The location and dotted path of a key.
+struct KeyLocation {
     path: Vec<String>,
     span: Range<usize>,
 }
 
-/// Finds the earlier place of the key at `span`, by looking its path up in the text that precedes its line.
+/// Finds the first occurrence of the key at `span` by parsing the text before its line.
 ///
-/// The recovered tree keeps only one of the two, hence the second parse. A key inside an inline table is not
-/// found; its message then names one place only.
-fn first_place(text: &str, span: &Range<usize>) -> Option<Place> {
+/// The second parse is needed because the recovered tree keeps only one of the two. Keys in inline
+/// tables are not found, so their errors show one location.
+fn first_occurrence(text: &str, span: &Range<usize>) -> Option<KeyLocation> {
     let line_start = text.get(..span.start)?.rfind('\n').map_or(0, |at| at + 1);
     let before = text.get(..line_start)?;
     let line = text.get(line_start..)?.lines().next()?;
@@ -115,7 +116,7 @@ fn first_place(text: &str, span: &Range<usize>) -> Option<Place> {
     };
     let (tree, _) = DeTable::parse_recoverable(before);
     let span = find(tree.get_ref(), &path)?;
-    Some(Place { path, span })
+    Some(KeyLocation { path, span })
 }
 
 fn header_path(line: &str) -> Option<Vec<String>> {
@@ -125,7 +126,7 @@ fn header_path(line: &str) -> Option<Vec<String>> {
     single_path(line)
 }
 
-/// The keys of a fragment that holds exactly one path.
+/// Returns the key path of a fragment that contains exactly one.
 fn single_path(fragment: &str) -> Option<Vec<String>> {
     let tree = DeTable::parse(fragment).ok()?;
     let mut path = Vec::new();

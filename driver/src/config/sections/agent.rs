@@ -1,4 +1,4 @@
-//! Reads where the driver listens to agents, and what agents are told of it.
+//! The `[agent]` table: where the driver listens for agents, and the address that they connect to.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -23,42 +23,40 @@ impl Default for AgentListenConfig {
     }
 }
 
-/// Reads `agent`.
 pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> AgentListenConfig {
     let section = root.sub("agent", &keys::AGENT, out);
     let (listen, address) = (section.text("listen", out), section.text("address", out));
-    let mut place = AgentListenConfig::default();
+    let mut config = AgentListenConfig::default();
     if let Some(listen) = &listen {
         match listen.value.parse() {
-            Ok(address) => place.listen = address,
+            Ok(address) => config.listen = address,
             Err(_no_address) => {
-                wrong(listen, "write an address with its port: listen = \"10.0.0.5:7443\"", out);
+                report_invalid(listen, "use IP:PORT, such as `listen = \"10.0.0.5:7443\"`", out);
             }
         }
     }
     if let Some(address) = &address {
-        if is_place(address.value) {
-            place.address = Some(address.value.to_owned());
+        if is_host_and_port(address.value) {
+            config.address = Some(address.value.to_owned());
         } else {
-            wrong(address, "write a host with its port: address = \"driver.example:7443\"", out);
+            report_invalid(address, "use HOST:PORT, such as `address = \"driver.example:7443\"`", out);
         }
     }
-    let everywhere = listen.filter(|_| place.listen.ip().is_unspecified() && address.is_none());
-    if let Some(listen) = everywhere {
-        let message = "agents are not told where to come";
-        let hint = "say how nodes reach this machine: address = \"HOST:PORT\"";
+    let wildcard = listen.filter(|_| config.listen.ip().is_unspecified() && address.is_none());
+    if let Some(listen) = wildcard {
+        let message = "`address` is required when listening on all interfaces";
+        let hint = "add the address at which nodes reach this machine: `address = \"HOST:PORT\"`";
         out.push(Diagnostic::new(listen.span, message).hint(hint));
     }
-    place
+    config
 }
 
-fn wrong(text: &At<&str>, hint: &str, out: &mut Report) {
-    let message = format!("`{}` is no place to listen to or to come to", text.value);
+fn report_invalid(text: &At<&str>, hint: &str, out: &mut Report) {
+    let message = format!("`{}` is not a valid address", text.value);
     out.push(Diagnostic::new(text.span.clone(), message).hint(hint));
 }
 
-/// True for a host and a port that agents can be told.
-fn is_place(text: &str) -> bool {
+fn is_host_and_port(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
     let host_is_plain = !host.is_empty()
         && host.len() <= 253

@@ -1,4 +1,4 @@
-//! Reads how a node comes up: its command, environment, ports and the commands that must succeed first.
+//! The `boot` table of a group: command, environment, ports and verify commands.
 
 use executor::{
     placeholder::{uses_data, uses_port},
@@ -24,38 +24,35 @@ use crate::config::{
     },
 };
 
-/// How long a verify command may take if nothing is said.
 const VERIFY_TIMEOUT_DEFAULT: Millis = Millis::from_secs(30);
 
-/// The name of the port that `{port}` gives a node without named ports.
+/// The name of the implicit port that `{port}` allocates when `ports` is empty.
 const MAIN_NAME: &str = "main";
 
-/// Most ports of one node: each is held for as long as the node lives.
+/// The maximum number of ports per node. Each is reserved for the node's lifetime.
 const PORTS_MAX: usize = 64;
 
-/// What was read, and what the policy needs of it.
+/// A parsed `boot` table, including the values that belong to the group's policy.
 pub(crate) struct Boot {
-    /// The spec.
     pub(crate) spec: BootSpec,
-    /// How the workload is started and stopped.
     pub(crate) settings: NodeSettings,
     /// How long the workload must run before it counts as joined.
     pub(crate) settle: Option<At<Millis>>,
-    /// Time between the polite and the forced end.
+    /// The time between the stop signal and SIGKILL.
     pub(crate) stop_grace: Option<At<Millis>>,
-    /// The timeouts of the verify commands that name one.
+    /// The timeouts that verify commands set explicitly.
     pub(crate) verify_timeouts: Vec<At<Millis>>,
-    /// True if the names of all its ports are known.
-    ports_sound: bool,
+    /// False if `ports` has errors, so that the port names are not reliable.
+    ports_valid: bool,
     host: Host,
 }
 
 impl Boot {
-    /// The names of the ports that the node has, one of its own for `{port}` included; nothing if they are in doubt.
+    /// Returns the node's port names, including the implicit one, or `None` if `ports` has errors.
     pub(crate) fn port_names(&self) -> Option<Vec<String>> {
         let names = &self.spec.ports;
         let main = names.is_empty() && self.has_port();
-        self.ports_sound.then(|| if main { vec![MAIN_NAME.to_owned()] } else { names.clone() })
+        self.ports_valid.then(|| if main { vec![MAIN_NAME.to_owned()] } else { names.clone() })
     }
 
     fn texts(&self) -> impl Iterator<Item = &String> {
@@ -68,19 +65,20 @@ impl Boot {
         !self.spec.ports.is_empty() || self.texts().any(|text| uses_port(text))
     }
 
-    /// Checks the placeholders of one text of a hook or probe, which gets the ports that the node has and no other.
+    /// Checks the placeholders in one argument of a hook or probe. These can use only the ports and
+    /// data directory that `boot` gives the node.
     pub(crate) fn check_hook(&self, text: &At<&str>, out: &mut Report) {
         let scope = Scope {
             host: self.host,
-            ports: self.ports_sound.then_some(&self.spec.ports),
-            has_port: !self.ports_sound || self.has_port(),
+            ports: self.ports_valid.then_some(&self.spec.ports),
+            has_port: !self.ports_valid || self.has_port(),
             has_data: self.texts().chain(&self.spec.workdir).any(|text| uses_data(text)),
         };
         scope.check(text, out);
     }
 }
 
-/// Reads `boot`; `capabilities` are absent if the provider itself is in doubt.
+/// Reads `boot`. `capabilities` is `None` if the group's provider is unknown or invalid.
 pub(crate) fn read(
     group: &Section<'_>,
     has_image: bool,
@@ -88,20 +86,20 @@ pub(crate) fn read(
     out: &mut Report,
 ) -> Boot {
     let boot = group.sub("boot", &keys::BOOT, out);
-    // An image has a command of its own.
+    // An image has a default command.
     let is_empty = |value: &toml::Spanned<DeValue<'_>>| {
         value.get_ref().as_array().is_some_and(|it| it.is_empty())
     };
     let uses_image_command = has_image && boot.raw("command").is_none_or(is_empty);
     if !has_image && group.raw("boot").is_some() {
-        boot.require("command", "name the program and its arguments: command = [\"…\"]", out);
+        boot.require("command", "add `command = [\"PROGRAM\", \"ARG\"]`", out);
     } else if !has_image {
         group.require("boot", "add [group.NAME.boot] with a `command`", out);
     }
-    let (ports, ports_sound) = ports(&boot, out);
+    let (ports, ports_valid) = ports(&boot, out);
     let host = Host::of(capabilities);
     let scope =
-        Scope { host, ports: ports_sound.then_some(&ports), has_port: true, has_data: true };
+        Scope { host, ports: ports_valid.then_some(&ports), has_port: true, has_data: true };
     let check = |texts: &[At<&str>], out: &mut Report| {
         for text in texts {
             scope.check(text, out);
@@ -127,31 +125,31 @@ pub(crate) fn read(
     let settle = boot.duration("settle", out);
     let stop_grace = boot.duration("stop_grace", out);
     let settings = node_settings::read(&boot, has_image, out);
-    Boot { spec, settings, settle, stop_grace, verify_timeouts, ports_sound, host }
+    Boot { spec, settings, settle, stop_grace, verify_timeouts, ports_valid, host }
 }
 
 pub(crate) fn owned(texts: &[At<&str>]) -> Vec<String> {
     texts.iter().map(|text| text.value.to_owned()).collect()
 }
 
-/// The command of a boot section, of a verify entry or of a hook.
+/// Reads `command` of a `boot` table, a verify entry or a hook.
 pub(crate) fn command<'d>(section: &Section<'d>, out: &mut Report) -> Vec<At<&'d str>> {
     command_at("command", section, out)
 }
 
-/// The command under `key`.
+/// Reads the command under `key`.
 pub(crate) fn command_at<'d>(
     key: &str,
     section: &Section<'d>,
     out: &mut Report,
 ) -> Vec<At<&'d str>> {
     let Some(command) = section.texts(key, out) else { return Vec::new() };
-    let hint = format!("name the program and its arguments: {key} = [\"…\"]");
+    let hint = format!("write `{key} = [\"PROGRAM\", \"ARG\"]`");
     let written = section.raw(key).and_then(|v| v.get_ref().as_array()).map(|a| a.len());
     if written == Some(0) {
         out.push(Diagnostic::new(command.span, "the command is empty").hint(hint));
     } else if let Some(program) = command.value.first().filter(|program| program.value.is_empty()) {
-        out.push(Diagnostic::new(program.span.clone(), "the program is empty").hint(hint));
+        out.push(Diagnostic::new(program.span.clone(), "the program name is empty").hint(hint));
     }
     credential::check(&command.value, out);
     command.value
@@ -163,18 +161,18 @@ fn verify_commands<'d>(boot: &Section<'d>, out: &mut Report) -> Vec<Verify<'d>> 
     let Some(value) = boot.raw("verify") else { return Vec::new() };
     let DeValue::Array(items) = value.get_ref() else {
         let wrong = reader::wrong_type(value, "an array of tables");
-        out.push(wrong.hint("write verify = [ { command = [\"…\"], timeout = \"5s\" } ]"));
+        out.push(wrong.hint("write `verify = [{ command = [\"…\"], timeout = \"5s\" }]`"));
         return Vec::new();
     };
     let mut commands = Vec::new();
     for item in items {
         let entry = Section::open(item, &keys::VERIFY, out);
-        entry.require("command", "name the program and its arguments: command = [\"…\"]", out);
+        entry.require("command", "add `command = [\"PROGRAM\", \"ARG\"]`", out);
         let argv = command(&entry, out);
         let timeout = entry.duration("timeout", out);
         if let Some(zero) = timeout.as_ref().filter(|timeout| timeout.value == Millis::ZERO) {
-            let message = "a timeout of zero lets nothing succeed";
-            out.push(Diagnostic::new(zero.span.clone(), message).hint("write \"5s\", say"));
+            let message = "`timeout` must not be zero";
+            out.push(Diagnostic::new(zero.span.clone(), message).hint("use a duration such as \"5s\""));
         }
         commands.push((argv, timeout));
     }
@@ -184,21 +182,21 @@ fn verify_commands<'d>(boot: &Section<'d>, out: &mut Report) -> Vec<Verify<'d>> 
 fn workdir(boot: &Section<'_>, scope: &Scope<'_>, out: &mut Report) -> Option<String> {
     let workdir = boot.text("workdir", out)?;
     if workdir.value.is_empty() {
-        let hint = "leave the key out for the default working directory";
-        out.push(Diagnostic::new(workdir.span, "the directory is empty").hint(hint));
+        let hint = "remove `workdir` to use the default working directory";
+        out.push(Diagnostic::new(workdir.span, "`workdir` is empty").hint(hint));
         return None;
     }
     scope.check_workdir(&workdir, out).then(|| workdir.value.to_owned())
 }
 
-/// The names of the ports, and whether the list could be read as a whole.
+/// Returns the port names, and whether they were read without errors.
 fn ports(boot: &Section<'_>, out: &mut Report) -> (Vec<String>, bool) {
     let before = out.len();
     let Some(ports) = boot.texts("ports", out) else {
         return (Vec::new(), out.len() == before);
     };
     if ports.value.len() > PORTS_MAX {
-        let message = format!("{} ports are declared", ports.value.len());
+        let message = format!("too many ports: {}", ports.value.len());
         let hint = format!("at most {PORTS_MAX} are allowed");
         out.push(Diagnostic::new(ports.span, message).hint(hint));
     }
@@ -207,10 +205,10 @@ fn ports(boot: &Section<'_>, out: &mut Report) -> (Vec<String>, bool) {
         if let Some(first) = seen.iter().find(|first| first.value == port.value) {
             let message = format!("port `{}` is declared twice", port.value);
             let twice = Diagnostic::new(port.span, message).label("again here");
-            out.push(twice.related(first.span.clone(), "first here").hint("keep one of them"));
+            out.push(twice.related(first.span.clone(), "first here").hint("remove one of them"));
             continue;
         }
-        // Port names follow the same rule as the names of groups.
+        // Port names follow the same rule as group names.
         if let Err(error) = port.value.parse::<GroupId>() {
             let message = format!("`{}` is not a valid port name", port.value);
             out.push(Diagnostic::new(port.span.clone(), message).hint(error.rule));

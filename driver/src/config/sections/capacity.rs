@@ -1,4 +1,4 @@
-//! Reads what a provider is declared to have, and refuses a file whose groups ask for more (D16).
+//! The `capacity` table of a provider, and the check that the groups fit into it.
 
 use reconciler_core::{
     desired::RunNodeGroupSpec,
@@ -13,7 +13,7 @@ use crate::config::{
     parse::reader::Section,
 };
 
-/// Reads `capacity`; nothing where none is declared, and nothing is bounded then.
+/// Reads `capacity`. Returns `None` if it is not declared, which means no limit.
 pub(crate) fn read(provider: &Section<'_>, out: &mut Report) -> Option<Capacity> {
     provider.raw("capacity")?;
     let capacity = provider.sub("capacity", &keys::CAPACITY, out);
@@ -25,7 +25,7 @@ pub(crate) fn read(provider: &Section<'_>, out: &mut Report) -> Option<Capacity>
     Some(Capacity { nodes, cpu_millis, memory_mib, gpus })
 }
 
-/// Refuses groups that together ask a provider for more than it is declared to have.
+/// Reports groups that together need more than their provider's capacity.
 pub(crate) fn check(
     root: &Section<'_>,
     declared: impl Iterator<Item = (ProviderName, Capacity)>,
@@ -35,23 +35,23 @@ pub(crate) fn check(
     let mut ledger = Ledger::new(declared);
     for spec in groups {
         let (provider, count) = (&spec.spec.provider, u64::from(spec.count));
-        let asked = Demand::of(&spec.spec.shape).times(count);
-        let Err(short) = ledger.admit(provider, &spec.group, asked, Timestamp::ZERO) else {
+        let demand = Demand::of(&spec.spec.shape).times(count);
+        let Err(short) = ledger.admit(provider, &spec.group, demand, Timestamp::ZERO) else {
             continue;
         };
-        // The sections were read before; what is wrong with them was said then.
-        let mut said = Report::default();
-        let all = root.sub_free("group", "groups by name", &mut said);
+        // These tables were read before, so their errors are already reported.
+        let mut ignored = Report::default();
+        let all = root.sub_free("group", "of groups", &mut ignored);
         let span = all.raw(spec.group.as_str()).map_or_else(
             || root.span.clone(),
             |at| {
-                let group = Section::free(at, "a group", &mut said);
+                let group = Section::free(at, "for a group", &mut ignored);
                 group.raw("count").map_or(group.span.clone(), toml::Spanned::span)
             },
         );
         let resource = short.resource.as_str();
         let hint =
-            format!("ask for less, or declare more `{resource}` in [provider.{provider}.capacity]");
+            format!("request less, or raise `{resource}` in [provider.{provider}.capacity]");
         out.push(Diagnostic::new(span, format!("group `{}`: {short}", spec.group)).hint(hint));
     }
 }

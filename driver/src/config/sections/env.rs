@@ -1,5 +1,5 @@
-//! Reads a workload's environment: names that a process can have, secrets by reference, and no credentials written
-//! out (P8).
+//! The `env` and `secret_env` tables. Names must be valid, and secrets must be references, never
+//! literal values.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,10 @@ use crate::config::{
     validate::{credential, placeholder},
 };
 
-/// Names with this prefix carry a node's identity and are set by Levelhead itself.
+/// Levelhead sets the variables with this prefix to identify the node.
 const RESERVED: &str = "LEVELHEAD_";
 
-/// The environment under `env`, and each value with its place for the check of placeholders.
+/// Reads `env`. Also returns each value with its location, for the placeholder check.
 pub(crate) fn read<'d>(
     boot: &Section<'d>,
     out: &mut Report,
@@ -34,7 +34,7 @@ pub(crate) fn read<'d>(
     (env, values)
 }
 
-/// Where the variables under `secret_env` come from; none of them stands in `env` as well.
+/// Reads `secret_env`. A name must not also be in `env`.
 pub(crate) fn read_secrets(
     boot: &Section<'_>,
     env: &BTreeMap<String, String>,
@@ -44,12 +44,12 @@ pub(crate) fn read_secrets(
     if let (Some(value), Some(gap)) =
         (boot.raw("secret_env"), capabilities.filter(|capabilities| !capabilities.secrets))
     {
-        let message = format!("capability gap: a `{}` provider hands no secrets on", gap.kind);
+        let message = format!("capability gap: this `{}` provider does not support secrets", gap.kind);
         let hint = match gap.kind {
             "exec" => {
-                "if its program reads `secrets` of a request, set its option `secrets` to true"
+                "if the provider's program handles them, set its option `secrets` to true"
             }
-            _ => "remove `secret_env`, or choose a provider that hands secrets on",
+            _ => "remove `secret_env`, or choose a provider that supports secrets",
         };
         out.push(Diagnostic::new(value.span(), message).hint(hint));
     }
@@ -57,17 +57,17 @@ pub(crate) fn read_secrets(
     for (name, value) in boot.text_map("secret_env", out) {
         check_name(&name, out);
         if env.contains_key(name.value) {
-            let message = format!("`{}` stands in `env` as well", name.value);
-            out.push(Diagnostic::new(name.span.clone(), message).hint("keep one of them"));
+            let message = format!("`{}` is set in both `env` and `secret_env`", name.value);
+            out.push(Diagnostic::new(name.span.clone(), message).hint("remove one of them"));
         }
         match value.value.parse::<SecretRef>() {
             Ok(reference) => drop(secrets.insert(name.value.to_owned(), reference)),
             Err(error) => {
-                // It may be the secret itself, so it is not shown.
+                // The value may be the secret itself, so mask it.
                 let hint =
-                    "write \"env:NAME\" or \"file:PATH\"; the value itself stays out of this file";
+                    "use a reference, \"env:NAME\" or \"file:PATH\", instead of the value";
                 let wrong = Diagnostic::new(value.span.clone(), error.to_string());
-                out.push(wrong.label("not shown").hint(hint).secret());
+                out.push(wrong.label("value hidden").hint(hint).secret());
             }
         }
     }
@@ -76,13 +76,13 @@ pub(crate) fn read_secrets(
 
 fn check_name(name: &At<&str>, out: &mut Report) {
     if !is_variable_name(name.value) {
-        let message = format!("`{}` is not a name of an environment variable", name.value);
-        let hint = "use letters, digits and underscores, and no digit first";
+        let message = format!("`{}` is not a valid environment variable name", name.value);
+        let hint = "use letters, digits and underscores, and do not start with a digit";
         out.push(Diagnostic::new(name.span.clone(), message).hint(hint));
     } else if name.value.starts_with(RESERVED) {
         let message = format!("`{}` is reserved", name.value);
         let hint =
-            format!("names that start with {RESERVED} carry a node's identity; choose another");
+            format!("Levelhead sets the {RESERVED}* variables; choose another name");
         out.push(Diagnostic::new(name.span.clone(), message).hint(hint));
     }
 }
@@ -92,10 +92,10 @@ fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
     if is_plain || placeholder::is_all_placeholders(value.value) {
         return credential::check(std::slice::from_ref(value), out);
     }
-    let message = format!("`{}` looks like a credential written into the file", name.value);
+    let message = format!("`{}` looks like a plaintext credential", name.value);
     let hint = format!(
-        "keep it out of this file: move it to `secret_env`, and refer there to \"env:{}\" or \"file:PATH\"",
+        "move it to `secret_env` and use a reference: \"env:{}\" or \"file:PATH\"",
         name.value
     );
-    out.push(Diagnostic::new(value.span.clone(), message).label("not shown").hint(hint).secret());
+    out.push(Diagnostic::new(value.span.clone(), message).label("value hidden").hint(hint).secret());
 }

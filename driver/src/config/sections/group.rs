@@ -1,4 +1,4 @@
-//! Reads the declared groups: names, counts and, through the sections' own readers, what each node is.
+//! The `[group.NAME]` tables. Their sub-tables are read by the other modules here.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -19,20 +19,20 @@ use crate::config::{
     parse::reader::{At, Section, wrong_type},
 };
 
-/// Longest role: it is shown in one column and given to providers as a label.
+/// The maximum length of a role. It is shown in a table column and passed to providers as a label.
 const ROLE_LEN_MAX: usize = 63;
 
-/// Reads `group`; only groups without a problem of their name, count and provider are returned.
+/// Reads all groups, and returns those with a valid name, count and provider.
 pub(crate) fn read(
     root: &Section<'_>,
     providers: &Providers,
     out: &mut Report,
 ) -> Vec<(RunNodeGroupSpec, GroupSettings)> {
     root.require("group", "declare at least one group as [group.NAME]", out);
-    let declared = root.sub_free("group", "groups by name", out);
+    let declared = root.sub_free("group", "of groups", out);
     let names: Vec<_> = declared.entries().map(|(name, _)| name).collect();
     if names.len() > limits::GROUPS_MAX {
-        let message = format!("{} groups are declared", names.len());
+        let message = format!("too many groups: {}", names.len());
         let hint = format!("at most {} are allowed", limits::GROUPS_MAX);
         out.push(Diagnostic::new(declared.span.clone(), message).hint(hint));
     }
@@ -40,12 +40,12 @@ pub(crate) fn read(
     let read = declared.entries().take(limits::GROUPS_MAX);
     let mut gates = Vec::new();
     let groups =
-        read.filter_map(|(name, value)| one(&name, value, providers, &mut gates, out)).collect();
+        read.filter_map(|(name, value)| read_group(&name, value, providers, &mut gates, out)).collect();
     dependencies::check(&gates, out);
     groups
 }
 
-/// Refuses a group that is called as a slot of another: `web-0` could then mean either.
+/// Reports a group named like a slot of another group, since `web-0` would be ambiguous.
 fn check_collisions(names: &[At<&str>], out: &mut Report) {
     let by_name: BTreeMap<_, _> = names.iter().map(|name| (name.value, &name.span)).collect();
     for name in names {
@@ -53,17 +53,17 @@ fn check_collisions(names: &[At<&str>], out: &mut Report) {
         let group = slot.group.as_str();
         if let Some(owner) = by_name.get(group) {
             let message =
-                format!("group `{}` has the name of a slot of group `{group}`", name.value);
+                format!("group `{}` has the same name as a node of group `{group}`", name.value);
             let collision = Diagnostic::new(name.span.clone(), message).hint(format!(
                 "choose a name that does not end in a hyphen and a number, such as `{}{}`",
                 group, slot.index
             ));
-            out.push(collision.related(Range::clone(owner), "its slots are named after it"));
+            out.push(collision.related(Range::clone(owner), "this group's nodes are named NAME-0, NAME-1, ..."));
         }
     }
 }
 
-fn one(
+fn read_group(
     name: &At<&str>,
     value: &Spanned<DeValue<'_>>,
     providers: &Providers,
@@ -73,28 +73,28 @@ fn one(
     let section = Section::open(value, &keys::GROUP, out);
     let parsed = name.value.parse::<GroupId>();
     if let Err(error) = &parsed {
-        let hint = "use a-z, 0-9 and inner hyphens, a letter first, at most 63 characters";
+        let hint = "use up to 63 lower-case letters, digits and hyphens, starting with a letter";
         out.push(Diagnostic::new(name.span.clone(), error.to_string()).hint(hint));
     }
-    section.require("count", "say how many nodes there should be: count = 3", out);
+    section.require("count", "add the number of nodes, such as `count = 3`", out);
     let count = section.whole("count", 0..=limits::GROUP_COUNT_MAX, out);
     let role = role(&section, out).unwrap_or_else(|| name.value.to_owned());
     let provider = provider::chosen(&section, providers, out);
     let capabilities = provider.as_ref().and_then(|name| providers.capabilities(name));
     let shape = shape::read(&section, capabilities, out);
     let boot = boot::read(&section, shape.image.is_some(), capabilities, out);
-    let (join, joined) = join(&section, capabilities, out);
+    let (join, join_span) = join(&section, capabilities, out);
     let declared = Declared::read(name, &section, out);
     let by_agent = join == JoinMode::Agent;
     if by_agent && shape.image.is_some() && boot.spec.command.is_empty() {
-        let span = joined.clone().unwrap_or_else(|| section.span.clone());
+        let span = join_span.clone().unwrap_or_else(|| section.span.clone());
         let hint = "set `boot.command`; the agent replaces the image's ENTRYPOINT and CMD";
         out.push(Diagnostic::new(span, "an agent needs a command to run").hint(hint));
     }
-    // An agent asks its workload by commands, whatever its provider can.
-    let asking = capabilities.map(|c| Capabilities { probes: c.probes || by_agent, ..c.clone() });
-    let (policy, settings) = policy::read(&section, &boot, asking.as_ref(), out);
-    table::check_join(joined, join, &policy.probes, out);
+    // An agent runs exec probes itself, even if the provider cannot.
+    let probing = capabilities.map(|c| Capabilities { probes: c.probes || by_agent, ..c.clone() });
+    let (policy, settings) = policy::read(&section, &boot, probing.as_ref(), out);
+    table::check_join(join_span, join, &policy.probes, out);
     let policy = Policy { kind: declared.kind(), after: declared.gates(), ..policy };
     gates.push(declared);
     let power = power(&section, out);
@@ -108,7 +108,7 @@ fn power(section: &Section<'_>, out: &mut Report) -> DesiredRunState {
     if let Some(value) = section.raw("power")
         && let Some(on) = value.get_ref().as_bool()
     {
-        let hint = format!("write power = \"{}\"", if on { "on" } else { "off" });
+        let hint = format!("write `power = \"{}\"`", if on { "on" } else { "off" });
         out.push(wrong_type(value, "a string").hint(hint));
         return DesiredRunState::default();
     }
@@ -117,8 +117,8 @@ fn power(section: &Section<'_>, out: &mut Report) -> DesiredRunState {
         "on" => DesiredRunState::default(),
         "off" => DesiredRunState::switched_off(),
         other => {
-            let message = format!("unknown power `{other}`");
-            let hint = "use \"on\", or \"off\" for nodes that keep their lease and run nothing";
+            let message = format!("unknown value `{other}` for `power`");
+            let hint = "use \"on\", or \"off\" to stop the nodes without destroying them";
             out.push(Diagnostic::new(power.span, message).hint(hint));
             DesiredRunState::default()
         }
@@ -129,14 +129,14 @@ fn role(section: &Section<'_>, out: &mut Report) -> Option<String> {
     let role = section.text("role", out)?;
     let fits = !role.value.is_empty() && role.value.len() <= ROLE_LEN_MAX;
     if !fits || role.value.contains(char::is_control) {
-        let hint = format!("write 1 to {ROLE_LEN_MAX} bytes on one line, or leave the key out");
-        out.push(Diagnostic::new(role.span, "the role cannot be shown").hint(hint));
+        let hint = format!("use 1 to {ROLE_LEN_MAX} bytes on one line, or remove the key");
+        out.push(Diagnostic::new(role.span, "invalid `role`").hint(hint));
         return None;
     }
     Some(role.value.to_owned())
 }
 
-/// The join mode, and where it stands if it does.
+/// Returns the join mode, and its location if the file sets it.
 fn join(
     section: &Section<'_>,
     capabilities: Option<&Capabilities>,
@@ -151,8 +151,8 @@ fn join(
         "agent" => match capabilities.filter(|capabilities| !capabilities.agents) {
             None => return (JoinMode::Agent, span),
             Some(gap) => (
-                format!("provider kind `{}` runs no agents as it is declared", gap.kind),
-                "use \"none\" or \"probe\", or another provider",
+                format!("this `{}` provider does not support agents", gap.kind),
+                "use \"none\" or \"probe\", or choose a provider that supports agents",
             ),
         },
         other => (format!("unknown join mode `{other}`"), "use \"none\", \"probe\" or \"agent\""),

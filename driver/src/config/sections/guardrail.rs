@@ -1,4 +1,4 @@
-//! Reads the declared guardrails: what plans may not do, and what must be said before one is confirmed.
+//! The `[[guardrail]]` tables, which forbid certain plans or require extra confirmation.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,6 @@ use crate::config::{
     parse::reader::{Section, wrong_type},
 };
 
-/// Reads `guardrail`, a list of tables.
 pub(crate) fn read(
     root: &Section<'_>,
     groups: &[RunNodeGroupSpec],
@@ -26,36 +25,36 @@ pub(crate) fn read(
 ) -> Vec<Guardrail> {
     let Some(value) = root.raw("guardrail") else { return Vec::new() };
     let DeValue::Array(items) = value.get_ref() else {
-        let wrong = wrong_type(value, "a list of tables");
-        out.push(wrong.hint("write [[guardrail]], once for each"));
+        let wrong = wrong_type(value, "an array of tables");
+        out.push(wrong.hint("start each guardrail with [[guardrail]]"));
         return Vec::new();
     };
     if items.len() > limits::GUARDRAILS_MAX {
-        let message = format!("{} guardrails are declared", items.len());
+        let message = format!("too many guardrails: {}", items.len());
         let hint = format!("at most {} are allowed", limits::GUARDRAILS_MAX);
         out.push(Diagnostic::new(value.span(), message).hint(hint));
     }
-    items.iter().take(limits::GUARDRAILS_MAX).filter_map(|item| one(item, groups, out)).collect()
+    items.iter().take(limits::GUARDRAILS_MAX).filter_map(|item| read_guardrail(item, groups, out)).collect()
 }
 
-fn one(
+fn read_guardrail(
     value: &Spanned<DeValue<'_>>,
     groups: &[RunNodeGroupSpec],
     out: &mut Report,
 ) -> Option<Guardrail> {
     let before = out.len();
     let section = Section::open(value, &keys::GUARDRAIL, out);
-    section.require("reason", "say why it is there: it is shown to whoever meets it", out);
+    section.require("reason", "add a `reason` to show when the guardrail applies", out);
     let reason = reason(&section, out);
     let group = group(&section, groups, out);
     let deny = deny(&section, out);
     let confirm = confirm(&section, out);
     let max_destroy = section.whole("max_destroy", 0..=limits::GROUP_COUNT_MAX, out);
-    let asks = ["deny", "confirm", "max_destroy"];
-    if out.len() == before && asks.iter().all(|key| section.raw(key).is_none()) {
-        let hint = "give it `deny`, `confirm` or `max_destroy`";
+    let rules = ["deny", "confirm", "max_destroy"];
+    if out.len() == before && rules.iter().all(|key| section.raw(key).is_none()) {
+        let hint = "add `deny`, `confirm` or `max_destroy`";
         out.push(
-            Diagnostic::new(section.span.clone(), "the guardrail asks for nothing").hint(hint),
+            Diagnostic::new(section.span.clone(), "the guardrail has no rule").hint(hint),
         );
     }
     let max_destroy = max_destroy.map(|at| at.value);
@@ -73,7 +72,7 @@ fn reason(section: &Section<'_>, out: &mut Report) -> Option<String> {
     let long = text.value.len() > limits::GUARDRAIL_REASON_LEN_MAX;
     if text.value.trim().is_empty() || long || text.value.chars().any(char::is_control) {
         let most = limits::GUARDRAIL_REASON_LEN_MAX;
-        let message = "the reason is empty, has several lines, or is too long";
+        let message = "`reason` is empty, has several lines, or is too long";
         let hint = format!("write one line of at most {most} bytes");
         out.push(Diagnostic::new(text.span, message).hint(hint));
         return None;
@@ -85,15 +84,15 @@ fn group(section: &Section<'_>, groups: &[RunNodeGroupSpec], out: &mut Report) -
     let text = section.text("group", out)?;
     let known = groups.iter().find(|spec| spec.group.as_str() == text.value);
     if known.is_none() {
-        let message = format!("there is no group `{}`", text.value);
+        let message = format!("unknown group `{}`", text.value);
         let names = || groups.iter().map(|spec| spec.group.as_str());
         let hint = match nearest(text.value, names()) {
             Some(near) => format!("did you mean `{near}`?"),
             None => {
-                format!("leave `group` out for all of the run; declared are: {}", listed(names()))
+                format!("remove `group` to cover the whole run, or use one of {}", listed(names()))
             }
         };
-        // A group that is not sound itself is not known here.
+        // The group may be declared but invalid, in which case it is not in `groups`.
         out.push(Diagnostic::new(text.span, message).hint(hint).doubtful());
     }
     known.map(|spec| spec.group.clone())
@@ -104,19 +103,19 @@ fn deny(section: &Section<'_>, out: &mut Report) -> BTreeSet<GuardedAction> {
     let mut denied = BTreeSet::new();
     if list.value.is_empty() {
         let hint = format!(
-            "leave `deny` out, or name some of: {}",
+            "remove `deny`, or list any of {}",
             listed(GuardedAction::ALL.map(GuardedAction::as_str))
         );
-        out.push(Diagnostic::new(list.span.clone(), "an empty list denies nothing").hint(hint));
+        out.push(Diagnostic::new(list.span.clone(), "`deny` is empty").hint(hint));
     }
     for text in list.value {
-        if let Some(deed) = GuardedAction::ALL.into_iter().find(|deed| deed.as_str() == text.value)
+        if let Some(action) = GuardedAction::ALL.into_iter().find(|action| action.as_str() == text.value)
         {
-            denied.insert(deed);
+            denied.insert(action);
         } else {
-            let message = format!("`{}` is nothing that a plan does", text.value);
+            let message = format!("unknown action `{}`", text.value);
             let hint =
-                format!("known are: {}", listed(GuardedAction::ALL.map(GuardedAction::as_str)));
+                format!("expected one of {}", listed(GuardedAction::ALL.map(GuardedAction::as_str)));
             out.push(Diagnostic::new(text.span, message).hint(hint));
         }
     }
@@ -129,8 +128,8 @@ fn confirm(section: &Section<'_>, out: &mut Report) -> Option<Demand> {
         "yes" => Some(Demand::Yes),
         "name" => Some(Demand::Name),
         other => {
-            let message = format!("unknown way to confirm `{other}`");
-            let hint = "use \"yes\" (an explicit yes) or \"name\" (the name of the group, typed)";
+            let message = format!("unknown value `{other}` for `confirm`");
+            let hint = "use \"yes\" (require an explicit yes) or \"name\" (require the group's name)";
             out.push(Diagnostic::new(text.span, message).hint(hint));
             None
         }

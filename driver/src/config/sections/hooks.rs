@@ -1,4 +1,4 @@
-//! Reads the hooks of a group, and refuses those that its provider cannot run.
+//! The `policy.hooks` table of a group.
 
 use executor::plugin::Capabilities;
 use reconciler_core::{
@@ -16,7 +16,7 @@ use crate::config::{
     },
 };
 
-/// Reads `hooks`; `capabilities` are absent if the provider itself is in doubt.
+/// Reads `hooks`. `capabilities` is `None` if the group's provider is unknown or invalid.
 pub(crate) fn read(
     policy: &Section<'_>,
     boot: &Boot,
@@ -28,14 +28,14 @@ pub(crate) fn read(
         let key = key(point);
         let value = section.raw(key)?;
         if let Some(gap) = capabilities.filter(|capabilities| !capabilities.hooks) {
-            let message = format!("capability gap: a `{}` provider cannot run hooks", gap.kind);
+            let message = format!("capability gap: this `{}` provider does not support hooks", gap.kind);
             let hint = match gap.kind {
-                "exec" => "if its program knows the call `run-hook`, say so: hooks = true".into(),
-                _ => format!("remove `{key}`, or choose a provider that runs hooks"),
+                "exec" => "if the provider's program handles `run-hook`, set `hooks = true`".into(),
+                _ => format!("remove `{key}`, or choose a provider that supports hooks"),
             };
             out.push(Diagnostic::new(value.span(), message).hint(hint));
         }
-        one(&Section::open(value, &keys::HOOK, out), boot, out)
+        read_hook(&Section::open(value, &keys::HOOK, out), boot, out)
     };
     Hooks {
         pre_start: read(HookPoint::PreStart),
@@ -54,8 +54,8 @@ const fn key(point: HookPoint) -> &'static str {
     }
 }
 
-fn one(section: &Section<'_>, boot: &Boot, out: &mut Report) -> Option<Hook> {
-    section.require("command", "name the program and its arguments: command = [\"…\"]", out);
+fn read_hook(section: &Section<'_>, boot: &Boot, out: &mut Report) -> Option<Hook> {
+    section.require("command", "add `command = [\"PROGRAM\", \"ARG\"]`", out);
     let argv = boot::command(section, out);
     for text in &argv {
         boot.check_hook(text, out);
@@ -71,12 +71,12 @@ fn one(section: &Section<'_>, boot: &Boot, out: &mut Report) -> Option<Hook> {
 fn check_timeout(timeout: &At<Millis>, out: &mut Report) {
     let most = limits::HOOK_TIMEOUT_MAX;
     let message = if timeout.value == Millis::ZERO {
-        "a timeout of zero lets nothing succeed".to_owned()
+        "`timeout` must not be zero".to_owned()
     } else if timeout.value > most {
-        format!("a hook may take {} at most", quantity::show(most))
+        format!("a hook's `timeout` must be at most {}", quantity::show(most))
     } else {
         return;
     };
-    let hint = "until a hook is over, its node takes no other step: write \"10s\", say";
+    let hint = "a node is blocked while its hook runs; use a duration such as \"10s\"";
     out.push(Diagnostic::new(timeout.span.clone(), message).hint(hint));
 }

@@ -1,22 +1,20 @@
-//! The keys that each part of the file knows, as data, and the advice for a key that it does not know.
+//! The keys that each table allows, and hints for unknown keys.
 
 use crate::config::diagnostics::suggest::{listed, nearest};
 
-/// One part of the file: how messages name it, where it is written, and its keys.
+/// The schema of one table.
 #[derive(Debug)]
-pub(crate) struct Part {
-    /// How a message names it.
+pub(crate) struct TableSchema {
+    /// The table's name in error messages.
     pub(crate) what: &'static str,
-    /// Its header, for advice.
+    /// The table's header, for hints.
     pub(crate) header: &'static str,
-    /// Its keys.
     pub(crate) keys: &'static [&'static str],
 }
 
-/// The top of the file.
-pub(crate) const ROOT: Part = Part {
-    what: "the file",
-    header: "the top of the file",
+pub(crate) const ROOT: TableSchema = TableSchema {
+    what: "the top-level table",
+    header: "the top-level table",
     keys: &[
         "version",
         "run",
@@ -29,32 +27,27 @@ pub(crate) const ROOT: Part = Part {
         "guardrail",
     ],
 };
-/// Where the driver listens to agents.
-pub(crate) const AGENT: Part =
-    Part { what: "the agent section", header: "[agent]", keys: &["listen", "address"] };
-/// What plans may not do, and what must be said before.
-pub(crate) const GUARDRAIL: Part = Part {
+pub(crate) const AGENT: TableSchema =
+    TableSchema { what: "[agent]", header: "[agent]", keys: &["listen", "address"] };
+pub(crate) const GUARDRAIL: TableSchema = TableSchema {
     what: "a guardrail",
     header: "[[guardrail]]",
     keys: &["group", "deny", "confirm", "max_destroy", "reason"],
 };
-/// One group.
-pub(crate) const GROUP: Part = Part {
+pub(crate) const GROUP: TableSchema = TableSchema {
     what: "a group",
     header: "[group.NAME]",
     keys: &[
         "count", "role", "provider", "kind", "after", "power", "shape", "boot", "join", "policy",
     ],
 };
-/// What a node needs.
-pub(crate) const SHAPE: Part = Part {
-    what: "a shape",
+pub(crate) const SHAPE: TableSchema = TableSchema {
+    what: "`shape`",
     header: "[group.NAME.shape]",
     keys: &["image", "cpus", "memory", "disk", "gpus", "labels"],
 };
-/// How a node comes up.
-pub(crate) const BOOT: Part = Part {
-    what: "a boot section",
+pub(crate) const BOOT: TableSchema = TableSchema {
+    what: "`boot`",
     header: "[group.NAME.boot]",
     keys: &[
         "command",
@@ -71,43 +64,36 @@ pub(crate) const BOOT: Part = Part {
         "user",
     ],
 };
-/// What a provider has.
-pub(crate) const CAPACITY: Part = Part {
-    what: "a capacity",
+pub(crate) const CAPACITY: TableSchema = TableSchema {
+    what: "`capacity`",
     header: "[provider.NAME.capacity]",
     keys: &["nodes", "cpus", "memory", "gpus"],
 };
-/// One command that must succeed first.
-pub(crate) const VERIFY: Part = Part {
+pub(crate) const VERIFY: TableSchema = TableSchema {
     what: "a verify command",
     header: "an entry of `verify` in [group.NAME.boot]",
     keys: &["command", "timeout"],
 };
-/// When a node counts as joined.
-pub(crate) const JOIN: Part =
-    Part { what: "a join section", header: "[group.NAME.join]", keys: &["mode"] };
-/// How a node is treated.
-pub(crate) const POLICY: Part = Part {
-    what: "a policy",
+pub(crate) const JOIN: TableSchema =
+    TableSchema { what: "`join`", header: "[group.NAME.join]", keys: &["mode"] };
+pub(crate) const POLICY: TableSchema = TableSchema {
+    what: "`policy`",
     header: "[group.NAME.policy]",
     keys: &["stable", "max_lost_per_pass", "restart", "timeouts", "update", "hooks", "probes"],
 };
-/// How failures are followed up.
-pub(crate) const RESTART: Part = Part {
-    what: "a restart policy",
+pub(crate) const RESTART: TableSchema = TableSchema {
+    what: "`policy.restart`",
     header: "[group.NAME.policy.restart]",
     keys: &["attempts", "initial", "cap", "jitter"],
 };
-/// How long things may take.
-pub(crate) const TIMEOUTS: Part = Part {
-    what: "the timeouts",
+pub(crate) const TIMEOUTS: TableSchema = TableSchema {
+    what: "`policy.timeouts`",
     header: "[group.NAME.policy.timeouts]",
     keys: &["create", "endpoint", "bootstrap", "cancel", "destroy"],
 };
 
-/// How nodes give way to another revision.
-pub(crate) const UPDATE: Part = Part {
-    what: "an update policy",
+pub(crate) const UPDATE: TableSchema = TableSchema {
+    what: "`policy.update`",
     header: "[group.NAME.policy.update]",
     keys: &[
         "mode",
@@ -119,27 +105,23 @@ pub(crate) const UPDATE: Part = Part {
     ],
 };
 
-/// What runs before and after starts and stops.
-pub(crate) const HOOKS: Part = Part {
-    what: "the hooks",
+pub(crate) const HOOKS: TableSchema = TableSchema {
+    what: "`policy.hooks`",
     header: "[group.NAME.policy.hooks]",
     keys: &["pre_start", "post_start", "pre_stop", "post_stop"],
 };
-/// One hook.
-pub(crate) const HOOK: Part = Part {
+pub(crate) const HOOK: TableSchema = TableSchema {
     what: "a hook",
     header: "an entry of [group.NAME.policy.hooks]",
     keys: &["command", "timeout"],
 };
 
-/// What is asked of a workload.
-pub(crate) const PROBES: Part = Part {
-    what: "the probes",
+pub(crate) const PROBES: TableSchema = TableSchema {
+    what: "`policy.probes`",
     header: "[group.NAME.policy.probes]",
     keys: &["startup", "liveness", "readiness", "liveness_restarts", "liveness_window"],
 };
-/// One probe.
-pub(crate) const PROBE: Part = Part {
+pub(crate) const PROBE: TableSchema = TableSchema {
     what: "a probe",
     header: "an entry of [group.NAME.policy.probes]",
     keys: &[
@@ -159,23 +141,23 @@ pub(crate) const PROBE: Part = Part {
     ],
 };
 
-const PARTS: [&Part; 16] = [
+const TABLES: [&TableSchema; 16] = [
     &ROOT, &AGENT, &GROUP, &SHAPE, &BOOT, &VERIFY, &JOIN, &POLICY, &RESTART, &TIMEOUTS, &UPDATE,
     &HOOKS, &HOOK, &PROBES, &PROBE, &GUARDRAIL,
 ];
 
-/// True for a key of the format itself.
-pub(crate) fn is_own(key: &str) -> bool {
-    PARTS.iter().any(|part| part.keys.contains(&key))
+/// Returns true if any table allows `key`.
+pub(crate) fn is_known(key: &str) -> bool {
+    TABLES.iter().any(|schema| schema.keys.contains(&key))
 }
 
-/// What to do about `key`, which `part` does not know.
-pub(crate) fn advice(part: &Part, key: &str) -> String {
-    if let Some(near) = nearest(key, part.keys.iter().copied()) {
+/// Returns a hint for `key`, which `schema` does not allow.
+pub(crate) fn advice(schema: &TableSchema, key: &str) -> String {
+    if let Some(near) = nearest(key, schema.keys.iter().copied()) {
         return format!("did you mean `{near}`?");
     }
-    if let Some(home) = PARTS.iter().find(|other| other.keys.contains(&key)) {
-        return format!("`{key}` belongs to {}", home.header);
+    if let Some(home) = TABLES.iter().find(|other| other.keys.contains(&key)) {
+        return format!("`{key}` belongs in {}", home.header);
     }
-    format!("known here: {}", listed(part.keys.iter().copied()))
+    format!("expected one of {}", listed(schema.keys.iter().copied()))
 }

@@ -1,4 +1,4 @@
-//! Reads the keys of `boot` that say how a workload is started and stopped.
+//! The keys of `boot` that control how a workload is started and stopped.
 
 use reconciler_core::desired::{NodeSettings, StopSignal, StopTarget};
 use toml::de::DeValue;
@@ -11,7 +11,7 @@ use crate::config::{
     },
 };
 
-/// Longest `user`: a user name and a group name of 32 bytes each, and the colon.
+/// The maximum length of `user`: a user and a group name of 32 bytes each, and a colon.
 const USER_LEN_MAX: usize = 65;
 
 /// Reads the settings from a group's `boot` table.
@@ -32,9 +32,9 @@ fn stop_signal(boot: &Section<'_>, out: &mut Report) -> Option<StopSignal> {
     let text = text_or_number(boot, "stop_signal", out)?;
     let signal = StopSignal::parse(&text.value);
     if signal.is_none() {
-        let hint = "name a signal such as \"TERM\", \"INT\" or \"SIGQUIT\"";
+        let hint = "use a signal such as \"TERM\", \"INT\" or \"SIGQUIT\"";
         out.push(
-            Diagnostic::new(text.span, "this is not a signal that stops a program").hint(hint),
+            Diagnostic::new(text.span, "invalid stop signal").hint(hint),
         );
     }
     signal
@@ -47,14 +47,14 @@ fn user(boot: &Section<'_>, out: &mut Report) -> Option<String> {
         !name.is_empty() && !name.starts_with('-') && name.chars().all(legal)
     };
     if user.value.len() > USER_LEN_MAX || !user.value.splitn(2, ':').all(is_name) {
-        let hint = "write a name or an id, with an optional group: \"postgres\", \"1000:1000\"";
-        out.push(Diagnostic::new(user.span, "this is not a user").hint(hint));
+        let hint = "use a name or an ID, with an optional group: \"postgres\", \"1000:1000\"";
+        out.push(Diagnostic::new(user.span, "invalid user").hint(hint));
         return None;
     }
     Some(user.value)
 }
 
-/// Reads one of two words, in any case.
+/// Reads one of two keywords, ignoring case.
 fn word(
     boot: &Section<'_>,
     key: &str,
@@ -66,7 +66,7 @@ fn word(
     let found = words.into_iter().find(|word| word.eq_ignore_ascii_case(text));
     if found.is_none() {
         let [first, second] = words;
-        let hint = format!("write {key} = \"{first}\" or {key} = \"{second}\"");
+        let hint = format!("use \"{first}\" or \"{second}\"");
         out.push(Diagnostic::new(value.span(), format!("invalid value for `{key}`")).hint(hint));
     }
     found

@@ -1,4 +1,4 @@
-//! Reads how a group is treated, and refuses settings that contradict each other.
+//! The `policy` table of a group, and the checks for settings that conflict.
 
 use executor::plugin::Capabilities;
 use reconciler_core::{
@@ -12,15 +12,15 @@ use crate::config::{
     diagnostics::diagnostic::Report,
     parse::{
         reader::Section,
-        setting::{Setting, contradiction},
+        setting::{Setting, report_conflict},
     },
     validate::probe_times::Bounds,
 };
 
-/// Most jitter, in percent: more would let a delay nearly vanish.
+/// The maximum jitter in percent. More could shrink a delay to almost nothing.
 const JITTER_MAX: u32 = 50;
 
-/// Reads `policy`, with the settings that stand beside the boot command.
+/// Reads `policy`, and merges in the policy settings from `boot`.
 pub(crate) fn read(
     group: &Section<'_>,
     boot: &Boot,
@@ -35,12 +35,12 @@ pub(crate) fn read(
     let stable = Setting::new("stable", policy.duration("stable", out).as_ref(), default.stable);
     let grace = Setting::new("stop_grace", boot.stop_grace.as_ref(), default.stop_grace);
     if settle.value == Millis::ZERO && stable.value == Millis::ZERO {
-        let message = "`settle` and `stable` are both zero: no node would ever prove itself";
-        contradiction(&settle, &stable, message, out);
+        let message = "`settle` and `stable` must not both be zero";
+        report_conflict(&settle, &stable, message, out);
     }
     let (timeouts, bootstrap) = timeouts(&policy, &settle, &grace, boot, out);
     let lost = policy.whole("max_lost_per_pass", 1..=limits::GROUP_COUNT_MAX, out);
-    // What cannot join in time at all was told above.
+    // If `settle` exceeds the bootstrap timeout, that was already reported.
     let joins = Some(&settle).filter(|settle| settle.value < timeouts.bootstrap);
     let (update, progress) = update::read(&policy, joins, out);
     let hooks = hooks::read(&policy, boot, capabilities, out);
@@ -67,12 +67,13 @@ fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report)
     let initial = restart.duration("initial", out);
     let initial = Setting::new("initial", initial.as_ref(), default.initial);
     let cap = Setting::new("cap", restart.duration("cap", out).as_ref(), default.cap);
-    initial.refuse_zero("a failing node would be restarted without pause", out);
+    initial.reject_zero("a failing node would restart without a delay", out);
     if cap.value < initial.value {
-        contradiction(&initial, &cap, "the longest delay is shorter than the first", out);
+        report_conflict(&initial, &cap, "the maximum restart delay is shorter than the initial delay", out);
     }
     let attempts = restart.whole("attempts", 1..=1_000, out);
-    // Any other number is a limit by itself, and needs no setting that would change the hash of a plan.
+    // Any other value is a limit by itself. Leaving the flag unset for it keeps plan hashes
+    // unchanged.
     settings.limit_attempts =
         attempts.as_ref().is_some_and(|given| given.value == default.attempts);
     let jitter = restart.whole("jitter", 0..=JITTER_MAX, out);
@@ -84,7 +85,7 @@ fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report)
     }
 }
 
-/// The timeouts, and that of the bootstrap as it stands in the file.
+/// Returns the timeouts, and the bootstrap timeout with its location.
 fn timeouts(
     policy: &Section<'_>,
     settle: &Setting,
@@ -95,7 +96,7 @@ fn timeouts(
     let section = policy.sub("timeouts", &keys::TIMEOUTS, out);
     let mut read = |key: &'static str, default: Millis| {
         let setting = Setting::new(key, section.duration(key, out).as_ref(), default);
-        setting.refuse_zero("nothing could succeed in time", out);
+        setting.reject_zero("every call would time out", out);
         setting
     };
     let default = Timeouts::default();
@@ -104,20 +105,20 @@ fn timeouts(
     let bootstrap = read("bootstrap", default.bootstrap);
     let cancel = read("cancel", default.cancel);
     let destroy = read("destroy", default.destroy);
-    // A zero was refused on its own; comparing it as well would say the same thing twice.
+    // A zero was already reported, so do not report it again as a conflict.
     if cancel.value <= grace.value && cancel.value != Millis::ZERO {
-        let message = "cancelling would time out before the stop grace is over";
-        contradiction(grace, &cancel, message, out);
+        let message = "the `cancel` timeout must be longer than `stop_grace`";
+        report_conflict(grace, &cancel, message, out);
     }
     if settle.value >= bootstrap.value && bootstrap.value != Millis::ZERO {
-        let message = "the bootstrap would time out before the workload has settled";
-        contradiction(settle, &bootstrap, message, out);
+        let message = "the `bootstrap` timeout must be longer than `settle`";
+        report_conflict(settle, &bootstrap, message, out);
     }
     for timeout in &boot.verify_timeouts {
         if timeout.value > bootstrap.value && bootstrap.value != Millis::ZERO {
             let verify = Setting::new("timeout", Some(timeout), timeout.value);
-            let message = "a verify command may take longer than the whole bootstrap";
-            contradiction(&verify, &bootstrap, message, out);
+            let message = "a verify command's timeout exceeds the `bootstrap` timeout";
+            report_conflict(&verify, &bootstrap, message, out);
         }
     }
     let timeouts = Timeouts {

@@ -1,4 +1,4 @@
-//! Reads the declared providers: their kinds here, their options through the factory of the kind.
+//! The `[provider.NAME]` tables. The factory for each kind validates the options.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -23,61 +23,60 @@ use crate::config::{
     registry::ProviderRegistry,
 };
 
-/// The provider that exists without being declared, and its kind.
+/// The name and kind of the provider that exists without being declared.
 pub(crate) const BUILT_IN: &str = "process";
 
-/// The keys of a provider that are not options of its kind.
+/// The keys that are not passed to the factory as options.
 const OWN_KEYS: [&str; 2] = ["kind", "capacity"];
 
-/// Most providers that one file may declare: each is listed and paced on its own.
+/// The maximum number of providers. Each one is listed and rate-limited separately.
 const PROVIDERS_MAX: usize = 64;
 
-/// A declared provider: what it takes to build it.
+/// A provider as declared in the config file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProviderDecl {
-    /// Which factory makes it.
+    /// The kind, which selects the factory.
     pub kind: String,
-    /// Its own settings.
+    /// The options to pass to the factory.
     pub options: ProviderOptions,
-    /// What it has, where that is declared: then nothing beyond it is asked for.
+    /// The limit on the resources requested from the provider, if one is declared.
     pub capacity: Option<Capacity>,
 }
 
-/// The providers of a file.
+/// The providers of a config file.
 #[derive(Debug, Default)]
 pub(crate) struct Providers {
-    /// Those that can be built.
-    pub(crate) sound: BTreeMap<ProviderName, ProviderDecl>,
+    /// The providers whose declaration has no errors.
+    pub(crate) valid: BTreeMap<ProviderName, ProviderDecl>,
     capabilities: BTreeMap<ProviderName, Capabilities>,
-    /// Every name that may be referred to, also of those that are not sound.
+    /// All provider names, including those whose declaration has errors.
     pub(crate) names: Vec<String>,
 }
 
 impl Providers {
-    /// What the provider `name` can do, if it is sound.
+    /// Returns the capabilities of a valid provider.
     pub(crate) fn capabilities(&self, name: &ProviderName) -> Option<&Capabilities> {
         self.capabilities.get(name)
     }
 
-    fn add(&mut self, name: ProviderName, decl: ProviderDecl, catalogue: &ProviderRegistry) {
-        if let Some(factory) = catalogue.get(&decl.kind) {
+    fn add(&mut self, name: ProviderName, decl: ProviderDecl, registry: &ProviderRegistry) {
+        if let Some(factory) = registry.get(&decl.kind) {
             self.capabilities.insert(name.clone(), factory.capabilities(&decl.options));
-            self.sound.insert(name, decl);
+            self.valid.insert(name, decl);
         }
     }
 }
 
-/// Reads `provider`.
 pub(crate) fn read(
     root: &Section<'_>,
-    catalogue: &ProviderRegistry,
+    registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Providers {
     let mut providers = Providers::default();
-    let declared = root.sub_free("provider", "providers by name", out);
+    let declared = root.sub_free("provider", "of providers", out);
     let count = declared.entries().count();
     if count > PROVIDERS_MAX {
-        let message = format!("{count} providers are declared");
+        let message = format!("too many providers: {count}");
         let hint = format!("at most {PROVIDERS_MAX} are allowed");
         out.push(Diagnostic::new(declared.span.clone(), message).hint(hint));
     }
@@ -87,35 +86,35 @@ pub(crate) fn read(
         if let Err(error) = &parsed {
             out.push(Diagnostic::new(name.span.clone(), error.to_string()).hint(error.rule));
         }
-        let decl = declaration(&name, value, catalogue, out);
+        let decl = declaration(&name, value, registry, out);
         if let (Ok(name), Some(decl)) = (parsed, decl) {
-            providers.add(name, decl, catalogue);
+            providers.add(name, decl, registry);
         }
     }
     let built_in = BUILT_IN.parse::<ProviderName>();
-    if let (Ok(name), Some(_), None) = (built_in, catalogue.get(BUILT_IN), declared.raw(BUILT_IN)) {
+    if let (Ok(name), Some(_), None) = (built_in, registry.get(BUILT_IN), declared.raw(BUILT_IN)) {
         let decl = ProviderDecl {
             kind: BUILT_IN.to_owned(),
             options: ProviderOptions::new(),
             capacity: None,
         };
         providers.names.push(BUILT_IN.to_owned());
-        providers.add(name, decl, catalogue);
+        providers.add(name, decl, registry);
     }
     providers
 }
 
-/// Reads one declaration; nothing if it is not sound.
+/// Reads one provider. Returns `None` if it has errors.
 fn declaration(
     name: &At<&str>,
     value: &Spanned<DeValue<'_>>,
-    catalogue: &ProviderRegistry,
+    registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Option<ProviderDecl> {
     let before = out.len();
-    let section = Section::free(value, "a provider", out);
-    let kind = kind(name, &section, catalogue, out)?;
-    let factory = catalogue.get(kind)?;
+    let section = Section::free(value, "for a provider", out);
+    let kind = kind(name, &section, registry, out)?;
+    let factory = registry.get(kind)?;
     let mut options = ProviderOptions::new();
     let mut spans = BTreeMap::new();
     for (key, value) in section.entries().filter(|(key, _)| !OWN_KEYS.contains(&key.value)) {
@@ -131,24 +130,24 @@ fn declaration(
 fn kind<'d>(
     name: &At<&str>,
     section: &Section<'d>,
-    catalogue: &ProviderRegistry,
+    registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Option<&'d str> {
-    let kinds = listed(catalogue.kinds());
+    let kinds = listed(registry.kinds());
     if section.raw("kind").is_none() && name.value == BUILT_IN {
         return Some(BUILT_IN);
     }
     section.require("kind", &format!("add `kind`, one of: {kinds}"), out);
     let kind = section.text("kind", out)?;
-    if catalogue.get(kind.value).is_none() {
-        let hint = nearest(kind.value, catalogue.kinds())
-            .map_or(format!("known kinds: {kinds}"), |near| format!("did you mean `{near}`?"));
-        let message = format!("unknown kind of provider `{}`", kind.value);
+    if registry.get(kind.value).is_none() {
+        let hint = nearest(kind.value, registry.kinds())
+            .map_or(format!("expected one of {kinds}"), |near| format!("did you mean `{near}`?"));
+        let message = format!("unknown provider kind `{}`", kind.value);
         out.push(Diagnostic::new(kind.span, message).hint(hint));
         return None;
     }
     if name.value == BUILT_IN && kind.value != BUILT_IN {
-        let message = format!("provider `{BUILT_IN}` is always of kind `{BUILT_IN}`");
+        let message = format!("provider `{BUILT_IN}` must have kind `{BUILT_IN}`");
         out.push(Diagnostic::new(kind.span, message).hint("give this provider another name"));
         return None;
     }
@@ -157,7 +156,7 @@ fn kind<'d>(
 
 type Spans = BTreeMap<String, Range<usize>>;
 
-/// Collects a value under its dotted key; tables are descended into.
+/// Stores a value under its dotted key, recursing into tables.
 fn flatten(
     path: &str,
     key: &Range<usize>,
@@ -165,7 +164,8 @@ fn flatten(
     options: &mut ProviderOptions,
     spans: &mut Spans,
 ) {
-    // The setting as a whole, unless it runs over several places, as a table with a header does.
+    // Span `key = value`, or only the key for a table with a header, which can be spread over the
+    // file.
     let whole =
         if value.span().start >= key.end { key.start..value.span().end } else { key.clone() };
     spans.insert(path.to_owned(), whole);
@@ -175,12 +175,12 @@ fn flatten(
             flatten(&path, &name.span(), value, options, spans);
         }
     } else {
-        options.insert(path.to_owned(), neutral(value.get_ref()));
+        options.insert(path.to_owned(), to_json(value.get_ref()));
     }
 }
 
-/// A TOML value as the neutral value that factories take.
-fn neutral(value: &DeValue<'_>) -> Value {
+/// Converts a TOML value to the JSON value that factories take.
+fn to_json(value: &DeValue<'_>) -> Value {
     match value {
         DeValue::String(text) => Value::from(text.as_ref()),
         DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
@@ -191,14 +191,14 @@ fn neutral(value: &DeValue<'_>) -> Value {
             .map_or_else(|_odd| Value::from(float.as_str()), Value::from),
         DeValue::Boolean(flag) => Value::from(*flag),
         DeValue::Datetime(time) => Value::from(time.to_string()),
-        DeValue::Array(items) => items.iter().map(|item| neutral(item.get_ref())).collect(),
+        DeValue::Array(items) => items.iter().map(|item| to_json(item.get_ref())).collect(),
         DeValue::Table(table) => Value::Object(object(table)),
     }
 }
 
 fn object(table: &DeTable<'_>) -> serde_json::Map<String, Value> {
     let member =
-        |(key, value): (&Spanned<_>, &Spanned<_>)| (name_of(key), neutral(value.get_ref()));
+        |(key, value): (&Spanned<_>, &Spanned<_>)| (name_of(key), to_json(value.get_ref()));
     table.iter().map(member).collect()
 }
 
@@ -206,7 +206,7 @@ fn name_of(key: &Spanned<std::borrow::Cow<'_, str>>) -> String {
     key.get_ref().to_string()
 }
 
-/// A factory's problem at the place of its key, or of the nearest key that leads to it.
+/// Turns a factory's problem into a diagnostic at its key, or at the nearest parent key.
 fn located(problem: OptionProblem, spans: &Spans, section: &Range<usize>) -> Diagnostic {
     let mut key = problem.key.as_str();
     let span = loop {
@@ -224,10 +224,10 @@ fn located(problem: OptionProblem, spans: &Spans, section: &Range<usize>) -> Dia
         format!("option `{}`: {}", problem.key, problem.message)
     };
     let diagnostic = Diagnostic::new(span, message);
-    diagnostic.hint(problem.hint.as_deref().unwrap_or("see the options of this kind of provider"))
+    diagnostic.hint(problem.hint.as_deref().unwrap_or("see the documentation of this provider kind"))
 }
 
-/// Reads the name of the provider of a group, the built-in one if none is given.
+/// Reads the `provider` key of a group, which defaults to the built-in provider.
 pub(crate) fn chosen(
     group: &Section<'_>,
     providers: &Providers,
@@ -238,7 +238,7 @@ pub(crate) fn chosen(
     if !providers.names.iter().any(|known| known == name.value) {
         let known = || providers.names.iter().map(String::as_str);
         let hint = nearest(name.value, known()).map_or_else(
-            || format!("known: {}; declare others as [provider.NAME]", listed(known())),
+            || format!("use one of {}, or declare it as [provider.NAME]", listed(known())),
             |near| format!("did you mean `{near}`?"),
         );
         let message = format!("unknown provider `{}`", name.value);

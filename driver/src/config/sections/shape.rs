@@ -1,4 +1,4 @@
-//! Reads what a node needs, and refuses what its provider cannot give.
+//! The `shape` table of a group: the image and resources of each node.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +17,11 @@ use crate::config::{
     },
 };
 
-/// Label names with this prefix carry identity and fence.
+/// Labels with this prefix are reserved for the node's identity and fence.
 const RESERVED_LABEL: &str = "levelhead";
 const MIB_PER_GIB: u64 = 1_024;
 
-/// Reads `shape`; `capabilities` are absent if the provider itself is in doubt.
+/// Reads `shape`. `capabilities` is `None` if the group's provider is unknown or invalid.
 pub(crate) fn read(
     group: &Section<'_>,
     capabilities: Option<&Capabilities>,
@@ -29,7 +29,7 @@ pub(crate) fn read(
 ) -> DesiredNodeShape {
     let shape = group.sub("shape", &keys::SHAPE, out);
     if let Some(capabilities) = capabilities {
-        check_gaps(&shape, capabilities, out);
+        check_capabilities(&shape, capabilities, out);
     }
     DesiredNodeShape {
         image: image(&shape, out),
@@ -41,21 +41,21 @@ pub(crate) fn read(
     }
 }
 
-fn check_gaps(shape: &Section<'_>, capabilities: &Capabilities, out: &mut Report) {
+fn check_capabilities(shape: &Section<'_>, capabilities: &Capabilities, out: &mut Report) {
     let kind = capabilities.kind;
-    let mut refuse = |key: &str, what: &str, hint: &str| {
+    let mut reject = |key: &str, what: &str, hint: &str| {
         if let Some(value) = shape.raw(key) {
-            let message = format!("capability gap: a `{kind}` provider cannot {what}");
+            let message = format!("capability gap: this `{kind}` provider does not support {what}");
             out.push(Diagnostic::new(value.span(), message).hint(hint));
         }
     };
     if !capabilities.images {
-        refuse("image", "run images", "remove `image`, or choose a provider that runs images");
+        reject("image", "images", "remove `image`, or choose a provider that supports it");
     }
     if !capabilities.resources {
         for key in ["cpus", "memory", "disk", "gpus"] {
-            let hint = format!("remove `{key}`, or choose a provider that honours it");
-            refuse(key, &format!("promise `{key}`"), &hint);
+            let hint = format!("remove `{key}`, or choose a provider that supports it");
+            reject(key, &format!("`{key}`"), &hint);
         }
     }
 }
@@ -64,25 +64,25 @@ fn image(shape: &Section<'_>, out: &mut Report) -> Option<String> {
     let image = shape.text("image", out)?;
     if image.value.is_empty() || image.value.contains(char::is_whitespace) {
         let message = "an image name must not be empty or contain spaces";
-        out.push(Diagnostic::new(image.span, message).hint("write \"registry/name:tag\""));
+        out.push(Diagnostic::new(image.span, message).hint("use \"registry/name:tag\""));
         return None;
     }
     Some(image.value.to_owned())
 }
 
-/// Reads a number of processors, in thousandths.
+/// Reads `cpus`, in thousandths of a CPU.
 pub(crate) fn cpus(shape: &Section<'_>, out: &mut Report) -> Option<u32> {
     let value = shape.raw("cpus")?;
     let number = match value.get_ref() {
         DeValue::Integer(number) => number.to_string(),
         DeValue::String(_) => reader::text(value, "a string", out)?.value.to_owned(),
         DeValue::Float(float) => {
-            let wrong = reader::wrong_type(value, "a whole number or a string");
-            out.push(wrong.hint(format!("write it in quotes: \"{}\"", float.as_str())));
+            let wrong = reader::wrong_type(value, "an integer or a string");
+            out.push(wrong.hint(format!("add quotes: \"{}\"", float.as_str())));
             return None;
         }
         DeValue::Boolean(_) | DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => {
-            out.push(reader::wrong_type(value, "a whole number or a string"));
+            out.push(reader::wrong_type(value, "an integer or a string"));
             return None;
         }
     };
@@ -95,7 +95,7 @@ pub(crate) fn size(shape: &Section<'_>, key: &str, unit: u64, out: &mut Report) 
     let value = shape.raw(key)?;
     if let DeValue::Integer(number) = value.get_ref() {
         let wrong = reader::wrong_type(value, "a size such as \"512 MiB\"");
-        out.push(wrong.hint(format!("write the unit: \"{number} MiB\" or \"{number} GiB\"")));
+        out.push(wrong.hint(format!("add a unit: \"{number} MiB\" or \"{number} GiB\"")));
         return None;
     }
     let text = reader::text(value, "a size such as \"512 MiB\"", out)?;
@@ -104,7 +104,7 @@ pub(crate) fn size(shape: &Section<'_>, key: &str, unit: u64, out: &mut Report) 
         let whole = if size % unit == 0 { u32::try_from(size / unit).ok() } else { None };
         whole.ok_or_else(|| BadQuantity {
             message: format!("`{key}` cannot be {text}"),
-            hint: "write whole gibibytes for a disk, and no more than 32 bits hold".to_owned(),
+            hint: "the size is too large, or is a disk size that is not whole GiB".to_owned(),
         })
     };
     reader::quantity(text, read, out).map(|size| size.value)
@@ -115,12 +115,12 @@ fn labels(shape: &Section<'_>, out: &mut Report) -> BTreeMap<String, String> {
     for (name, value) in shape.text_map("labels", out) {
         let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-' | '/');
         if name.value.is_empty() || name.value.len() > 63 || !name.value.chars().all(legal) {
-            let message = format!("`{}` is not a label name", name.value);
+            let message = format!("`{}` is not a valid label name", name.value);
             let hint = "use 1 to 63 letters, digits, dots, slashes, hyphens and underscores";
             out.push(Diagnostic::new(name.span, message).hint(hint));
         } else if name.value.starts_with(RESERVED_LABEL) {
             let message = format!("`{}` is reserved", name.value);
-            let hint = format!("labels that start with `{RESERVED_LABEL}` carry a node's identity");
+            let hint = format!("Levelhead sets the `{RESERVED_LABEL}*` labels; choose another name");
             out.push(Diagnostic::new(name.span, message).hint(hint));
         } else {
             labels.insert(name.value.to_owned(), value.value.to_owned());

@@ -1,4 +1,4 @@
-//! Reads how nodes give way to another revision, and refuses a budget that could never end an update.
+//! The `policy.update` table of a group, and the checks that an update could complete.
 
 use reconciler_core::{
     desired::{Amount, OnFailure, UpdateMode, UpdatePolicy},
@@ -11,15 +11,15 @@ use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{
         reader::{At, Section, wrong_type},
-        setting::{Setting, contradiction},
+        setting::{Setting, report_conflict},
     },
 };
 
 const AMOUNT_HINT: &str =
-    "write a number of nodes, such as 1, or a share in quotes, such as \"25%\"";
+    "use a number of nodes, such as 1, or a percentage, such as \"25%\"";
 
-/// Reads `policy.update` of a group whose nodes count as joined after `settle`, if they can join at all, and how
-/// long it may make no progress as it stands in the file.
+/// Returns the update policy, and `progress_deadline` with its location. `settle` is `None` if it
+/// was already reported as too long.
 pub(crate) fn read(
     policy: &Section<'_>,
     settle: Option<&Setting>,
@@ -31,13 +31,13 @@ pub(crate) fn read(
     let surge = amount(&section, "max_surge", out);
     let unavailable = amount(&section, "max_unavailable", out);
     if mode == UpdateMode::Recreate {
-        refuse_budget(surge.as_ref(), "max_surge", out);
-        refuse_budget(unavailable.as_ref(), "max_unavailable", out);
+        reject_budget(surge.as_ref(), "max_surge", out);
+        reject_budget(unavailable.as_ref(), "max_unavailable", out);
     }
     let max_surge = surge.as_ref().map_or(default.max_surge, |surge| surge.value);
     let max_unavailable = match &unavailable {
         Some(given) => given.value,
-        // Whoever may add one first need not take one away.
+        // With surge, no node needs to be unavailable.
         None if !max_surge.is_zero() => Amount::Nodes(0),
         None => default.max_unavailable,
     };
@@ -47,9 +47,9 @@ pub(crate) fn read(
         && max_unavailable.is_zero()
     {
         let message =
-            "`max_surge` and `max_unavailable` are both zero: no node could ever give way";
+            "`max_surge` and `max_unavailable` are both zero, so no node can be replaced";
         let problem = Diagnostic::new(given.span.clone(), message)
-            .hint("let one node be missing, max_unavailable = 1, or one exist beyond the count, max_surge = 1");
+            .hint("set `max_unavailable = 1` or `max_surge = 1`");
         out.push(match surge {
             Some(surge) => problem.related(surge.span, "`max_surge` is zero here"),
             None => problem.label("`max_surge` is 0 by default"),
@@ -57,17 +57,17 @@ pub(crate) fn read(
     }
     let deadline = section.duration("progress_deadline", out);
     let deadline = Setting::new("progress_deadline", deadline.as_ref(), default.progress_deadline);
-    deadline.refuse_zero("every update would be over before it began", out);
+    deadline.reject_zero("every update would fail immediately", out);
     let observation = section.duration("observation", out);
     let observation = Setting::new("observation", observation.as_ref(), default.observation);
     if observation.value >= deadline.value && deadline.value.get() > 0 {
-        let message = "an update would run out of time while its first node is still observed";
-        contradiction(&observation, &deadline, message, out);
+        let message = "`progress_deadline` must be longer than `observation`";
+        report_conflict(&observation, &deadline, message, out);
     }
     let late = |settle: &&Setting| settle.value >= deadline.value && deadline.value.get() > 0;
     if let Some(settle) = settle.filter(late) {
-        let message = "an update would run out of time before its first node can have joined";
-        contradiction(settle, &deadline, message, out);
+        let message = "`progress_deadline` must be longer than `settle`";
+        report_conflict(settle, &deadline, message, out);
     }
     let update = UpdatePolicy {
         mode,
@@ -87,7 +87,7 @@ fn mode(section: &Section<'_>, out: &mut Report) -> UpdateMode {
         "recreate" => UpdateMode::Recreate,
         other => {
             let message = format!("unknown update mode `{other}`");
-            let hint = "use mode = \"rolling\" or mode = \"recreate\"";
+            let hint = "use \"rolling\" or \"recreate\"";
             out.push(Diagnostic::new(mode.span, message).hint(hint));
             UpdateMode::default()
         }
@@ -100,24 +100,24 @@ fn on_failure(section: &Section<'_>, out: &mut Report) -> OnFailure {
         "rollback" => OnFailure::Rollback,
         "hold" => OnFailure::Hold,
         other => {
-            let message = format!("unknown end of a failed update `{other}`");
-            let hint = "use on_failure = \"rollback\" or on_failure = \"hold\"";
+            let message = format!("unknown value `{other}` for `on_failure`");
+            let hint = "use \"rollback\" or \"hold\"";
             out.push(Diagnostic::new(text.span, message).hint(hint));
             OnFailure::default()
         }
     }
 }
 
-/// A budget beside a mode that knows none would promise what is not kept.
-fn refuse_budget(given: Option<&At<Amount>>, key: &str, out: &mut Report) {
+/// Reports `max_surge` or `max_unavailable` in `recreate` mode, which would ignore them.
+fn reject_budget(given: Option<&At<Amount>>, key: &str, out: &mut Report) {
     if let Some(given) = given {
-        let message = format!("`{key}` has no meaning where every old node goes first");
-        let hint = format!("leave `{key}` out, or use mode = \"rolling\"");
+        let message = format!("`{key}` has no effect in `recreate` mode");
+        let hint = format!("remove `{key}`, or use `mode = \"rolling\"`");
         out.push(Diagnostic::new(given.span.clone(), message).hint(hint));
     }
 }
 
-/// A number of nodes, or a share of the group such as `"25%"`.
+/// Reads a number of nodes, or a percentage of the group such as `"25%"`.
 fn amount(section: &Section<'_>, key: &str, out: &mut Report) -> Option<At<Amount>> {
     let value = section.raw(key)?;
     match value.get_ref() {
@@ -131,7 +131,7 @@ fn amount(section: &Section<'_>, key: &str, out: &mut Report) -> Option<At<Amoun
         | DeValue::Datetime(_)
         | DeValue::Array(_)
         | DeValue::Table(_) => {
-            out.push(wrong_type(value, "a number of nodes or a share").hint(AMOUNT_HINT));
+            out.push(wrong_type(value, "an integer or a percentage").hint(AMOUNT_HINT));
             None
         }
     }
@@ -147,13 +147,13 @@ fn percent(
     let digits = digits.filter(|d| !d.is_empty() && d.bytes().all(|b| b.is_ascii_digit()));
     let share = digits.map(|digits| digits.parse::<u32>().unwrap_or(u32::MAX));
     if share.is_some_and(|share| share > 100) {
-        let message = format!("`{key}` is more than the whole group: `{text}`");
-        let hint = "write a share from \"0%\" to \"100%\"";
+        let message = format!("`{key}` is more than 100%: `{text}`");
+        let hint = "use a percentage from \"0%\" to \"100%\"";
         out.push(Diagnostic::new(value.span(), message).hint(hint));
         return None;
     }
     if share.is_none() {
-        let message = format!("`{key}` is not a share of the group: `{text}`");
+        let message = format!("`{key}` is not a valid percentage: `{text}`");
         out.push(Diagnostic::new(value.span(), message).hint(AMOUNT_HINT));
     }
     share.map(|share| At { value: Amount::Percent(share), span: value.span() })

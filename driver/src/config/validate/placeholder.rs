@@ -13,7 +13,7 @@ use crate::config::{
     parse::reader::At,
 };
 
-/// The placeholders that may be written, for advice.
+/// The known placeholders, for hints.
 const ALL: &str =
     "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}`, `{levelhead}`";
 
@@ -41,7 +41,7 @@ impl Host {
     }
 }
 
-/// The values that a text's placeholders can get.
+/// The values that are available to the placeholders in a string.
 pub(crate) struct Scope<'a> {
     pub(crate) host: Host,
     /// The declared ports; `None` if they could not be read.
@@ -65,8 +65,8 @@ impl Scope<'_> {
     pub(crate) fn check_workdir(&self, workdir: &At<&str>, out: &mut Report) -> bool {
         let below = below_data(workdir.value);
         let problem = if find(below.unwrap_or(workdir.value)).any(|found| !found.doubled) {
-            let hint = "write the path out, or start it with `{data}/`";
-            Some(("placeholders are not filled in here".to_owned(), hint.to_owned()))
+            let hint = "use a literal path, optionally starting with `{data}/`";
+            Some(("`workdir` does not support this placeholder".to_owned(), hint.to_owned()))
         } else {
             below.and_then(|_| self.data_problem())
         };
@@ -75,15 +75,15 @@ impl Scope<'_> {
         false
     }
 
-    /// Why `found` cannot be filled, and a hint.
+    /// Returns an error message and a hint if `found` cannot be filled.
     fn problem(&self, found: &Placeholder<'_>) -> Option<(String, String)> {
         let name: String = found.name.chars().take(QUOTED_MAX).collect();
         let escape = format!("write `{{{{{name}}}}}` for the literal text");
         match (found.name, found.port_name()) {
             (DATA, _) => self.data_problem(),
             (PORT, _) => (!self.has_port).then(|| {
-                let message = "`{port}` stands here, and the node has no port";
-                (message.to_owned(), "name one in `ports` of [group.NAME.boot]".to_owned())
+                let message = "`{port}` is used here, but the node has no port";
+                (message.to_owned(), "add one to `ports` in [group.NAME.boot]".to_owned())
             }),
             // A name such as `22/tcp` cannot be declared, but the user's program may report it.
             (_, Some(port))
@@ -100,7 +100,7 @@ impl Scope<'_> {
             (_, None) if found.is_always_filled() => None,
             (_, None) => Some((
                 format!("`{{{name}}}` is not a placeholder"),
-                format!("known: {ALL}; {escape}"),
+                format!("expected one of {ALL}; {escape}"),
             )),
         }
     }
@@ -121,7 +121,7 @@ impl Scope<'_> {
     }
 }
 
-/// True if nothing is left of `text` without its placeholders.
+/// Returns true if `text` consists only of placeholders.
 pub(crate) fn is_all_placeholders(text: &str) -> bool {
     find(text).map(|found| found.span.len()).sum::<usize>() == text.len()
 }
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_of_placeholders_alone_is_no_literal() {
+    fn detects_text_made_only_of_placeholders() {
         assert!(is_all_placeholders("{port}"));
         assert!(is_all_placeholders(""));
         assert!(!is_all_placeholders("x{port}"));

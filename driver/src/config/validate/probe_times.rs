@@ -1,5 +1,4 @@
-//! The times of a probe beside each other and beside those of its group: what could never come about is refused (R132,
-//! R172, R176).
+//! Checks a probe's durations against each other and against the group's timeouts.
 
 use std::ops::Range;
 
@@ -9,21 +8,21 @@ use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{
         quantity,
-        setting::{Setting, contradiction},
+        setting::{Setting, report_conflict},
     },
 };
 
-/// The times of a group that bound how long its probes may take.
+/// The group's timeouts within which a probe must pass.
 pub(crate) struct Bounds {
-    /// How long a node may take to join.
+    /// The time that a node may take to join.
     pub(crate) bootstrap: Setting,
-    /// How long an update may make no progress.
+    /// The time that an update may go without progress.
     pub(crate) progress: Setting,
 }
 
-/// The times of one probe.
+/// The timing settings of one probe.
 pub(crate) struct Times {
-    /// Where the probe stands.
+    /// The location of the probe.
     pub(crate) at: Range<usize>,
     pub(crate) initial_delay: Setting,
     pub(crate) interval: Setting,
@@ -32,47 +31,48 @@ pub(crate) struct Times {
 }
 
 impl Times {
-    /// Refuses what contradicts itself, and what could not pass before the group gives up on it.
+    /// Reports conflicting settings, and a probe that could not pass before the group's timeout.
     pub(crate) fn check(&self, kind: ProbeKind, bounds: &Bounds, out: &mut Report) {
-        // What is given to an answer by default is no promise of the file.
+        // The default timeout may exceed the interval; only an explicit one is an error.
         if self.timeout.span.is_some() && self.timeout.value > self.interval.value {
-            let message = "an answer may take longer than the time from one question to the next";
-            contradiction(&self.timeout, &self.interval, message, out);
+            let message = "the probe's `timeout` is longer than its `interval`";
+            report_conflict(&self.timeout, &self.interval, message, out);
         }
         match kind {
             ProbeKind::Startup => {
-                let message = "a node would be given up before its startup probe can have passed";
+                let message = "the startup probe cannot pass within the `bootstrap` timeout";
                 self.within(&bounds.bootstrap, message, out);
             }
             ProbeKind::Readiness | ProbeKind::Liveness => {
                 let message =
-                    "an update would run out of time before its first node can have passed";
+                    "the probe cannot pass within the update's `progress_deadline`";
                 self.within(&bounds.progress, message, out);
             }
         }
     }
 
-    /// Refuses a window of the liveness budget that holds no two failures of the probe.
+    /// Reports a liveness window that is too short to contain two probe failures.
     pub(crate) fn check_window(&self, window: &Setting, out: &mut Report) {
         if window.value < self.interval.value && window.value > Millis::ZERO {
-            let message = "a replacement would be forgotten before the next question is asked";
-            contradiction(&self.interval, window, message, out);
+            let message = "`liveness_window` is shorter than the probe's `interval`";
+            report_conflict(&self.interval, window, message, out);
         }
     }
 
-    /// The probe must be able to pass within `bound`, with one question to spare: the first may come too early.
+    /// Checks that the probe can pass within `bound`. The first try may come too early, so at least
+    /// one interval is needed.
     fn within(&self, bound: &Setting, message: &str, out: &mut Report) {
-        let questions = u64::from(self.successes.saturating_sub(1).max(1));
-        let asking = self.interval.value.get().saturating_mul(questions);
-        let least = Millis::new(self.initial_delay.value.get().saturating_add(asking));
+        let intervals = u64::from(self.successes.saturating_sub(1).max(1));
+        let probing = self.interval.value.get().saturating_mul(intervals);
+        let least = Millis::new(self.initial_delay.value.get().saturating_add(probing));
         if least < bound.value || bound.value == Millis::ZERO {
             return;
         }
         let delay = self.initial_delay.value.get();
-        let longer = if delay >= asking { &self.initial_delay } else { &self.interval };
+        let longer = if delay >= probing { &self.initial_delay } else { &self.interval };
         let span = longer.span.clone().unwrap_or_else(|| self.at.clone());
-        let label = format!("its questions take {} at least", quantity::show(least));
-        let hint = format!("{}; raise `{}` or ask sooner", bound.label(), bound.key);
+        let label = format!("the probe needs at least {}", quantity::show(least));
+        let hint = format!("{}; raise `{}` or lower `initial_delay` and `interval`", bound.label(), bound.key);
         let diagnostic = Diagnostic::new(span, message).label(label).hint(hint);
         out.push(match &bound.span {
             Some(span) => diagnostic.related(span.clone(), bound.label()),

@@ -1,4 +1,4 @@
-//! Refuses groups of which their provider says that they cannot work as both are declared.
+//! Turns the problems that providers find with their groups into diagnostics.
 
 use reconciler_core::desired::RunNodeGroupSpec;
 
@@ -13,22 +13,22 @@ use crate::{
     },
 };
 
-/// Asks the factory of each group's provider.
+/// Validates each group with the factory of its provider.
 pub(crate) fn check(
     root: &Section<'_>,
     groups: &[RunNodeGroupSpec],
     providers: &Providers,
-    catalogue: &ProviderRegistry,
+    registry: &ProviderRegistry,
     agents: &AgentListenConfig,
     out: &mut Report,
 ) {
     let loopback = agents.address.is_none() && agents.listen.ip().is_loopback();
-    for (group, problem) in Fit::new(&providers.sound, catalogue).problems(groups, loopback) {
-        // The sections were read before; what is wrong with them was said then.
-        let mut said = Report::default();
-        let all = root.sub_free("group", "groups by name", &mut said);
+    for (group, problem) in Fit::new(&providers.valid, registry).problems(groups, loopback) {
+        // These tables were read before, so their errors are already reported.
+        let mut ignored = Report::default();
+        let all = root.sub_free("group", "of groups", &mut ignored);
         let section =
-            all.raw(group.group.as_str()).map(|at| Section::free(at, "a group", &mut said));
+            all.raw(group.group.as_str()).map(|at| Section::free(at, "for a group", &mut ignored));
         let span = section.and_then(|section| {
             let (table, key) = problem.key.split_once('.').unwrap_or((&problem.key, ""));
             let value = section.raw(table)?;

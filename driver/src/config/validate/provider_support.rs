@@ -1,4 +1,5 @@
-//! Whether groups can work as they and their providers are declared: one judgement for a file and for a live edit.
+//! Checks that providers support their groups as declared. Config files and live edits use the same
+//! checks.
 
 use std::collections::BTreeMap;
 
@@ -10,45 +11,46 @@ use reconciler_core::{
 
 use crate::config::{registry::ProviderRegistry, sections::provider::ProviderDecl};
 
-/// The providers of a run, with those who know their options.
+/// The declared providers of a run, with their factories.
 #[derive(Default)]
 pub(crate) struct Fit {
     providers: BTreeMap<ProviderName, ProviderDecl>,
-    catalogue: ProviderRegistry,
+    registry: ProviderRegistry,
 }
 
 impl Fit {
     pub(crate) fn new(
         providers: &BTreeMap<ProviderName, ProviderDecl>,
-        catalogue: &ProviderRegistry,
+        registry: &ProviderRegistry,
     ) -> Self {
-        Self { providers: providers.clone(), catalogue: catalogue.clone() }
+        Self { providers: providers.clone(), registry: registry.clone() }
     }
 
-    /// The digest of the options that are declared for `name`, if any are; the layout of the file is no part of it.
+    /// Returns the digest of a provider's options, if it has any. File layout does not affect it.
     pub(crate) fn options_digest(&self, name: &ProviderName) -> Option<PlanHash> {
         let decl = self.providers.get(name).filter(|decl| !decl.options.is_empty())?;
         let options: serde_json::Value = decl.options.clone().into_iter().collect();
         Some(PlanHash::of(options.to_string().as_bytes()))
     }
 
-    /// Every provider, with whether it allows unlimited retries.
+    /// Returns, for each provider, whether it allows unlimited retries.
     pub(crate) fn unlimited_retries(&self) -> BTreeMap<ProviderName, bool> {
         let allows = |decl: &ProviderDecl| {
-            let factory = self.catalogue.get(&decl.kind);
+            let factory = self.registry.get(&decl.kind);
             factory.is_some_and(|factory| factory.allows_unlimited_retries(&decl.options))
         };
         self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect()
     }
 
-    /// True if the nodes of `group` may have slot data.
+    /// Returns true if the nodes of `group` may have slot data.
     pub(crate) fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
         let decl = self.providers.get(&group.spec.provider);
-        let factory = decl.and_then(|decl| self.catalogue.get(&decl.kind));
+        let factory = decl.and_then(|decl| self.registry.get(&decl.kind));
         factory.is_some_and(|factory| factory.keeps_data(group))
     }
 
-    /// What keeps each of `groups` from working, alone or beside those before it; `loopback` if agents are sent there.
+    /// Returns the problems of each group, including conflicts with earlier groups. `loopback` is
+    /// true if agents connect to a loopback address.
     pub(crate) fn problems<'g>(
         &self,
         groups: impl IntoIterator<Item = &'g RunNodeGroupSpec>,
@@ -58,7 +60,7 @@ impl Fit {
         let mut found = Vec::new();
         for group in groups {
             let Some(decl) = self.providers.get(&group.spec.provider) else { continue };
-            let Some(factory) = self.catalogue.get(&decl.kind) else { continue };
+            let Some(factory) = self.registry.get(&decl.kind) else { continue };
             let alone = factory.validate_group(&decl.options, group, loopback);
             let claims = factory.claims(&decl.options, group).into_iter();
             let shared = claims.filter(|_| group.count > 0).filter_map(|claim| {
@@ -66,7 +68,7 @@ impl Fit {
                 Some(OptionProblem {
                     key: "count".to_owned(),
                     message: format!("it cannot share {claim} with group `{other}`"),
-                    hint: Some("give each its own, or keep one of them at count = 0".to_owned()),
+                    hint: Some("give each group its own, or set `count = 0` for one".to_owned()),
                 })
             });
             found.extend(alone.into_iter().chain(shared).map(|problem| (group, problem)));

@@ -39,14 +39,23 @@ fn the_starter_file_is_valid_and_declares_five_nodes() {
 #[test]
 fn the_starter_file_stays_valid_when_its_examples_are_taken_up() {
     let text = starter_text()
-        .replace("# [provider.cloud]\n# kind", "[provider.cloud]\nkind")
-        .replace("# program", "program")
-        .replace("# verify", "verify")
-        .replace("# workdir", "workdir")
-        .replace("# max_lost", "max_lost")
-        .replace("[group.worker]\n", "[group.worker]\nprovider = \"cloud\"\n");
-    let (above, below) = text.split_once("# [group.worker.shape]").expect("a shape to take up");
-    let text = format!("{above}[group.worker.shape]{}", below.replace("\n# ", "\n"));
+        .replace("# [group", "[group")
+        .replace("# readiness", "readiness")
+        .replace("# after", "after");
+    let loaded = checked(&text).unwrap_or_else(|e| panic!("{}", e.render(false)));
+    let policy = |name| &loaded.shape.group(&group(name)).expect("it is declared").policy;
+    assert!(policy("web").probes.readiness.is_some());
+    assert!(policy("worker").after.contains_key(&group("web")));
+}
+
+#[test]
+fn resources_reach_the_shape() {
+    let text = format!(
+        "{HEAD}[provider.cloud]\nkind = \"exec\"\nprogram = [\"./provider.py\"]\n\
+         [group.worker]\ncount = 1\nprovider = \"cloud\"\nboot = {{ command = [\"true\"] }}\n\
+         [group.worker.shape]\nimage = \"registry.example/worker:1\"\ncpus = \"0.5\"\n\
+         memory = \"512 MiB\"\ndisk = \"10 GiB\"\ngpus = 1\nlabels = {{ team = \"red\" }}\n"
+    );
     let loaded = checked(&text).unwrap_or_else(|e| panic!("{}", e.render(false)));
     let worker = loaded.shape.group(&group("worker")).expect("worker is declared");
     let shape = &worker.spec.shape;
@@ -119,7 +128,7 @@ fn write_back_changes_the_counts_and_nothing_else() {
     let counts = BTreeMap::from([(group("web"), 10), (group("worker"), 0)]);
     for text in [starter_text(), starter_text().replace('\n', "\r\n")] {
         let expected =
-            text.replacen("count = 3 ", "count = 10 ", 1).replacen("count = 2", "count = 0", 1);
+            text.replacen("count = 3", "count = 10", 1).replacen("count = 2", "count = 0", 1);
         let written = with_counts(&text, &counts).expect("both groups stand in the file");
         assert_eq!(written, expected);
         let again = checked(&written).expect("it stays valid");

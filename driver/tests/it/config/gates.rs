@@ -37,16 +37,16 @@ fn gates_kind_and_power_are_read() {
 fn a_group_cannot_wait_for_what_is_not_there() {
     let web = group("web", "after = { dbb = \"ready\" }");
     let (message, line, column, hint) = refused(&[group("db", ""), web]);
-    assert_eq!(message, "group `web` waits for `dbb`, which is not declared");
+    assert_eq!(message, "group `web` depends on unknown group `dbb`");
     assert_eq!((line, column, hint.as_str()), (11, 11, "did you mean `db`?"));
     let far = group("web", "after = { postgres = \"ready\" }");
-    assert_eq!(refused(&[group("db", ""), far]).3, "the other groups are `db`");
+    assert_eq!(refused(&[group("db", ""), far]).3, "other groups: `db`");
 }
 
 #[test]
 fn a_group_cannot_wait_for_itself() {
     let (message, line, column, _) = refused(&[group("web", "after = { web = \"started\" }")]);
-    assert_eq!((message.as_str(), line, column), ("group `web` waits for itself", 6, 11));
+    assert_eq!((message.as_str(), line, column), ("group `web` depends on itself", 6, 11));
 }
 
 #[test]
@@ -54,16 +54,16 @@ fn a_ring_is_named_with_every_group_of_it() {
     let on = |name: &str| format!("after = {{ {name} = \"started\" }}");
     let ring = [group("a", &on("b")), group("b", &on("c")), group("c", &on("a"))];
     let (message, line, column, hint) = refused(&[&ring[..], &[group("d", &on("a"))]].concat());
-    assert_eq!(message, "groups wait for each other in a ring: a -> b -> c -> a");
+    assert_eq!(message, "dependency cycle: a -> b -> c -> a");
     assert_eq!((line, column), (6, 11));
-    assert!(hint.contains("take one of these gates out"), "{hint}");
+    assert!(hint.contains("remove one `after` entry"), "{hint}");
 }
 
 #[test]
 fn only_jobs_are_ever_completed() {
     let web = group("web", "after = { db = \"completed\" }");
     let (message, line, column, hint) = refused(&[group("db", ""), web]);
-    assert_eq!(message, "`db` is no job, and so is never completed");
+    assert_eq!(message, "`db` is not a job, so it never completes");
     assert_eq!((line, column), (11, 16));
     assert!(hint.contains("kind = \"job\""), "{hint}");
 }
@@ -71,16 +71,16 @@ fn only_jobs_are_ever_completed() {
 #[test]
 fn words_that_are_not_known_are_refused() {
     let rows = [
-        ("after = { db = \"redy\" }", "nothing can be waited for as `redy`", 16, "\"ready\"?"),
-        ("after = { db = 1 }", "expected a string, found a whole number", 16, "\"1\""),
+        ("after = { db = \"redy\" }", "unknown dependency condition `redy`", 16, "\"ready\"?"),
+        ("after = { db = 1 }", "expected a string, found an integer", 16, "\"1\""),
         (
             "after = [\"db\"]",
-            "expected a table (names and strings), found an array",
+            "expected a table of groups and conditions, found an array",
             9,
             "after = { db = \"ready\" }",
         ),
-        ("kind = \"batch\"", "unknown kind of group `batch`", 8, "\"job\""),
-        ("power = \"down\"", "unknown power `down`", 9, "\"off\""),
+        ("kind = \"batch\"", "unknown group kind `batch`", 8, "\"job\""),
+        ("power = \"down\"", "unknown value `down` for `power`", 9, "\"off\""),
         ("powr = \"off\"", "unknown key `powr`", 1, "`power`"),
     ];
     for (more, message, column, hint) in rows {

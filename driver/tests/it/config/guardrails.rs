@@ -48,13 +48,13 @@ fn what_makes_no_sense_is_refused_at_its_place() {
     // The guardrail begins in line 9.
     for (lines, line, column, word) in [
         ("deny = [\"destroy\"]\n", 9, 1, "`reason` is missing"),
-        ("reason = \"x\"\n", 9, 1, "asks for nothing"),
-        ("reason = \"x\"\ndeny = [\"drown\"]\n", 11, 9, "`drown` is nothing that a plan does"),
-        ("reason = \"x\"\ndeny = []\n", 11, 8, "an empty list denies nothing"),
-        ("reason = \"x\"\nconfirm = \"maybe\"\n", 11, 11, "unknown way to confirm"),
+        ("reason = \"x\"\n", 9, 1, "has no rule"),
+        ("reason = \"x\"\ndeny = [\"drown\"]\n", 11, 9, "unknown action `drown`"),
+        ("reason = \"x\"\ndeny = []\n", 11, 8, "`deny` is empty"),
+        ("reason = \"x\"\nconfirm = \"maybe\"\n", 11, 11, "unknown value `maybe`"),
         ("reason = \"x\"\nmax_destroy = -1\n", 11, 15, "too small"),
-        ("reason = \"x\"\ngroup = \"wob\"\ndeny = [\"stop\"]\n", 11, 9, "there is no group `wob`"),
-        ("reason = \"\"\nmax_destroy = 1\n", 10, 10, "the reason is empty"),
+        ("reason = \"x\"\ngroup = \"wob\"\ndeny = [\"stop\"]\n", 11, 9, "unknown group `wob`"),
+        ("reason = \"\"\nmax_destroy = 1\n", 10, 10, "`reason` is empty"),
         ("reason = \"a\\nb\"\nmax_destroy = 1\n", 10, 10, "several lines"),
         ("reason = \"x\"\nmax_destroys = 1\n", 11, 1, "unknown key `max_destroys`"),
     ] {

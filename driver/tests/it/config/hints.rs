@@ -20,10 +20,10 @@ fn a_wrong_form_is_answered_with_the_right_one() {
         (&format!("{update}max_unavailable = \"99999999999%\"\n"), "from \"0%\" to \"100%\""),
     ]);
     for (line, hint) in [
-        ("after = [\"db\"]\n", "write after = { db = \"ready\" }"),
-        ("after = \"db\"\n", "write after = { db = \"ready\" }"),
-        ("power = false\n", "write power = \"off\""),
-        ("power = true\n", "write power = \"on\""),
+        ("after = [\"db\"]\n", "write `after = { db = \"ready\" }`"),
+        ("after = \"db\"\n", "write `after = { db = \"ready\" }`"),
+        ("power = false\n", "write `power = \"off\"`"),
+        ("power = true\n", "write `power = \"on\"`"),
     ] {
         let text =
             format!("{HEAD}[group.web]\n{line}count = 1\n[group.web.boot]\ncommand = [\"a\"]\n");

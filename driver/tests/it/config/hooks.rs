@@ -55,11 +55,11 @@ fn a_hook_that_cannot_run_is_refused_at_its_place() {
         ("pre_boot = { command = [\"a\"] }\n", "pre_boot", 10, 1),
         ("pre_stop = {}\n", "`command` is missing", 10, 12),
         ("pre_stop = { command = [] }\n", "the command is empty", 10, 24),
-        ("pre_stop = { command = [\"\"] }\n", "the program is empty", 10, 25),
+        ("pre_stop = { command = [\"\"] }\n", "the program name is empty", 10, 25),
         ("pre_stop = [\"a\"]\n", "expected a table", 10, 12),
         ("pre_stop = { command = [\"a\"], shell = true }\n", "shell", 10, 31),
-        ("pre_stop = { command = [\"a\"], timeout = \"0s\" }\n", "lets nothing succeed", 10, 41),
-        ("pre_stop = { command = [\"a\"], timeout = \"2h\" }\n", "1h at most", 10, 41),
+        ("pre_stop = { command = [\"a\"], timeout = \"0s\" }\n", "must not be zero", 10, 41),
+        ("pre_stop = { command = [\"a\"], timeout = \"2h\" }\n", "at most 1h", 10, 41),
         ("pre_stop = { command = [\"a\", \"{solt}\"] }\n", "not a placeholder", 10, 30),
         ("pre_stop = { command = [\"a\", \"{port:web}\"] }\n", "not declared", 10, 30),
     ];
@@ -93,6 +93,6 @@ fn a_provider_that_runs_no_hooks_is_a_gap() {
                 [group.a.boot]\ncommand = [\"true\"]\n[group.a.policy.hooks]\npre_stop = { command = [\"x\"] }\n";
     let found = problems(&format!("{HEAD}{exec}"));
     assert!(found.len() == 1, "{found:?}");
-    assert!(found[0].message.contains("capability gap: a `exec` provider"), "{found:?}");
+    assert!(found[0].message.contains("capability gap: this `exec` provider"), "{found:?}");
     assert!(found[0].hint.as_ref().is_some_and(|hint| hint.contains("hooks = true")), "{found:?}");
 }

@@ -76,18 +76,18 @@ fn times_that_contradict_each_other_are_refused() {
         |deadline: &str| format!("[group.web.policy.update]\nprogress_deadline = \"{deadline}\"\n");
     let timeouts =
         |bootstrap: &str| format!("[group.web.policy.timeouts]\nbootstrap = \"{bootstrap}\"\n");
-    let late = "before its startup probe can have passed";
-    let slow = "before its first node can have passed";
+    let late = "cannot pass within the `bootstrap` timeout";
+    let slow = "cannot pass within the update's `progress_deadline`";
     let rows = [
         // An answer that may take longer than the time to the next question.
         (
             "liveness = { tcp = \"http\", timeout = \"11s\" }\n".to_owned(),
-            "from one question",
+            "longer than its `interval`",
             (10, 38),
         ),
         (
             "liveness = { tcp = \"http\", interval = \"2s\", timeout = \"3s\" }\n".to_owned(),
-            "from one question",
+            "longer than its `interval`",
             (10, 39),
         ),
         // A startup that outlasts the bootstrap: by its delay, by its interval, by how often it is to pass.
@@ -112,7 +112,7 @@ fn times_that_contradict_each_other_are_refused() {
         // A budget that forgets between two questions.
         (
             "liveness = { tcp = \"http\" }\nliveness_window = \"9s\"\n".to_owned(),
-            "forgotten before the next question",
+            "shorter than the probe's `interval`",
             (11, 19),
         ),
     ];
@@ -138,34 +138,34 @@ fn times_that_contradict_each_other_are_refused() {
 fn a_probe_that_cannot_be_asked_is_refused_at_its_place() {
     let rows = [
         ("alive = { tcp = \"http\" }\n", "alive", 10, 1),
-        ("startup = {}\n", "it is not said what is asked", 10, 11),
-        ("startup = { tcp = \"http\", http = \"/\" }\n", "a probe asks one thing", 10, 11),
+        ("startup = {}\n", "the probe has no check", 10, 11),
+        ("startup = { tcp = \"http\", http = \"/\" }\n", "more than one check", 10, 11),
         ("startup = { tcp = \"sql\" }\n", "the node has no port `sql`", 10, 19),
         ("startup = { http = \"/\", port = \"sql\" }\n", "the node has no port `sql`", 10, 32),
-        ("startup = { http = \"ready\" }\n", "no path of a request", 10, 20),
-        ("startup = { http = \"/a b\" }\n", "no path of a request", 10, 20),
+        ("startup = { http = \"ready\" }\n", "invalid HTTP path", 10, 20),
+        ("startup = { http = \"/a b\" }\n", "invalid HTTP path", 10, 20),
         ("startup = { exec = [] }\n", "the command is empty", 10, 20),
         ("startup = { exec = [\"a\", \"{solt}\"] }\n", "not a placeholder", 10, 26),
         (
             "startup = { exec = [\"a\"], port = \"http\" }\n",
-            "a command is asked at no port",
+            "an exec probe does not use `port`",
             10,
             34,
         ),
-        ("startup = { tcp = \"http\", port = \"http\" }\n", "stands behind `tcp`", 10, 34),
-        ("startup = { tcp = \"http\", timeout = \"0s\" }\n", "answer in time", 10, 37),
+        ("startup = { tcp = \"http\", port = \"http\" }\n", "its port from `tcp`", 10, 34),
+        ("startup = { tcp = \"http\", timeout = \"0s\" }\n", "would time out", 10, 37),
         (
             "startup = { tcp = \"http\", interval = \"40s\", timeout = \"31s\" }\n",
-            "30s at most",
+            "at most 30s",
             10,
             55,
         ),
-        ("startup = { tcp = \"http\", interval = \"99ms\" }\n", "every 100ms at most", 10, 38),
+        ("startup = { tcp = \"http\", interval = \"99ms\" }\n", "at least 100ms", 10, 38),
         ("startup = { tcp = \"http\", failures = 0 }\n", "failures", 10, 38),
         ("startup = { tcp = \"http\", successes = 101 }\n", "successes", 10, 39),
         ("startup = { tcp = \"http\", shell = true }\n", "shell", 10, 27),
         ("liveness_restarts = 1\n", "no liveness probe", 10, 21),
-        ("liveness = { tcp = \"http\" }\nliveness_window = \"0s\"\n", "would ever count", 11, 19),
+        ("liveness = { tcp = \"http\" }\nliveness_window = \"0s\"\n", "no restart would count", 11, 19),
     ];
     for (lines, message, line, column) in rows {
         refused(lines, message, (line, column));
@@ -173,7 +173,7 @@ fn a_probe_that_cannot_be_asked_is_refused_at_its_place() {
     let timely = "[group.web.policy.update]\nprogress_deadline = \"30h\"\n";
     for key in ["interval", "initial_delay"] {
         let lines = format!("readiness = {{ tcp = \"http\", {key} = \"25h\" }}\n{timely}");
-        refused(&lines, "1d at most", (10, 32 + key.len()));
+        refused(&lines, "at most 1d", (10, 32 + key.len()));
     }
     let long = format!("startup = {{ exec = [{}] }}\n", "\"a\", ".repeat(129));
     assert!(problems(&text(&long))[0].message.contains("128 texts"));
@@ -192,8 +192,8 @@ fn the_port_is_named_where_there_is_not_one() {
     let check = check.as_ref().map(|probe| probe.check.clone());
     assert_eq!(check, Some(ProbeCheck::Http { port: "main".to_owned(), path: "/".to_owned() }));
     let rows = [
-        ("command = [\"true\"]\n", "the node has no port to ask"),
-        ("command = [\"true\"]\nports = [\"a\", \"b\"]\n", "it is not said which port is asked"),
+        ("command = [\"true\"]\n", "the node has no port to probe"),
+        ("command = [\"true\"]\nports = [\"a\", \"b\"]\n", "the node has several ports"),
     ];
     for (boot, message) in rows {
         let found = problems(&group(boot));
@@ -213,7 +213,7 @@ fn a_provider_that_asks_by_no_command_is_a_gap() {
     };
     let found = problems(&exec("{ exec = [\"x\"] }"));
     assert!(found.len() == 1, "{found:?}");
-    assert!(found[0].message.contains("capability gap: a `exec` provider"), "{found:?}");
+    assert!(found[0].message.contains("capability gap: this `exec` provider"), "{found:?}");
     assert!(checked(&exec("{ tcp = \"p\" }")).is_ok());
     let by_agent =
         exec("{ exec = [\"x\"] }").replace("count = 1", "count = 1\njoin = { mode = \"agent\" }");

@@ -54,7 +54,7 @@ fn the_head_names_a_known_version_a_run_and_its_identity() {
         ),
         (
             "version = \"1\"\nrun = \"a\"\nuuid = \"0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c\"\n",
-            "expected a whole number, found a string",
+            "expected an integer, found a string",
             1,
             11,
         ),
@@ -81,7 +81,7 @@ fn the_head_names_a_known_version_a_run_and_its_identity() {
 fn the_run_has_its_own_few_settings() {
     each_head(
         &[
-            ("confirm = \"perhaps\"\n", "unknown way to confirm `perhaps`", 1, 11),
+            ("confirm = \"perhaps\"\n", "unknown value `perhaps` for `confirm`", 1, 11),
             ("parallelism = 0\n", "`parallelism` is too small: 0", 1, 15),
             ("parallelism = 33\n", "`parallelism` is too large: 33", 1, 15),
             ("paralelism = 3\n", "unknown key `paralelism`", 1, 1),
@@ -104,9 +104,9 @@ fn counts_are_whole_numbers_within_the_limit() {
         (group("-1"), "`count` is too small: -1", 5, 9),
         (group("100001"), "`count` is too large: 100001", 5, 9),
         (group("99999999999999999999999999999999999999999999"), "`count` is too large", 5, 9),
-        (group("3.0"), "expected a whole number, found a float", 5, 9),
-        (group("\"3\""), "expected a whole number, found a string", 5, 9),
-        (group("[3]"), "expected a whole number, found an array", 5, 9),
+        (group("3.0"), "expected an integer, found a float", 5, 9),
+        (group("\"3\""), "expected an integer, found a string", 5, 9),
+        (group("[3]"), "expected an integer, found an array", 5, 9),
         ("[group.a]\nboot = { command = [\"true\"] }\n".to_owned(), "`count` is missing", 4, 1),
     ]);
 }
@@ -120,8 +120,8 @@ fn names_follow_their_rule_and_are_unique() {
         (group("\"a b\""), "`a b` is not a valid group name", 9, 8),
         (group("\"\""), "is not a valid group name: it must not be empty", 9, 8),
         (group("web"), "group `web` is declared twice", 9, 8),
-        (group("web-0"), "group `web-0` has the name of a slot of group `web`", 9, 8),
-        ("[group.web.boot]\nsettle = \"1s\"\n".to_owned(), "`boot` is given twice", 9, 12),
+        (group("web-0"), "group `web-0` has the same name as a node of group `web`", 9, 8),
+        ("[group.web.boot]\nsettle = \"1s\"\n".to_owned(), "`boot` is defined twice", 9, 12),
     ]);
     // Two names that only look alike are two groups.
     assert_eq!(problems(&format!("{HEAD}{WEB}{}", group("web-00"))), []);
@@ -133,23 +133,23 @@ fn keys_and_types_are_strict_everywhere() {
         ("prots = []\n", "unknown key `prots`", 9, 1),
         ("[group.web.policy]\nstabel = \"1s\"\n", "unknown key `stabel`", 10, 1),
         ("[group.web.policy]\nattempts = 1\n", "unknown key `attempts`", 10, 1),
-        ("[agent]\nlisten = \"0.0.0.0:7443\"\n", "agents are not told where to come", 10, 10),
-        ("[agent]\nlisten = \"here\"\n", "`here` is no place", 10, 10),
-        ("[agent]\naddress = \"here\"\n", "`here` is no place", 10, 11),
+        ("[agent]\nlisten = \"0.0.0.0:7443\"\n", "`address` is required", 10, 10),
+        ("[agent]\nlisten = \"here\"\n", "`here` is not a valid address", 10, 10),
+        ("[agent]\naddress = \"here\"\n", "`here` is not a valid address", 10, 11),
         ("[group.web.join]\nmode = \"magic\"\n", "unknown join mode `magic`", 10, 8),
         ("[group.web.shape]\nlabels = [\"a\"]\n", "expected a table", 10, 10),
         ("[group.web.shape]\nlabels = { levelhead-run = \"x\" }\n", "is reserved", 10, 12),
-        ("workdir = \"\"\n", "the directory is empty", 9, 11),
-        ("workdir = \"/srv/{port}\"\n", "placeholders are not filled in here", 9, 11),
+        ("workdir = \"\"\n", "`workdir` is empty", 9, 11),
+        ("workdir = \"/srv/{port}\"\n", "does not support this placeholder", 9, 11),
         ("workdir = \"a\\u0000b\"\n", "NUL", 9, 11),
-        ("settle = 10\n", "expected a duration such as \"10s\", found a whole number", 9, 10),
+        ("settle = 10\n", "expected a duration such as \"10s\", found an integer", 9, 10),
         ("settle = \"10 parsecs\"\n", "`10 parsecs` is not a duration", 9, 10),
     ]);
     let misplaced = problems(&format!("{HEAD}{WEB}[group.web.policy]\nattempts = 1\n"));
     let hint = misplaced[0].hint.as_deref();
-    assert_eq!(hint, Some("`attempts` belongs to [group.NAME.policy.restart]"));
+    assert_eq!(hint, Some("`attempts` belongs in [group.NAME.policy.restart]"));
     let integer = problems(&format!("{HEAD}{WEB}settle = 10\n"));
-    assert_eq!(integer[0].hint.as_deref(), Some("write the unit: \"10s\" or \"10ms\""));
+    assert_eq!(integer[0].hint.as_deref(), Some("add a unit: \"10s\" or \"10ms\""));
 }
 
 #[test]
@@ -157,9 +157,9 @@ fn commands_are_lists_and_their_placeholders_are_known() {
     let boot = |boot: &str| format!("[group.a]\ncount = 1\n[group.a.boot]\n{boot}\n");
     each_alone(&[
         (boot("command = []"), "the command is empty", 7, 11),
-        (boot("command = [\"\"]"), "the program is empty", 7, 12),
+        (boot("command = [\"\"]"), "the program name is empty", 7, 12),
         (boot("command = \"sleep 1\""), "expected an array of strings, found a string", 7, 11),
-        (boot("command = [\"a\", 1]"), "expected a string, found a whole number", 7, 17),
+        (boot("command = [\"a\", 1]"), "expected a string, found an integer", 7, 17),
         (boot("command = [\"a\\u0000\"]"), "NUL", 7, 12),
         (boot("ports = [\"http\"]"), "`command` is missing", 6, 1),
         (boot("command = [\"a\", \"{solt}\"]"), "`{solt}` is not a placeholder", 7, 17),
@@ -181,7 +181,7 @@ fn commands_are_lists_and_their_placeholders_are_known() {
         ),
         (
             boot("command = [\"a\"]\nenv = { \"1A\" = \"x\" }"),
-            "not a name of an environment variable",
+            "not a valid environment variable name",
             8,
             9,
         ),
@@ -193,7 +193,7 @@ fn commands_are_lists_and_their_placeholders_are_known() {
         ),
         (
             boot("command = [\"a\"]\nenv = { A = 1 }"),
-            "expected a string, found a whole number",
+            "expected a string, found an integer",
             8,
             13,
         ),
@@ -219,31 +219,31 @@ fn a_credential_in_the_environment_is_refused_and_never_shown() {
 #[test]
 fn contradictions_are_refused_at_the_setting_that_makes_them() {
     each_behind_web(&[
-        ("[group.web.policy.restart]\ncap = \"500ms\"\n", "shorter than the first", 10, 7),
-        ("[group.web.policy.restart]\ninitial = \"2m\"\n", "shorter than the first", 10, 11),
+        ("[group.web.policy.restart]\ncap = \"500ms\"\n", "shorter than the initial delay", 10, 7),
+        ("[group.web.policy.restart]\ninitial = \"2m\"\n", "shorter than the initial delay", 10, 11),
         (
             "[group.web.policy.restart]\ninitial = \"5s\"\ncap = \"2s\"\n",
-            "shorter than the first",
+            "shorter than the initial delay",
             11,
             7,
         ),
-        ("[group.web.policy.restart]\ninitial = \"0s\"\n", "`initial` is zero", 10, 11),
+        ("[group.web.policy.restart]\ninitial = \"0s\"\n", "`initial` must not be zero", 10, 11),
         ("[group.web.policy.restart]\nattempts = 0\n", "`attempts` is too small", 10, 12),
         ("[group.web.policy.restart]\njitter = 51\n", "`jitter` is too large", 10, 10),
         ("[group.web.policy]\nmax_lost_per_pass = 0\n", "`max_lost_per_pass` is too small", 10, 21),
-        ("[group.web.policy.timeouts]\ncreate = \"0s\"\n", "`create` is zero", 10, 10),
+        ("[group.web.policy.timeouts]\ncreate = \"0s\"\n", "`create` must not be zero", 10, 10),
         (
             "[group.web.policy.timeouts]\ncancel = \"10s\"\n",
-            "before the stop grace is over",
+            "longer than `stop_grace`",
             10,
             10,
         ),
-        ("stop_grace = \"2m\"\n", "before the stop grace is over", 9, 14),
-        ("settle = \"5m\"\n", "before the workload has settled", 9, 10),
-        ("settle = \"0s\"\n[group.web.policy]\nstable = \"0s\"\n", "both zero", 11, 10),
+        ("stop_grace = \"2m\"\n", "longer than `stop_grace`", 9, 14),
+        ("settle = \"5m\"\n", "longer than `settle`", 9, 10),
+        ("settle = \"0s\"\n[group.web.policy]\nstable = \"0s\"\n", "both be zero", 11, 10),
         (
             "verify = [{ command = [\"a\"], timeout = \"6m\" }]\n",
-            "longer than the whole bootstrap",
+            "exceeds the `bootstrap` timeout",
             9,
             40,
         ),
@@ -262,9 +262,9 @@ fn providers_are_known_sound_and_able() {
             12,
         ),
         (with("provider = \"elsewhere\""), "unknown provider `elsewhere`", 7, 12),
-        (with("provider = 1"), "expected the name of a provider, found a whole number", 7, 12),
+        (with("provider = 1"), "expected the name of a provider, found an integer", 7, 12),
         (with("[provider.cloud]\nprogram = [\"./p\"]"), "`kind` is missing", 7, 1),
-        (with("[provider.cloud]\nkind = \"exce\""), "unknown kind of provider `exce`", 8, 8),
+        (with("[provider.cloud]\nkind = \"exce\""), "unknown provider kind `exce`", 8, 8),
         (with("[provider.cloud]\nkind = \"exec\""), "`program` is missing", 7, 1),
         (
             with(
@@ -282,19 +282,19 @@ fn providers_are_known_sound_and_able() {
         ),
         (
             with("[provider.process]\nkind = \"exec\"\nprogram = [\"./p\"]"),
-            "always of kind `process`",
+            "must have kind `process`",
             8,
             8,
         ),
         (
             with("[group.a.shape]\nimage = \"x:1\""),
-            "capability gap: a `process` provider cannot run images",
+            "capability gap: this `process` provider does not support images",
             8,
             9,
         ),
         (
             with("[group.a.shape]\nmemory = \"1 GiB\""),
-            "capability gap: a `process` provider cannot promise `memory`",
+            "capability gap: this `process` provider does not support `memory`",
             8,
             10,
         ),
@@ -302,7 +302,7 @@ fn providers_are_known_sound_and_able() {
     let known = problems(&format!("{HEAD}{}", with("provider = \"elsewhere\"")));
     assert_eq!(
         known[0].hint.as_deref(),
-        Some("known: `process`; declare others as [provider.NAME]")
+        Some("use one of `process`, or declare it as [provider.NAME]")
     );
 }
 
@@ -319,7 +319,7 @@ fn shapes_are_written_with_units() {
         (shape("cpus = 0.5"), "found a float", 12, 8),
         (shape("cpus = 0"), "out of range", 12, 8),
         (shape("cpus = \"a\""), "not a number of processors", 12, 8),
-        (shape("memory = 512"), "found a whole number", 12, 10),
+        (shape("memory = 512"), "found an integer", 12, 10),
         (shape("memory = \"4 GB\""), "`GB` is not a known unit", 12, 10),
         (shape("disk = \"512 MiB\""), "`disk` cannot be 512 MiB", 12, 8),
         (shape("gpus = 0"), "`gpus` is too small", 12, 8),

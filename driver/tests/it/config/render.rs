@@ -20,13 +20,13 @@ fn problems_of_meaning_are_shown_with_excerpt_label_and_help() {
 4 | [group.web]
   | ^^^^^^^^^^^
   |
-  = help: say how many nodes there should be: count = 3
+  = help: add the number of nodes, such as `count = 3`
 
 error: unknown key `cuont`
  --> cluster.toml:5:1
   |
 5 | cuont = 3
-  | ^^^^^ not a key of a group
+  | ^^^^^ not allowed in a group
   |
   = help: did you mean `count`?
 
@@ -36,17 +36,17 @@ error: expected an array of strings, found a string
 7 | command = "serve now"
   |           ^^^^^^^^^^^
   |
-  = help: write ["serve", "now"]; no shell splits it
+  = help: use an array with one string per item: ["serve", "now"]
 
-error: `API_TOKEN` looks like a credential written into the file
+error: `API_TOKEN` looks like a plaintext credential
  --> cluster.toml:8:21
   |
 8 | env = { API_TOKEN = "*******" }
-  |                     ^^^^^^^^^ not shown
+  |                     ^^^^^^^^^ value hidden
   |
-  = help: keep it out of this file: move it to `secret_env`, and refer there to "env:API_TOKEN" or "file:PATH"
+  = help: move it to `secret_env` and use a reference: "env:API_TOKEN" or "file:PATH"
 
-error: the longest delay is shorter than the first
+error: the maximum restart delay is shorter than the initial delay
   --> cluster.toml:10:7
    |
 10 | cap = "1s"
@@ -75,7 +75,7 @@ fn problems_of_syntax_show_both_places_of_a_duplicate() {
 4 | [group.web]
   |        --- first here
   |
-  = help: keep one of them; a table may be opened only once
+  = help: remove one of them, or merge them if they are tables
 
 error: invalid TOML: invalid string, expected `"`
   --> cluster.toml:11:10
@@ -83,7 +83,7 @@ error: invalid TOML: invalid string, expected `"`
 11 | role = "a
    |          ^
    |
-   = help: put the text in double quotes, on one line
+   = help: put the string in double quotes, on one line
 
 error: invalid TOML: extra `=`, expected nothing
   --> cluster.toml:12:5
@@ -158,7 +158,7 @@ fn problems_are_plain_values_for_programs() {
         "column": 15,
         "end": { "line": 4, "column": 17 },
         "message": "`parallelism` is too large: 99",
-        "hint": "write a whole number from 1 to 32",
+        "hint": "use an integer from 1 to 32",
     }]);
     assert_eq!(error.to_json(), expected);
 }

@@ -22,7 +22,7 @@ fn what_is_no_reference_is_refused_at_its_place_and_never_shown() {
         (r#"secret_env = { DB = "hunter2-hunter2" }"#, "it is no reference to a secret", 20),
         (r#"secret_env = { DB = "env:hunter2 x" }"#, "what follows `env:` is not a name", 20),
         (r#"secret_env = { DB = "file:" }"#, "what follows `file:` is not a path", 20),
-        (r#"secret_env = { 2DB = "env:DB" }"#, "`2DB` is not a name", 15),
+        (r#"secret_env = { 2DB = "env:DB" }"#, "`2DB` is not a valid", 15),
         (r#"secret_env = { LEVELHEAD_X = "env:DB" }"#, "`LEVELHEAD_X` is reserved", 15),
     ];
     for (boot, message, column) in rows {
@@ -41,7 +41,7 @@ fn what_is_no_reference_is_refused_at_its_place_and_never_shown() {
 fn a_variable_is_secret_or_it_is_not() {
     let found = problems(&web("env = { DB = \"a\" }\nsecret_env = { DB = \"env:DB\" }"));
     assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].message.contains("`DB` stands in `env` as well"), "{found:?}");
+    assert!(found[0].message.contains("`DB` is set in both `env` and `secret_env`"), "{found:?}");
 }
 
 /// D16: a provider that hands no secrets on is a gap, found before anything else.

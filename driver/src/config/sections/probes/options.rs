@@ -1,4 +1,4 @@
-//! Reads `host`, `scheme`, `headers` and `statuses` of a probe.
+//! The `host`, `scheme`, `headers` and `statuses` keys of a probe.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -13,11 +13,11 @@ use crate::config::{
     validate::credential,
 };
 
-/// Most bytes of all headers of a probe. They are stored in the journal and sent to agents.
+/// The maximum total size of a probe's headers, which are stored in the journal and sent to agents.
 const HEADERS_LEN_MAX: usize = 8 * 1024;
 const STATUSES_HINT: &str = "write codes and ranges from 200 to 599: statuses = [\"200-399\", 401]";
 
-/// Reads the options of a probe, and refuses those that its kind does not use.
+/// Reads the options of a probe, and reports those that its kind does not use.
 pub(crate) fn read(
     probe: &Section<'_>,
     check: &ProbeCheck,
@@ -91,7 +91,7 @@ fn headers(probe: &Section<'_>, boot: &Boot, out: &mut Report) -> BTreeMap<Strin
             let hint = "use letters, digits and hyphens, such as X-Probe";
             out.push(Diagnostic::new(name.span.clone(), "invalid header name").hint(hint));
         } else if headers.keys().any(|known| known.eq_ignore_ascii_case(name.value)) {
-            let hint = "header names ignore case; keep one of them";
+            let hint = "header names ignore case; remove one of them";
             out.push(Diagnostic::new(name.span.clone(), "the header is set twice").hint(hint));
         }
         check_value(name.value, &value, boot, out);
@@ -112,8 +112,8 @@ fn check_value(name: &str, value: &At<&str>, boot: &Boot, out: &mut Report) {
     let mut secrets = ProbeOptions::secrets_in(value.value).peekable();
     if secrets.peek().is_none() && credential::is_in_header(name, value.value) {
         let hint = "add a variable to `boot.secret_env` and refer to it as `{secret:NAME}`";
-        let found = at("this header looks like a credential written into the file");
-        return out.push(found.label("not shown").hint(hint).secret());
+        let found = at("this header looks like a plaintext credential");
+        return out.push(found.label("value hidden").hint(hint).secret());
     }
     credential::check(std::slice::from_ref(value), out);
     if HeaderValue::from_bytes(value.value.as_bytes()).is_err() {
@@ -131,7 +131,7 @@ fn statuses(probe: &Section<'_>, out: &mut Report) -> Vec<(u16, u16)> {
         return status_range(value, out).into_iter().collect();
     };
     if items.is_empty() {
-        out.push(Diagnostic::new(value.span(), "no status would pass").hint(STATUSES_HINT));
+        out.push(Diagnostic::new(value.span(), "`statuses` is empty").hint(STATUSES_HINT));
     }
     let mut ranges: Vec<_> = items.iter().filter_map(|item| status_range(item, out)).collect();
     ranges.sort_unstable();

@@ -1,4 +1,4 @@
-//! Reads the probes of a group, and refuses those that its provider cannot ask or its nodes cannot be asked.
+//! Reads the probes of a group, and reports those that its provider or nodes cannot support.
 
 use std::{ops::Range, sync::Arc};
 
@@ -27,10 +27,9 @@ use crate::config::{
     validate::probe_times::{Bounds, Times},
 };
 
-const CHECK_HINT: &str = "write one of exec = [\"…\"], http = \"/path\" and tcp = \"PORT\"";
+const CHECK_HINT: &str = "set one of `exec = [\"…\"]`, `http = \"/path\"` or `tcp = \"PORT\"`";
 
-/// Reads `probes` of a group whose times are bounded by `bounds`; `capabilities` are absent if the provider itself is
-/// in doubt.
+/// Reads `probes`. `capabilities` is `None` if the group's provider is unknown or invalid.
 pub(crate) fn read(
     policy: &Section<'_>,
     boot: &Boot,
@@ -44,7 +43,7 @@ pub(crate) fn read(
     let mut read = |kind: ProbeKind| {
         let value = section.raw(kind.as_str())?;
         let section = Section::open(value, &keys::PROBE, out);
-        let (probe, times) = one(&section, value, boot, capabilities, out);
+        let (probe, times) = read_probe(&section, value, boot, capabilities, out);
         let options = probe.as_ref().map(|probe| options::read(&section, &probe.check, boot, out));
         if let Some(options) = options.filter(|options| *options != ProbeOptions::default()) {
             settings.probes.insert(kind, Arc::new(options));
@@ -64,17 +63,17 @@ pub(crate) fn read(
     Probes { budget: budget(&section, liveness.as_ref(), out), ..probes }
 }
 
-/// Who joins by its probes has one that says when.
+/// Checks that join mode `probe` has a startup or readiness probe to wait for.
 pub(crate) fn check_join(
     span: Option<Range<usize>>,
     mode: JoinMode,
     probes: &Probes,
     out: &mut Report,
 ) {
-    let says = probes.startup.is_some() || probes.readiness.is_some();
-    if let Some(span) = span.filter(|_| mode == JoinMode::Probe && !says) {
+    let has_probe = probes.startup.is_some() || probes.readiness.is_some();
+    if let Some(span) = span.filter(|_| mode == JoinMode::Probe && !has_probe) {
         let message = "join mode `probe` needs a startup or a readiness probe";
-        let hint = "declare one in [group.NAME.policy.probes], or use mode = \"none\"";
+        let hint = "declare one in [group.NAME.policy.probes], or use `mode = \"none\"`";
         out.push(Diagnostic::new(span, message).hint(hint));
     }
 }
@@ -84,12 +83,12 @@ fn budget(section: &Section<'_>, liveness: Option<&Times>, out: &mut Report) -> 
     let restarts = section.whole("liveness_restarts", 0..=limits::LIVENESS_RESTARTS_MAX, out);
     let window = section.duration("liveness_window", out);
     let setting = Setting::new("liveness_window", window.as_ref(), default.window);
-    setting.refuse_zero("no replacement would ever count", out);
+    setting.reject_zero("no restart would count towards the limit", out);
     let given = restarts.as_ref().map(|given| &given.span);
     let given = given.or_else(|| window.as_ref().map(|given| &given.span));
     if let Some(span) = given.filter(|_| liveness.is_none()) {
-        let message = "a budget for liveness is declared, and no liveness probe";
-        let hint = "declare `liveness`, or leave the budget out";
+        let message = "a liveness restart limit is set, but there is no liveness probe";
+        let hint = "add a `liveness` probe, or remove `liveness_restarts` and `liveness_window`";
         out.push(Diagnostic::new(span.clone(), message).hint(hint));
     }
     let restarts = restarts.map_or(default.restarts, |given| given.value);
@@ -99,7 +98,7 @@ fn budget(section: &Section<'_>, liveness: Option<&Times>, out: &mut Report) -> 
     LivenessBudget { restarts, window: setting.value }
 }
 
-fn one(
+fn read_probe(
     section: &Section<'_>,
     value: &Spanned<DeValue<'_>>,
     boot: &Boot,
@@ -114,14 +113,14 @@ fn one(
     let often = |given: &&At<Millis>| given.value < limits::PROBE_INTERVAL_MIN;
     if let Some(given) = interval.as_ref().filter(often) {
         let least = quantity::show(limits::PROBE_INTERVAL_MIN);
-        let message = format!("a probe is asked every {least} at most");
-        let hint = "asking more often would be a load of its own: write \"1s\", say";
+        let message = format!("`interval` must be at least {least}");
+        let hint = "use a longer interval, such as \"1s\"";
         out.push(Diagnostic::new(given.span.clone(), message).hint(hint));
     }
     let timeout = section.duration("timeout", out);
     bounded("timeout", timeout.as_ref(), limits::PROBE_TIMEOUT_MAX, out);
     let timeout = Setting::new("timeout", timeout.as_ref(), limits::PROBE_TIMEOUT);
-    timeout.refuse_zero("nothing could answer in time", out);
+    timeout.reject_zero("every probe would time out", out);
     let most = limits::PROBE_THRESHOLD_MAX;
     let successes = section.whole("successes", 1..=most, out);
     let failures = section.whole("failures", 1..=most, out);
@@ -147,8 +146,8 @@ fn one(
 
 fn bounded(key: &str, given: Option<&At<Millis>>, most: Millis, out: &mut Report) {
     if let Some(given) = given.filter(|given| given.value > most) {
-        let message = format!("`{key}` may be {} at most", quantity::show(most));
-        out.push(Diagnostic::new(given.span.clone(), message).hint("write a shorter time"));
+        let message = format!("`{key}` must be at most {}", quantity::show(most));
+        out.push(Diagnostic::new(given.span.clone(), message).hint("use a shorter duration"));
     }
 }
 
@@ -163,8 +162,8 @@ fn check(
         ["exec", "http", "tcp"].into_iter().filter(|key| section.raw(key).is_some()).collect();
     let &[which] = given.as_slice() else {
         let message = match given.as_slice() {
-            [] => "it is not said what is asked",
-            _ => "a probe asks one thing",
+            [] => "the probe has no check",
+            _ => "the probe has more than one check",
         };
         out.push(Diagnostic::new(value.span(), message).hint(CHECK_HINT));
         return None;
@@ -179,15 +178,15 @@ fn check(
                 .map(|(path, port)| ProbeCheck::Http { port, path: path.value.to_owned() })
         }
         _ => {
-            refuse_port(section, "the port stands behind `tcp` already", out);
+            reject_port(section, "a TCP probe takes its port from `tcp`", out);
             given_port(section, "tcp", boot, out).map(|port| ProbeCheck::Tcp { port })
         }
     }
 }
 
-fn refuse_port(section: &Section<'_>, message: &str, out: &mut Report) {
+fn reject_port(section: &Section<'_>, message: &str, out: &mut Report) {
     if let Some(port) = section.raw("port") {
-        out.push(Diagnostic::new(port.span(), message).hint("leave `port` out"));
+        out.push(Diagnostic::new(port.span(), message).hint("remove `port`"));
     }
 }
 
@@ -199,11 +198,11 @@ fn exec(
 ) -> Option<ProbeCheck> {
     let written = section.raw("exec")?;
     if let Some(gap) = capabilities.filter(|capabilities| !capabilities.probes) {
-        let message = format!("capability gap: a `{}` provider asks by no command", gap.kind);
-        let hint = "ask by the network, with http = \"/path\" or tcp = \"PORT\"";
+        let message = format!("capability gap: this `{}` provider cannot run exec probes", gap.kind);
+        let hint = "use a network probe: `http = \"/path\"` or `tcp = \"PORT\"`";
         out.push(Diagnostic::new(written.span(), message).hint(hint));
     }
-    refuse_port(section, "a command is asked at no port", out);
+    reject_port(section, "an exec probe does not use `port`", out);
     let argv = boot::command_at("exec", section, out);
     for text in &argv {
         boot.check_hook(text, out);
@@ -211,11 +210,11 @@ fn exec(
     let bytes: usize = argv.iter().map(|text| text.value.len()).sum();
     if argv.len() > limits::PROBE_ARGS_MAX || bytes > limits::PROBE_ARGS_LEN_MAX {
         let message = format!(
-            "a probe's command has {} texts and {} bytes at most",
+            "a probe's command is limited to {} arguments and {} bytes",
             limits::PROBE_ARGS_MAX,
             limits::PROBE_ARGS_LEN_MAX
         );
-        let hint = "put it into a file of its own, and name that";
+        let hint = "move the command into a script and run that";
         out.push(Diagnostic::new(written.span(), message).hint(hint));
     }
     (!argv.is_empty()).then(|| ProbeCheck::Exec { argv: boot::owned(&argv) })
@@ -224,18 +223,18 @@ fn exec(
 fn check_path(path: &At<&str>, out: &mut Report) -> bool {
     let odd = |c: char| c.is_control() || c == ' ' || !c.is_ascii();
     let message = if !path.value.starts_with('/') || path.value.contains(odd) {
-        "it is no path of a request".to_owned()
+        "invalid HTTP path".to_owned()
     } else if path.value.len() > limits::PROBE_PATH_LEN_MAX {
-        format!("a path has {} bytes at most", limits::PROBE_PATH_LEN_MAX)
+        format!("the HTTP path is longer than {} bytes", limits::PROBE_PATH_LEN_MAX)
     } else {
         return true;
     };
-    let hint = "write a path that begins with a slash, such as \"/healthz\"";
+    let hint = "use an ASCII path without spaces that starts with a slash, such as \"/healthz\"";
     out.push(Diagnostic::new(path.span.clone(), message).hint(hint));
     false
 }
 
-/// The port that is asked: the one that is named, or the only one that the node has.
+/// Returns the port of an HTTP probe: the one in `port`, or else the node's only port.
 fn port(
     section: &Section<'_>,
     value: &Spanned<DeValue<'_>>,
@@ -249,16 +248,16 @@ fn port(
     let (message, hint) = match names.as_slice() {
         [only] => return Some(only.clone()),
         [] => (
-            "the node has no port to ask",
-            "name one in `ports` of [group.NAME.boot], or give its number: port = 8080",
+            "the node has no port to probe",
+            "add one to `ports` in [group.NAME.boot], or set a number: `port = 8080`",
         ),
-        _ => ("it is not said which port is asked", "name it: port = \"…\""),
+        _ => ("the node has several ports to probe", "choose one with `port = \"NAME\"`"),
     };
     out.push(Diagnostic::new(value.span(), message).hint(hint));
     None
 }
 
-/// The port under `key`: a number, or the name of a declared port.
+/// Reads a port number or the name of a declared port.
 fn given_port(section: &Section<'_>, key: &str, boot: &Boot, out: &mut Report) -> Option<String> {
     if section.raw(key)?.get_ref().is_integer() {
         return section.whole(key, 1..=u16::MAX.into(), out).map(|port| port.value.to_string());
