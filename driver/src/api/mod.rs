@@ -1,5 +1,7 @@
-//! The control API: HTTP/1.1 and JSON under `/v1` on a Unix socket that its owner alone may use, and,
-//! where it is asked for, over TLS for those who show a token or a certificate.
+//! The control API: HTTP/1.1 and JSON under `/v1`, with a client for it.
+//!
+//! The driver always serves it on an owner-only Unix socket. It can also serve it over TLS, where
+//! clients authenticate with a token or a certificate.
 
 pub(crate) mod agents;
 mod client;

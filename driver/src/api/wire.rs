@@ -1,4 +1,4 @@
-//! What goes over the socket: the bodies of the calls, versioned by their path.
+//! Request bodies and query strings of the API. The path carries their version.
 
 use reconciler_core::id::{Generation, LogicalNodeId, PassNumber, PlanHash};
 use serde::{Deserialize, Serialize};
@@ -45,14 +45,14 @@ pub(crate) struct OutputQuery {
     pub(super) slot: LogicalNodeId,
 }
 
-/// The query of `GET /v1/watch`: with `cursor`, it goes on from there.
+/// The query of `GET /v1/watch`. With `cursor`, the watch resumes from there.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct WatchQuery {
     pub(super) cursor: Option<String>,
 }
 
-/// The query of `GET /v1/events`: those after a cursor, or the newest; with `wait`, the answer waits for one.
+/// The query of `GET /v1/events`: events after a cursor, or the newest. `wait` long-polls for one.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct EventsQuery {
@@ -69,7 +69,7 @@ pub(crate) struct OperationsQuery {
     pub(super) limit: Option<u32>,
 }
 
-/// The query of `GET /v1/snapshot`: with `after`, the answer waits until a later pass did something.
+/// The query of `GET /v1/snapshot`. `after` long-polls for a later pass that did some work.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SnapshotQuery {

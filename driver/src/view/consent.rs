@@ -1,37 +1,38 @@
-//! What a face confirms: a plan by its hash, and with it, if it says so, what that plan became since it was shown.
+//! The confirmation that a front end sends with a change.
 
 use reconciler_core::{
     id::{Generation, PlanHash},
     plan::LifecyclePlan,
 };
 
-/// The plan that was shown, and how much is consented to beside it.
+/// A confirmation of a plan: either exactly that plan, or any plan for the same edit and
+/// generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Consent {
-    /// The hash of the plan that was shown.
+    /// The hash of the plan that the user saw.
     pub(crate) hash: PlanHash,
-    /// The generation that it started from, where it is confirmed also as another plan from there.
+    /// If set, any plan that starts from this generation is also accepted.
     pub(crate) since: Option<Generation>,
 }
 
 impl Consent {
-    /// To this very plan: what a person read.
+    /// Confirms exactly the plan with this hash.
     pub const fn to(hash: PlanHash) -> Self {
         Self { hash, since: None }
     }
 
-    /// To what the same edit of generation `since` takes by now: what is wanted is as it was shown, and only how the
-    /// nodes stand may have moved.
+    /// Confirms this plan, or a newer plan for the same edit of generation `since`. The desired
+    /// state is then the same, and only the state of the nodes may differ.
     pub const fn since(hash: PlanHash, since: Generation) -> Self {
         Self { hash, since: Some(since) }
     }
 
-    /// True if `plan` is consented to.
+    /// Returns true if this confirms `plan`.
     pub(crate) fn covers(self, plan: &LifecyclePlan) -> bool {
         self.is_to(plan) || self.since == Some(plan.header.base)
     }
 
-    /// True if `plan` is the one that was shown.
+    /// Returns true if `plan` is exactly the one that the user saw.
     pub(crate) fn is_to(self, plan: &LifecyclePlan) -> bool {
         plan.hash == self.hash
     }

@@ -1,6 +1,5 @@
-//! What changed between two snapshots of a run, and how the later one is made of the earlier and the change.
-//!
-//! How a change is found stands in `diff`.
+//! The change between two snapshots of a run, and how to apply it. [`diff`](super::diff()) computes
+//! it.
 
 use reconciler_core::{
     id::{Generation, GroupId, LogicalNodeId, PassNumber},
@@ -16,65 +15,66 @@ use super::{
     },
 };
 
-/// From one snapshot of a driver to a later one of the same.
+/// The change from one snapshot of a driver to a later one.
 ///
-/// The scalar fields are those of the later snapshot. A list that is absent did not change.
+/// Scalar fields hold the values of the later snapshot. A list that is absent did not change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunDelta {
-    /// When the later snapshot was made.
+    /// When the later snapshot was taken.
     pub at: Timestamp,
-    /// The last pass that did something.
+    /// The last pass that did some work.
     pub pass: PassNumber,
     /// The generation of the live shape.
     pub generation: Generation,
-    /// Where that came from.
+    /// The source of the last change to the shape.
     #[serde(default)]
     pub changed_by: Option<String>,
-    /// Who that was; of the driver, and why.
+    /// The user who made that change, or the driver's reason for it.
     #[serde(default)]
     pub changed_who: Option<String>,
-    /// How the run stands.
+    /// The overall state of the run.
     pub state: RunState,
-    /// How many nodes are wanted, without those that are switched off.
+    /// The number of desired nodes, excluding stopped ones.
     pub want: u32,
-    /// How many of them are ready.
+    /// The number of those that are ready.
     pub ready: u32,
-    /// When the next thing falls due.
+    /// When the next timer is due.
     #[serde(default)]
     pub due: Option<Timestamp>,
-    /// How many letters each ribbon has now.
+    /// The current length of each node's `ribbon`.
     pub ribbon_len: u32,
-    /// By how many letters each ribbon moved: one that is not in `nodes` repeats its last letter as often.
+    /// The number of letters by which each ribbon advanced. A node that is not in `nodes` repeats
+    /// its last letter that many times.
     pub ribbon_shift: u32,
-    /// The desired-state file, if one is followed.
+    /// The config file, if the driver watches one.
     #[serde(default)]
     pub file: Option<FileView>,
     /// Groups that are new or changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<GroupView>,
-    /// Groups that are there no more.
+    /// Groups that were removed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups_gone: Vec<GroupId>,
     /// Slots that are new or changed, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeView>,
-    /// Slots that are there no more.
+    /// Slots that were removed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes_gone: Vec<LogicalNodeId>,
-    /// Passes that ran since, newest first.
+    /// New passes, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passes: Vec<PassView>,
-    /// How many passes are kept: older ones are forgotten.
+    /// The number of passes to keep. Older ones are dropped.
     pub passes_kept: u32,
     /// Events that are new or were repeated, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<EventView>,
-    /// How many events are kept.
+    /// The number of events to keep.
     pub events_kept: u32,
     /// All open holds, if they changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holds: Option<Vec<HoldView>>,
-    /// All that is outstanding, if it changed.
+    /// All outstanding items, if they changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outstanding: Option<Vec<OutstandingView>>,
     /// All orphans, if they changed.
@@ -89,7 +89,7 @@ pub struct RunDelta {
 }
 
 impl RunDelta {
-    /// Makes the later snapshot of `view`, which must be the earlier one.
+    /// Updates `view`, which must be the earlier snapshot, to the later one.
     pub fn apply(self, view: &mut RunView) {
         view.at = self.at;
         view.pass = self.pass;
@@ -103,14 +103,14 @@ impl RunDelta {
         view.ribbon_len = self.ribbon_len;
         view.file = self.file;
         view.groups.retain(|group| !self.groups_gone.contains(&group.group));
-        put(&mut view.groups, self.groups, |group| &group.group);
+        upsert(&mut view.groups, self.groups, |group| &group.group);
         if !self.nodes_gone.is_empty() {
             view.nodes.retain(|node| self.nodes_gone.binary_search(&node.slot).is_err());
         }
         for node in &mut view.nodes {
             shift(&mut node.ribbon, self.ribbon_shift, self.ribbon_len);
         }
-        put(&mut view.nodes, self.nodes, |node| &node.slot);
+        upsert(&mut view.nodes, self.nodes, |node| &node.slot);
         view.passes.splice(..0, self.passes);
         view.passes.truncate(size(self.passes_kept));
         for event in self.events {
@@ -129,7 +129,8 @@ impl RunDelta {
     }
 }
 
-/// Moves a ribbon on by `by` letters in which nothing happened; it keeps at most `len`.
+/// Extends a ribbon by repeating its last letter `by` times, and keeps at most the last `len`
+/// letters.
 pub(super) fn shift(ribbon: &mut String, by: u32, len: u32) {
     let Some(last) = ribbon.chars().next_back() else { return };
     for _ in 0..by.min(len) {
@@ -143,8 +144,8 @@ pub(super) fn shift(ribbon: &mut String, by: u32, len: u32) {
     ribbon.drain(..from);
 }
 
-/// Puts `changed` into a list that is ordered by `key`, in place of what has the same key.
-fn put<T, K: Ord>(list: &mut Vec<T>, changed: Vec<T>, key: fn(&T) -> &K) {
+/// Inserts `changed` into a list sorted by `key`, replacing items with the same key.
+fn upsert<T, K: Ord>(list: &mut Vec<T>, changed: Vec<T>, key: fn(&T) -> &K) {
     let mut fresh = Vec::new();
     for one in changed {
         match list.binary_search_by(|known| key(known).cmp(key(&one))) {

@@ -1,4 +1,5 @@
-//! Finds what changed between two snapshots of one driver. The law: applied to the earlier, it gives the later.
+//! Computes the change between two snapshots of a driver. Applying it to the earlier one must give
+//! the later one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,22 +10,22 @@ use super::{
     run::{EventView, GroupView, NodeView, PassView, RunView},
 };
 
-/// What lies between two snapshots.
+/// The result of comparing two snapshots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Difference {
-    /// Nothing but the time at which they were made.
+    /// They differ only in the time at which they were taken.
     Still,
-    /// They are not of the same driver: only the later one itself says what there is.
+    /// They come from different drivers or runs, so the later one must be sent in full.
     Unrelated,
-    /// This.
+    /// They differ by this delta.
     Changed(Box<RunDelta>),
 }
 
-/// What leads from `old` to `new`. Costs what both of them hold.
+/// Compares two snapshots, in time proportional to their size.
 pub fn diff(old: RunView, new: &RunView) -> Difference {
-    let of_one = (old.schema, &old.run, old.uuid, &old.driver)
+    let same_driver = (old.schema, &old.run, old.uuid, &old.driver)
         == (new.schema, &new.run, new.uuid, &new.driver);
-    if !of_one {
+    if !same_driver {
         return Difference::Unrelated;
     }
     let same_scalars = (old.pass, old.generation, &old.changed_by, old.state, old.due)
@@ -73,7 +74,7 @@ fn delta(old: RunView, new: &RunView) -> RunDelta {
     }
 }
 
-/// True if no list of it says anything.
+/// Returns true if no list in the delta has a change.
 const fn is_empty(delta: &RunDelta) -> bool {
     delta.groups.is_empty()
         && delta.groups_gone.is_empty()
@@ -88,7 +89,7 @@ const fn is_empty(delta: &RunDelta) -> bool {
         && delta.drift.is_none()
 }
 
-/// The slots that are new or changed, and those that are gone; both lists are in order.
+/// Returns the new or changed slots, and the removed ones. Both inputs must be sorted.
 fn nodes(
     old: Vec<NodeView>,
     new: &[NodeView],
@@ -102,7 +103,7 @@ fn nodes(
             gone.push(missing.slot);
         }
         let same = old.next_if(|known| known.slot == node.slot).is_some_and(|mut known| {
-            // What the reader will make of it by itself.
+            // The client shifts ribbons itself, so that alone is not a change.
             shift(&mut known.ribbon, by, len);
             known == *node
         });

@@ -1,33 +1,33 @@
-//! Drift as it is shown: what is not as it should be, and who mends it.
+//! Drift in serializable form.
 
 use reconciler_core::drift::{Drift, DriftKind, Repair, Severity};
 use serde::{Deserialize, Serialize};
 
-/// One difference between what is desired and what is observed.
+/// One difference between the desired and the observed state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DriftView {
-    /// The provider, group or slot that it is about.
+    /// The provider, group or slot that it affects.
     pub subject: String,
-    /// What kind it is.
+    /// The kind of drift.
     pub kind: DriftKind,
-    /// How much it weighs.
+    /// How serious it is.
     pub severity: Severity,
-    /// Who mends it.
+    /// Whether the driver repairs it or an operator must.
     pub repair: Repair,
-    /// What is desired.
+    /// The desired state.
     pub expected: String,
-    /// What is observed.
+    /// The observed state.
     pub found: String,
-    /// Why it is one.
+    /// Why the difference matters.
     pub reason: String,
-    /// What differs, as one stable text.
+    /// A stable description of the difference.
     pub detail: String,
-    /// The command that leads on, where the driver does not.
+    /// The command that resolves it, if the driver cannot.
     pub way_out: Option<String>,
 }
 
 impl DriftView {
-    /// True if it takes a person.
+    /// Returns true if an operator must act.
     pub const fn needs_a_person(&self) -> bool {
         match self.repair {
             Repair::Driver => false,
@@ -35,7 +35,7 @@ impl DriftView {
         }
     }
 
-    /// The drift in one line.
+    /// Formats the drift on one line.
     pub fn line(&self) -> String {
         let Self { subject, kind, severity, expected, found, reason, .. } = self;
         let (severity, kind) = (severity.as_str(), kind.as_str());

@@ -1,4 +1,4 @@
-//! One slot explained in full, as plain data.
+//! The output of `levelhead explain`, in serializable form.
 
 use reconciler_core::{
     reconcile::{Blocker, Explanation, Known},
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{drift::DriftView, run::NodeView};
 
-/// What a fact says.
+/// The value of a fact.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FactValue {
@@ -20,48 +20,50 @@ pub enum FactValue {
     At(Timestamp),
 }
 
-/// One fact that the decision read.
+/// One input of the decision about a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FactView {
-    /// Its name.
+    /// The name of the fact.
     pub name: String,
-    /// What it says.
+    /// The value of the fact.
     #[serde(flatten)]
     pub value: FactValue,
 }
 
-/// What stands in a slot's way.
+/// Something that blocks a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockerView {
-    /// What it is.
+    /// A description of the blocker.
     pub what: String,
-    /// The command that leads on, where a person is needed.
+    /// The command that resolves it, if an operator must act.
     pub way_out: Option<String>,
 }
 
-/// A slot explained in full: the node as it is shown, and what was read to decide it.
+/// A full explanation of a slot: its node, the rule that applied, and the inputs of that rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExplainView {
-    /// The node; its `reason` is the explanation in one line, its `due` when that changes by itself.
+    /// The node. Its `reason` is the one-line explanation, and its `due` is when that next changes
+    /// without input.
     #[serde(flatten)]
     pub node: NodeView,
-    /// The name of the rung that held.
+    /// The name of the rule that applied.
     pub rung: String,
-    /// Every fact that the rung read.
+    /// The facts that the rule read.
     pub facts: Vec<FactView>,
-    /// What stands in the way.
+    /// Everything that blocks the slot.
     pub blockers: Vec<BlockerView>,
-    /// What of the slot is not as it should be.
+    /// The slot's drift.
     pub drift: Vec<DriftView>,
-    /// Its lines of the fleet text: everything that decides it.
+    /// The slot's lines in the fixture format, which contain every input of the decision.
     #[serde(default)]
     pub text: Vec<String>,
-    /// True if a driver says so; otherwise it is what the journal says, and nobody looks.
+    /// True if a running driver produced this. Otherwise it comes from the journal and may be out
+    /// of date.
     pub driven: bool,
 }
 
 impl ExplainView {
-    /// What the decider read and says; nothing beside it is known yet.
+    /// Converts the core's explanation. The caller fills in `drift`, `text` and `driven`.
     pub(crate) fn new(node: NodeView, explained: Explanation) -> Self {
         let blocker = |Blocker { what, way_out }: Blocker| BlockerView { what, way_out };
         let fact = |(name, known): (&str, Known)| FactView {

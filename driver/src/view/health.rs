@@ -1,34 +1,34 @@
-//! The short answers: how a run stands in counts, and whether its driver is at work.
+//! The responses of `GET /v1/health` and `GET /v1/ready`.
 
 use reconciler_core::id::{Generation, PassNumber};
 use serde::{Deserialize, Serialize};
 
 use super::run::RunState;
 
-/// How a run stands, in counts.
+/// A summary of a run's state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthView {
-    /// How it stands as a whole.
+    /// The overall state.
     pub state: RunState,
-    /// The last pass that did something.
+    /// The last pass that did some work.
     pub pass: PassNumber,
     /// The generation of the live shape.
     pub generation: Generation,
-    /// How many nodes are wanted, without those that are switched off.
+    /// The number of desired nodes, excluding stopped ones.
     pub want: u32,
-    /// How many of them are ready.
+    /// The number of those that are ready.
     pub ready: u32,
-    /// How many slots or groups are held.
+    /// The number of slots and groups on hold.
     pub held: u32,
-    /// How many groups have nodes that wait for other groups.
+    /// The number of groups with nodes that are waiting for a dependency.
     pub gated: u32,
 }
 
-/// Whether the driver is at work: it has the run, and has looked at every provider once.
+/// Whether the driver is ready: it owns the run and has listed every provider once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadyView {
-    /// True if it is.
+    /// True if the driver is ready.
     pub ready: bool,
-    /// Why not, if it is not.
+    /// The reason, if it is not.
     pub why: Option<String>,
 }

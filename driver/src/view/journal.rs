@@ -1,4 +1,4 @@
-//! What faces see of the journal: pages of events, operations and their steps.
+//! Journal content in serializable form: events, operations and steps.
 
 use reconciler_core::{
     id::{Fence, GroupId, LogicalNodeId, OperationId, PlanHash, ProviderName, StepId},
@@ -13,18 +13,18 @@ use super::run::EventView;
 pub struct EventsView {
     /// The events.
     pub events: Vec<EventView>,
-    /// From where the next page goes on; to be given back as it is.
+    /// An opaque cursor for requesting the next page.
     pub cursor: String,
-    /// True if more are there already.
+    /// True if more events are already available.
     pub more: bool,
-    /// Why events are missing before the first one, if any are.
+    /// The reason why events are missing before the first one, if any are.
     pub gap: Option<String>,
 }
 
-/// An operation: what a confirmed plan does to one group.
+/// An operation: the work of a confirmed plan on one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationView {
-    /// Its number.
+    /// The operation's ID.
     pub operation: OperationId,
     /// The group.
     pub group: GroupId,
@@ -34,9 +34,9 @@ pub struct OperationView {
     pub fence: Fence,
     /// `active`, `succeeded`, `failed`, `interrupted` or `compensated`.
     pub status: String,
-    /// Where it stands: the mark that decides what a recovery does with it.
+    /// The checkpoint reached, which determines how the operation is recovered.
     pub checkpoint: String,
-    /// The operation that took its place, if one did.
+    /// The operation that replaced this one, if any.
     pub superseded_by: Option<OperationId>,
     /// When it was opened.
     pub opened_at: Timestamp,
@@ -44,40 +44,41 @@ pub struct OperationView {
     pub updated_at: Timestamp,
     /// When it was closed.
     pub closed_at: Option<Timestamp>,
-    /// Its newest steps, the newest first; only where one operation was asked for.
+    /// The most recent steps, newest first. Present only when a single operation was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub steps: Option<Vec<OperationStepView>>,
 }
 
-/// One step of an operation: one effect.
+/// One step of an operation, which performs one effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationStepView {
-    /// Its number.
+    /// The step's ID.
     pub step: StepId,
     /// The slot.
     pub slot: LogicalNodeId,
-    /// Which incarnation of the slot.
+    /// The attempt number within the slot.
     pub attempt: u64,
-    /// Who performs it.
+    /// The provider that performs the step.
     pub provider: ProviderName,
     /// The command or hook.
     pub action: String,
-    /// Where it stands.
+    /// The checkpoint reached.
     pub checkpoint: String,
-    /// What its failure was, as `CLASS/CERTAINTY`; nothing where no call of it failed, or it succeeded in the end.
+    /// The failure, as `CLASS/CERTAINTY`. `None` if no call failed or a retry succeeded.
     #[serde(default)]
     pub failure: Option<String>,
-    /// Whether the same is asked again after that failure: `never`, `safe-after-observation` or
+    /// Whether the call is retried after that failure: `never`, `safe-after-observation` or
     /// `resume-from-checkpoint`.
     #[serde(default)]
     pub retry: Option<String>,
-    /// What brings its operation on after it: `none` but the retry, `reobserve`, `resume` or `compensate`.
+    /// How the operation recovers from that failure: `none` (only the retry), `reobserve`, `resume`
+    /// or `compensate`.
     #[serde(default)]
     pub recovery: Option<String>,
-    /// What was said of its result, cleaned.
+    /// The result message, redacted.
     pub result: String,
-    /// When its intent was written.
+    /// When the step's intent was journaled.
     pub started_at: Timestamp,
-    /// When it was over.
+    /// When the step finished.
     pub finished_at: Option<Timestamp>,
 }

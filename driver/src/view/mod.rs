@@ -1,6 +1,6 @@
-//! What the faces see: one set of values for console, command line and control API.
+//! The data types shared by the console, the CLI and the control API.
 //!
-//! Plain data with stable JSON names; free text in it has passed the redaction gate already.
+//! They are plain data with stable JSON names. Free text in them is already redacted.
 
 mod config_change;
 pub(crate) mod consent;

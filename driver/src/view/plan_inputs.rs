@@ -1,4 +1,4 @@
-//! What a plan is bound to, and what moved between two plans: for a confirmation that came too late.
+//! Compares the inputs of two plans, to explain why a confirmation is stale.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,10 +10,10 @@ use serde_json::{Map, Value};
 
 use super::PlanView;
 
-/// Lines about single slots and groups, at most.
+/// The maximum number of lines about individual slots and groups.
 const MOVED_MAX: usize = 8;
 
-/// What a plan is bound to.
+/// The inputs that a plan's hash depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Basis {
     base: Generation,
@@ -27,7 +27,7 @@ pub struct Basis {
 }
 
 impl PlanView {
-    /// What it is bound to.
+    /// Returns the inputs that the plan's hash depends on.
     pub fn basis(&self) -> Basis {
         Basis {
             base: self.base,
@@ -43,7 +43,8 @@ impl PlanView {
 }
 
 impl Basis {
-    /// What is otherwise `now` than it was here, a line each: first the run, then a handful of groups and slots.
+    /// Describes how `now` differs from these inputs, one line per difference. Run-level changes
+    /// come first, then a limited number of groups and slots.
     pub fn moved(&self, now: &Self) -> Vec<String> {
         let mut lines = Vec::new();
         let mut number = |what: &str, was: &dyn Display, is: &dyn Display| {
@@ -58,15 +59,15 @@ impl Basis {
         number("parallelism", &self.parallelism, &now.parallelism);
         if self.capability != now.capability {
             lines.push(
-                "what the providers can do has changed, their options, or which images they have"
+                "provider capabilities, options or images have changed"
                     .to_owned(),
             );
         }
-        let mut single = self.wanted_otherwise(now);
+        let mut single = self.desired_changes(now);
         if self.spec != now.spec && single.is_empty() {
-            single.push("what is wanted of the groups has changed".to_owned());
+            single.push("the desired state of the groups has changed".to_owned());
         }
-        single.extend(self.observed_otherwise(now));
+        single.extend(self.observed_changes(now));
         let more = single.len().saturating_sub(MOVED_MAX);
         single.truncate(MOVED_MAX);
         lines.extend(single);
@@ -76,7 +77,7 @@ impl Basis {
         lines
     }
 
-    fn wanted_otherwise(&self, now: &Self) -> Vec<String> {
+    fn desired_changes(&self, now: &Self) -> Vec<String> {
         let names: BTreeSet<&GroupId> = self.wanted.keys().chain(now.wanted.keys()).collect();
         let count = |of: &Self, name| of.wanted.get(name).copied().unwrap_or(0);
         let pairs = names.into_iter().map(|name| (name, count(self, name), count(now, name)));
@@ -84,35 +85,35 @@ impl Basis {
         differ.map(|(name, was, is)| format!("{name}: wanted nodes {was} -> {is}")).collect()
     }
 
-    fn observed_otherwise(&self, now: &Self) -> Vec<String> {
+    fn observed_changes(&self, now: &Self) -> Vec<String> {
         let (was, is) = (rows(&self.observed), rows(&now.observed));
         let names: BTreeSet<&Key> = was.keys().chain(is.keys()).collect();
         let line = |key: &Key| match (was.get(key), is.get(key)) {
             (Some(was), Some(is)) if was == is => None,
-            (Some(was), Some(is)) => Some(format!("{}: {}", told(key), differences(was, is))),
-            (Some(was), None) => Some(format!("{}: {} -> gone", told(key), brief(was))),
-            (None, Some(is)) => Some(format!("{}: new, {}", told(key), brief(is))),
+            (Some(was), Some(is)) => Some(format!("{}: {}", subject_name(key), differences(was, is))),
+            (Some(was), None) => Some(format!("{}: {} -> gone", subject_name(key), brief(was))),
+            (None, Some(is)) => Some(format!("{}: new, {}", subject_name(key), brief(is))),
             (None, None) => None,
         };
         names.into_iter().filter_map(line).collect()
     }
 }
 
-/// The slot or group that a row is about, and which of its rows: a slot may have two attempts.
+/// A slot or group, and the index of its row. A slot has two rows if it has two attempts.
 type Key = (String, usize);
 
-fn told((subject, nth): &Key) -> String {
+fn subject_name((subject, nth): &Key) -> String {
     if *nth == 0 { subject.clone() } else { format!("{subject}, second attempt") }
 }
 
-/// The rows of an observation by what they are about.
+/// Parses the observed state into rows.
 fn rows(observed: &str) -> BTreeMap<Key, Map<String, Value>> {
     let mut rows = BTreeMap::new();
     for line in observed.lines() {
-        // Whatever the hash covers is canonical text, which is JSON; a line that is not says nothing.
+        // The observed state is canonical JSON, one object per line. Skip anything else.
         let Ok(Value::Object(mut row)) = serde_json::from_str(line) else { continue };
         let name = |row: &mut Map<String, Value>, member: &str| {
-            row.remove(member).map(|name| shown(&name))
+            row.remove(member).map(|name| abbreviate(&name))
         };
         let subject = name(&mut row, "slot")
             .or_else(|| name(&mut row, "group").map(|group| format!("group {group}")))
@@ -124,27 +125,27 @@ fn rows(observed: &str) -> BTreeMap<Key, Map<String, Value>> {
     rows
 }
 
-/// Each member that differs, from what to what.
+/// Lists each field that differs, with its old and new value.
 fn differences(was: &Map<String, Value>, is: &Map<String, Value>) -> String {
     let names: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
-    let member = |of: &Map<String, Value>, name: &String| of.get(name).map_or("none".into(), shown);
+    let member = |of: &Map<String, Value>, name: &String| of.get(name).map_or("none".into(), abbreviate);
     let pairs = names.into_iter().map(|name| (name, member(was, name), member(is, name)));
     let differ = pairs.filter(|(_, was, is)| was != is);
     differ.map(|(name, was, is)| format!("{name} {was} -> {is}")).collect::<Vec<_>>().join(", ")
 }
 
-/// What stands for a row that is on one side alone.
+/// Summarizes a row that exists in only one of the plans.
 fn brief(row: &Map<String, Value>) -> String {
     let members = ["stage", "lease", "hold"].iter().filter_map(|name| {
         let value = row.get(*name).filter(|value| !value.is_null())?;
-        Some(format!("{name} {}", shown(value)))
+        Some(format!("{name} {}", abbreviate(value)))
     });
     let text = members.collect::<Vec<_>>().join(", ");
-    if text.is_empty() { "there".to_owned() } else { text }
+    if text.is_empty() { "present".to_owned() } else { text }
 }
 
-/// A value in a few letters; digests and identities are cut.
-fn shown(value: &Value) -> String {
+/// Abbreviates a value. Digests and UUIDs are cut to a short prefix.
+fn abbreviate(value: &Value) -> String {
     const LETTERS_MAX: usize = 40;
     const LETTERS_OF_DIGEST: usize = 8;
     let text = match value {

@@ -1,4 +1,4 @@
-//! Operations as they are shown to who recovers them.
+//! The output of `levelhead recovery`, in serializable form.
 
 use std::collections::BTreeMap;
 
@@ -10,104 +10,104 @@ use serde::{Deserialize, Serialize};
 
 use super::RecoveryVerb;
 
-/// What is open and recoverable.
+/// The open operations of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryView {
-    /// The version of this form.
+    /// The version of this JSON format.
     pub schema: u32,
-    /// Who owns the run, or did last; nothing if nobody ever did.
+    /// The current or last owner of the run, if it ever had one.
     pub owner: Option<OwnerView>,
-    /// The open operations, in the order of their numbers.
+    /// The open operations, by ascending ID.
     pub operations: Vec<RecoveryOperationView>,
-    /// Rows of open operations that cannot be read, one line each.
+    /// Unreadable journal rows of open operations, one line each.
     pub unreadable: Vec<String>,
-    /// The open operations that cannot be read, in the order of their numbers.
+    /// The open operations that cannot be read, by ascending ID.
     #[serde(default)]
     pub unread: Vec<UnreadOperationView>,
 }
 
-/// An operation that cannot be read, as it stands in the journal.
+/// The raw journal content of an operation that cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnreadOperationView {
-    /// Its number.
+    /// The operation's ID.
     pub id: OperationId,
-    /// Its node group as it stands there, which may be none.
+    /// The stored group name, which may be invalid.
     pub group: String,
-    /// What of it or of its steps cannot be read, and why, one line each.
+    /// The errors from reading the operation and its steps, one line each.
     pub problems: Vec<String>,
-    /// Its columns by name, as they stand there, cleaned.
+    /// The stored columns by name, redacted.
     pub columns: BTreeMap<String, String>,
-    /// What can be done with it.
+    /// The recovery actions that are available.
     pub modes: Vec<RecoveryVerb>,
 }
 
-/// An operation as it is shown: one that is gone by, or one that cannot be read.
+/// An operation that may or may not be readable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum ShownOperationView {
-    /// It can be read.
+    /// A readable operation.
     Read(Box<RecoveryOperationView>),
-    /// It cannot.
+    /// An unreadable operation.
     Unread(Box<UnreadOperationView>),
 }
 
-/// Who owns a run.
+/// The driver process that owns a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnerView {
-    /// Its process.
+    /// The process ID.
     pub pid: u32,
-    /// Its machine.
+    /// The host name.
     pub host: String,
-    /// Its fence.
+    /// The driver's fence.
     pub fence: Fence,
-    /// Since when.
+    /// When it took ownership.
     pub since: Timestamp,
-    /// True if it drives now; its ownership ends with its process.
+    /// True if the process is still running. Ownership ends when it exits.
     pub drives: bool,
 }
 
-/// A checkpoint as it stands in the journal, with what it means.
+/// A stored checkpoint and its interpretation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckpointView {
-    /// The text as it stands.
+    /// The stored text.
     pub text: String,
-    /// Its class; nothing for one that is not known.
+    /// The checkpoint's class, or `None` if the checkpoint is unknown.
     pub class: Option<String>,
-    /// Its lane.
+    /// How recovery continues from this checkpoint.
     pub lane: String,
-    /// Why it cannot be gone by.
+    /// The reason why the checkpoint cannot be used, if there is one.
     pub problem: Option<String>,
 }
 
-/// One operation, as `recovery` shows it.
+/// One operation, as `levelhead recovery` shows it.
 ///
-/// [`OperationView`](super::OperationView) of the control API stays beside it: both forms promise only to grow, and
-/// what they share under one name is not of one type (`checkpoint` is a text there and an object here).
+/// This is separate from the API's [`OperationView`](super::OperationView) because both JSON
+/// formats are stable and their fields differ: `checkpoint` is a string there and an object here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryOperationView {
-    /// Its number.
+    /// The operation's ID.
     pub id: OperationId,
-    /// Its node group.
+    /// The group that it changes.
     pub group: GroupId,
     /// `active`, or how it ended.
     pub status: String,
     /// The plan that it carries out.
     pub plan: PlanHash,
-    /// The plan that turned it back, if one did.
+    /// The plan that started its rollback, if any.
     pub rollback_plan: Option<PlanHash>,
     /// The fence under which it was opened.
     pub fence: Fence,
-    /// What it covers.
+    /// A description of its goals.
     pub goals: String,
     /// `forward` or `rollback`.
     pub direction: String,
-    /// Where it stands.
+    /// The checkpoint reached.
     pub checkpoint: CheckpointView,
-    /// What it would be taken back to; nothing for one without a way back.
+    /// The rollback target, or `None` if it cannot be rolled back.
     pub back_to: Option<String>,
-    /// Whether what served before was seen to serve again, once that was looked at.
+    /// Whether the previous nodes were healthy after the rollback. `None` until that is checked.
     pub restored: Option<bool>,
-    /// The operation that took its place, if one did.
+    /// The operation that replaced this one, if any.
     pub superseded_by: Option<OperationId>,
     /// When it was opened.
     pub opened_at: Timestamp,
@@ -115,54 +115,55 @@ pub struct RecoveryOperationView {
     pub updated_at: Timestamp,
     /// When it was closed.
     pub closed_at: Option<Timestamp>,
-    /// What holds its group or slots of it, one line each.
+    /// The holds on its group and slots, one line each.
     pub holds: Vec<String>,
-    /// What can be done with it.
+    /// The recovery actions that are available.
     pub modes: Vec<RecoveryVerb>,
-    /// Steps of it that cannot be read, and why, one line each.
+    /// The errors from reading its steps, one line each.
     #[serde(default)]
     pub problems: Vec<String>,
-    /// Its steps, in the order of their numbers.
+    /// Its steps, by ascending ID.
     pub steps: Vec<RecoveryStepView>,
 }
 
-/// One step of an operation, as the journal has it.
+/// One step of an operation, as stored in the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryStepView {
-    /// Its number.
+    /// The step's ID.
     pub id: StepId,
     /// The slot.
     pub slot: LogicalNodeId,
-    /// The ordinal of the attempt.
+    /// The attempt number within the slot.
     pub attempt: u64,
-    /// Which try of the same request it is, from 1.
+    /// The try number of this request, starting at 1.
     pub nth: u32,
     /// `forward` or `rollback`.
     pub direction: String,
-    /// What it does.
+    /// The command or hook.
     pub action: String,
-    /// What undoes it; nothing if nothing does.
+    /// The action that undoes it, if there is one.
     pub inverse: Option<String>,
-    /// Who performs it.
+    /// The provider that performs the step.
     pub provider: ProviderName,
     /// The fence under which it was written.
     pub fence: Fence,
-    /// Where it stands.
+    /// The checkpoint reached.
     pub checkpoint: CheckpointView,
-    /// What its failure was, as `CLASS/CERTAINTY`; nothing where no call of it failed, or it succeeded in the end.
+    /// The failure, as `CLASS/CERTAINTY`. `None` if no call failed or a retry succeeded.
     #[serde(default)]
     pub failure: Option<String>,
-    /// Whether the same is asked again after that failure: `never`, `safe-after-observation` or
+    /// Whether the call is retried after that failure: `never`, `safe-after-observation` or
     /// `resume-from-checkpoint`.
     #[serde(default)]
     pub retry: Option<String>,
-    /// What brings its operation on after it: `none` but the retry, `reobserve`, `resume` or `compensate`.
+    /// How the operation recovers from that failure: `none` (only the retry), `reobserve`, `resume`
+    /// or `compensate`.
     #[serde(default)]
     pub recovery: Option<String>,
-    /// What was said of its result, cleaned.
+    /// The result message, redacted.
     pub result: String,
-    /// When its intent was written.
+    /// When the step's intent was journaled.
     pub started_at: Timestamp,
-    /// When it was over; nothing while it is in doubt.
+    /// When the step finished, or `None` while its outcome is unknown.
     pub finished_at: Option<Timestamp>,
 }

@@ -1,4 +1,4 @@
-//! What is asked of a driver, and why it may refuse.
+//! Requests to a driver, and their responses and refusals.
 
 use std::collections::BTreeMap;
 
@@ -10,92 +10,92 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::PlanView;
 
-/// An edit of the desired shape.
+/// A requested change to a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "edit", rename_all = "kebab-case")]
 pub enum Edit {
-    /// No edit: what is needed to reach the live shape.
+    /// Changes nothing, and plans the work needed to reach the live shape.
     None,
-    /// Other counts for the named groups.
+    /// Scales groups.
     Counts {
-        /// The counts.
+        /// The new node count of each group.
         counts: BTreeMap<GroupId, u32>,
     },
-    /// The content of the desired-state file; its counts win over live edits.
+    /// Applies the config file. Its counts override earlier scaling.
     File {
         /// The shape that the file declares.
         shape: Box<ClusterShape>,
-        /// The digest of the file's bytes, to notice a change between plan and apply.
+        /// The digest of the file, to detect a change between plan and apply.
         digest: String,
     },
-    /// Everything goes.
+    /// Destroys all nodes.
     Down,
-    /// The named groups and slots rest: their workloads end, their leases stay.
+    /// Stops the workloads of groups or slots, and keeps their leases.
     Stop {
         /// Groups and slots by name.
         subjects: Vec<String>,
     },
-    /// The named groups and slots run again.
+    /// Starts stopped groups or slots.
     Start {
         /// Groups and slots by name.
         subjects: Vec<String>,
     },
-    /// The workloads of the named groups and slots begin anew, in turn.
+    /// Restarts groups or slots in place, one node at a time per group.
     Restart {
         /// Groups and slots by name.
         subjects: Vec<String>,
     },
-    /// The named jobs run again, each node as a fresh attempt.
+    /// Runs jobs again, with a new attempt for each node.
     Run {
         /// The groups.
         groups: Vec<GroupId>,
     },
-    /// The named groups go back to what served before the update that is under way.
+    /// Rolls back the update in progress to the previous revision.
     Rollback {
         /// The groups.
         groups: Vec<GroupId>,
     },
-    /// The updates of the named groups are paused.
+    /// Pauses updates.
     Pause {
         /// The groups.
         groups: Vec<GroupId>,
     },
-    /// The updates of the named groups go on.
+    /// Resumes paused updates.
     Resume {
         /// The groups.
         groups: Vec<GroupId>,
     },
-    /// An open operation is gone on with, taken back, or closed where it stands.
+    /// Resumes, rolls back or closes an open operation.
     Recover {
-        /// Which one.
+        /// The operation's ID.
         operation: OperationId,
-        /// What is to become of it.
+        /// The action to take.
         verb: RecoveryVerb,
     },
-    /// The named groups go, with all of their nodes.
+    /// Removes groups and destroys their nodes.
     Remove {
         /// The groups.
         groups: Vec<GroupId>,
     },
 }
 
-/// What becomes of an open operation.
+/// A recovery action for an open operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RecoveryVerb {
-    /// Its holds end, and it goes on the way that it goes.
+    /// Releases its holds and continues it in its current direction.
     Resume,
-    /// Its group goes back to what it was before.
+    /// Rolls its group back to the state before the operation.
     Rollback,
-    /// Its holds end and it is closed; what is still missing is planned anew.
+    /// Releases its holds and closes it. Remaining work is planned again.
     Release,
 }
 
 impl RecoveryVerb {
-    /// Every verb.
+    /// All actions.
     pub const ALL: [Self; 3] = [Self::Resume, Self::Rollback, Self::Release];
 
-    /// Its name, as it is typed.
+    /// Returns the name used on the command line.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Resume => "resume",
@@ -105,70 +105,70 @@ impl RecoveryVerb {
     }
 }
 
-/// What kind of refusal it is; decides the exit code.
+/// The category of a refusal. It determines the CLI's exit status, given in parentheses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalKind {
-    /// The request makes no sense (65).
+    /// The request is invalid (65).
     Invalid,
-    /// The confirmation is stale or used; nothing changed (70).
+    /// The confirmation is stale or was already used (70).
     Stale,
-    /// Policy or fence forbids it; nothing changed (71).
+    /// A policy or the fence forbids the request (71).
     Forbidden,
     /// The journal failed (66).
     Journal,
-    /// The driver is stopping or gone (69).
+    /// The driver is shutting down or has stopped (69).
     Unavailable,
-    /// Too much is asked of the driver at once; the same call may succeed later (69).
+    /// The driver is overloaded. A retry may succeed (69).
     Busy,
 }
 
-/// A refusal; nothing was changed.
+/// A refused request. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct Refusal {
-    /// What kind.
+    /// The category.
     pub kind: RefusalKind,
-    /// What is wrong, as a lower-case fragment.
+    /// The error message, in lower case without a full stop.
     pub message: String,
-    /// What moved since the plan was made, one line each.
+    /// The changes since the plan was made, one line each.
     pub moved: Vec<String>,
-    /// What to do.
+    /// A suggested fix.
     pub hint: Option<String>,
 }
 
-/// What became of a confirmation.
+/// The result of applying a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptedView {
-    /// The generation that is live now.
+    /// The new live generation.
     pub generation: Generation,
-    /// The plan that was confirmed, where it is another than the one that was shown.
+    /// The plan that was applied, if it differs from the one that the user saw.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<Box<PlanView>>,
 }
 
-/// What an agent told last of what its workload wrote.
+/// The latest workload output that an agent reported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutputView {
     /// The slot.
     pub slot: LogicalNodeId,
-    /// Which attempt at the slot it is.
+    /// The attempt that produced the output.
     pub attempt: AttemptOrdinal,
-    /// The last lines, without known secrets; four kibibytes of them at most.
+    /// The last lines, at most 4 KiB, with known secrets redacted.
     pub lines: Vec<String>,
 }
 
-/// What releasing a hold would do, or did.
+/// The preview or result of releasing a hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReleaseView {
     /// The slot or group.
     pub subject: String,
-    /// The holds that it ends.
+    /// The holds that are released.
     pub holds: Vec<String>,
-    /// What the fresh look showed.
+    /// The results of a fresh inspection.
     pub seen: Vec<String>,
-    /// Confirms it.
+    /// The hash that confirms the release.
     pub hash: PlanHash,
-    /// True once done.
+    /// True if the release was performed, false for a preview.
     pub released: bool,
 }

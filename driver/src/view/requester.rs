@@ -1,31 +1,31 @@
-//! Who asks for a change, and by which face.
+//! The origin of a requested change.
 
 use checkpoint::model::record::ShapeSource;
 use serde::{Deserialize, Serialize};
 
-/// Who asks for a change.
+/// The user and front end that request a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requester {
-    /// By which face: `file`, `console`, `cli`, or the `driver` itself.
+    /// The front end that the request came through.
     pub face: Frontend,
-    /// Who: a user name, or the driver itself.
+    /// A user name, or a description of the driver's own reason.
     pub who: String,
-    /// What was typed to confirm it: `yes`, or the name that a guardrail wants.
+    /// The text typed as confirmation: `yes`, or the name that a guardrail requires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub typed: Option<String>,
 }
 
-/// The face that a change comes from.
+/// The front end that a change comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Frontend {
-    /// The followed file.
+    /// The watched config file.
     File,
     /// The console.
     Console,
     /// The command line.
     Cli,
-    /// The driver itself, as when an update failed.
+    /// The driver itself, such as when it rolls back a failed update.
     Driver,
 }
 

@@ -1,4 +1,4 @@
-//! The state of a run as one value.
+//! A snapshot of a run in serializable form.
 
 use reconciler_core::{
     desired::Gates,
@@ -13,354 +13,354 @@ use serde::{Deserialize, Serialize};
 
 use super::drift::DriftView;
 
-/// The version of the JSON form; additive changes do not raise it.
+/// The version of the JSON format. Adding fields does not change it.
 pub const VIEW_SCHEMA: u32 = 1;
 
-/// How the run stands as a whole.
+/// The overall state of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RunState {
-    /// Every wanted node is ready, and nothing else is there.
+    /// Every desired node is ready, and there are no others.
     Converged,
-    /// Steps are being taken or awaited.
+    /// Work is in progress.
     Converging,
-    /// Something is not as wanted, and nothing of it moves before a person acts: because of a hold, a paused update, a
-    /// gate that stays closed, an update that was rolled back, or what no record accounts for.
+    /// The run cannot converge until an operator acts. The cause is a hold, a paused or rolled-back
+    /// update, a dependency that cannot be met, or an orphan.
     Held,
-    /// Nothing is driving the run: what is shown is what the journal says.
+    /// No driver is running. The view comes from the journal.
     Unattended,
 }
 
-/// The driver that is looked at.
+/// The driver that supervises a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DriverView {
-    /// Its process id.
+    /// The process ID.
     pub pid: u32,
-    /// Since when it drives.
+    /// When it started supervising the run.
     pub since: Timestamp,
-    /// Its fence.
+    /// The driver's fence.
     pub fence: Fence,
-    /// Its version.
+    /// The Levelhead version.
     pub version: String,
 }
 
-/// The desired-state file beside the live shape (D14).
+/// The config file, compared with the live shape.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileView {
-    /// Its path.
+    /// The path of the file.
     pub path: String,
-    /// What is wrong with its present content, if anything.
+    /// The error in its current content, if any.
     pub problem: Option<String>,
-    /// Groups whose count differs: (group, count in the file, live count).
+    /// Groups whose count differs, as (group, file count, live count).
     pub differs: Vec<(GroupId, u32, u32)>,
-    /// Groups of which another number is switched off: (group, in the file, live).
+    /// Groups whose number of stopped nodes differs, as (group, file number, live number).
     #[serde(default)]
     pub off_differs: Vec<(GroupId, u32, u32)>,
-    /// Groups whose nodes are something else than the file says, as after a rollback: (group, the first digits of the
-    /// file's revision, of the live one).
+    /// Groups whose revision differs, such as after a rollback, as (group, short file revision,
+    /// short live revision).
     #[serde(default)]
     pub revised: Vec<(GroupId, String, String)>,
 }
 
-/// One group.
+/// The state of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupView {
-    /// Its name.
+    /// The group's name.
     pub group: GroupId,
-    /// What part its nodes play.
+    /// The role of its nodes.
     pub role: String,
-    /// Who gives the leases.
+    /// The provider of its nodes.
     pub provider: ProviderName,
-    /// How many nodes there should be.
+    /// The desired number of nodes.
     pub want: u32,
-    /// How many of those that are not switched off are ready.
+    /// The number of ready nodes, excluding stopped ones.
     pub ready: u32,
-    /// How many slots are held.
+    /// The number of slots on hold.
     pub held: u32,
-    /// How many are being deleted.
+    /// The number of nodes being deleted.
     pub deleting: u32,
-    /// How many failed and do not serve again yet.
+    /// The number of slots that failed and have not recovered yet.
     pub failing: u32,
-    /// Owned resources that no record accounts for and that take a place.
+    /// The number of orphans that count towards the group's size.
     pub orphans: u32,
-    /// How many slots are switched off.
+    /// The number of stopped slots.
     #[serde(default)]
     pub off: u32,
-    /// Of a job, how many nodes are completed.
+    /// For a job, the number of completed nodes.
     #[serde(default)]
     pub completed: Option<u32>,
-    /// The groups that it waits for, each with what it waits for of it.
+    /// The groups that it depends on, each with the required condition.
     #[serde(default)]
     pub after: Gates,
-    /// What those groups lack, while nodes of this one wait for it.
+    /// The unmet dependencies that its nodes are waiting for.
     #[serde(default)]
     pub waits_for: Vec<String>,
-    /// The first digits of its revision.
+    /// The short digest of its revision.
     pub revision: String,
     /// The workload's command, as declared.
     pub command: Vec<String>,
-    /// Counts per stage, only those that are not zero, in the order of a life.
+    /// The number of slots in each stage, in lifecycle order. Empty stages are left out.
     pub stages: Vec<(StageName, u32)>,
-    /// Its update, if one is under way.
+    /// The update in progress, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<UpdateView>,
 }
 
-/// An update under way.
+/// An update in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateView {
-    /// The first digits of the revision that it leads to.
+    /// The short digest of the target revision.
     pub target: String,
-    /// Those of the revision that served before it, if one did: the way back.
+    /// The short digest of the previous revision, if any. It is the rollback target.
     pub prior: Option<String>,
-    /// True if it goes back after an update that failed.
+    /// True if this is the rollback of a failed update.
     pub reverts: bool,
-    /// True while it is paused.
+    /// True if the update is paused.
     pub paused: bool,
-    /// How many nodes of the new revision are ready.
+    /// The number of ready nodes at the target revision.
     pub ready: u32,
-    /// When it has failed, unless a further node becomes ready.
+    /// The time at which the update fails unless another node becomes ready.
     pub deadline: Option<Timestamp>,
 }
 
-/// The attempt beside the present one of a slot.
+/// A slot's second attempt during an update: the new candidate, or the old node being deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SurgeView {
-    /// Which incarnation of the slot.
+    /// The attempt number within the slot.
     pub attempt: u64,
-    /// Its stage.
+    /// The attempt's stage.
     pub stage: StageName,
-    /// True while it is being deleted: it gave way. Otherwise it is a candidate.
+    /// True if it was replaced and is being deleted. Otherwise it is a candidate.
     pub deleting: bool,
-    /// Why it is where it is and what it waits for, in one line.
+    /// A one-line explanation of its state.
     pub reason: String,
-    /// The last failure, cleaned.
+    /// The last error, redacted.
     pub last_error: Option<String>,
-    /// The lease, as its provider names it.
+    /// The provider's ID for the lease.
     pub lease: Option<String>,
 }
 
-/// One slot.
+/// The state of a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own, by its name in JSON")]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent JSON field")]
 pub struct NodeView {
-    /// Which.
+    /// The slot's name.
     pub slot: LogicalNodeId,
-    /// Its stage.
+    /// The stage of its current attempt.
     pub stage: StageName,
-    /// How far it had come, for the track: the furthest stage of this attempt.
+    /// The furthest stage that this attempt has reached.
     pub reached: StageName,
-    /// True if it serves.
+    /// True if the node is ready.
     pub ready: bool,
-    /// True while it is being deleted.
+    /// True if the node is being deleted.
     pub deleting: bool,
-    /// True if it is switched off.
+    /// True if the node is stopped.
     #[serde(default)]
     pub off: bool,
-    /// True if it is of a job, and its workload ended well.
+    /// True if the node belongs to a job and its workload succeeded.
     #[serde(default)]
     pub completed: bool,
     /// The code of its hold, if any.
     pub hold: Option<HoldCode>,
-    /// Which incarnation of the slot.
+    /// The attempt number within the slot.
     pub attempt: u64,
     /// When it entered the stage.
     pub since: Timestamp,
-    /// The effect on its way, if any.
+    /// The effect in flight, if any.
     pub pending: Option<ActionKind>,
-    /// Consecutive failures.
+    /// The number of consecutive failures.
     pub failures: u32,
-    /// When it next falls due, if it waits for a time.
+    /// When its next timer is due, if it has one.
     pub due: Option<Timestamp>,
-    /// Why it is where it is and what it waits for, in one line.
+    /// A one-line explanation of its state.
     pub reason: String,
-    /// The last failure, cleaned.
+    /// The last error, redacted.
     pub last_error: Option<String>,
-    /// Where it is reached: `host:port` with the ports by name.
+    /// The node's address, as `host:port` with named ports.
     pub endpoint: Option<String>,
-    /// The lease, as its provider names it.
+    /// The provider's ID for the lease.
     pub lease: Option<String>,
-    /// The slot's other attempt, while one revision gives way to another.
+    /// The slot's other attempt during an update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<SurgeView>,
-    /// One letter per pass, oldest first, for the last passes (see `ribbon_len` of the run).
+    /// Recent history, with one letter per pass, oldest first. See [`RunView::ribbon_len`].
     pub ribbon: String,
 }
 
-/// One hold.
+/// A hold on a slot or group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldView {
     /// The slot or group.
     pub subject: String,
-    /// Why.
+    /// The code that identifies the cause.
     pub code: HoldCode,
-    /// What happened.
+    /// A description of the cause.
     pub text: String,
-    /// Since when.
+    /// When the hold began.
     pub since: Timestamp,
-    /// The command that leaves it.
+    /// The command that releases it.
     pub way_out: String,
 }
 
-/// Whom something that is not as it should be waits for.
+/// The kind of event that an outstanding item is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WaitsForView {
-    /// Nobody: it moves by itself.
+    /// It will resolve without help.
     Itself,
-    /// Other nodes.
+    /// It is waiting for other nodes.
     Others,
-    /// A person.
+    /// It is waiting for an operator.
     Person,
 }
 
-/// Slots of one group that are not as they should be for one reason, or the group itself.
+/// A reason why the run has not converged. It applies to a group, or to some of its slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutstandingView {
-    /// The first of the slots, or the group.
+    /// The first affected slot, or the group.
     pub subject: String,
-    /// How many slots, or things.
+    /// The number of affected slots or orphans.
     pub count: u32,
-    /// Why, in one line.
+    /// The reason, on one line.
     pub why: String,
-    /// Whom it waits for.
+    /// The kind of event that resolves it.
     pub waits_for: WaitsForView,
-    /// The command that leads on, where there is one.
+    /// The command that resolves it, if there is one.
     pub way_out: Option<String>,
 }
 
 impl OutstandingView {
     pub(crate) const ROLLED_BACK: &str = ". Fix or revert the file, then apply it";
 
-    /// True if the group was rolled back after a failed update.
+    /// Returns true if the group was rolled back after a failed update.
     pub fn is_rollback(&self) -> bool {
         self.why.ends_with(Self::ROLLED_BACK)
     }
 
-    /// The words that its line stands under.
+    /// Returns the label to print before [`line`](Self::line).
     pub fn heading(&self) -> &'static str {
-        if self.is_of_orphans() { "in the way" } else { "not there" }
+        if self.is_orphans() { "orphaned" } else { "outstanding" }
     }
 
-    fn is_of_orphans(&self) -> bool {
+    fn is_orphans(&self) -> bool {
         self.why.ends_with(Why::ORPHANS)
     }
 
-    /// What is not as it should be, in one line.
+    /// Formats the item on one line.
     pub fn line(&self) -> String {
         let Self { subject, count, why, .. } = self;
         match count.saturating_sub(1) {
             0 => format!("{subject}: {why}"),
-            _ if self.is_of_orphans() => format!("{subject}: {why} ({count} in all)"),
+            _ if self.is_orphans() => format!("{subject}: {why} ({count} in all)"),
             more => format!("{subject} and {more} more: {why}"),
         }
     }
 }
 
-/// One pass that did something.
+/// A pass that did some work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PassView {
-    /// Its number.
+    /// The pass number.
     pub pass: PassNumber,
     /// When it ran.
     pub at: Timestamp,
-    /// What woke it.
+    /// The event that triggered it.
     pub trigger: String,
-    /// How many facts it folded.
+    /// The number of observations applied.
     pub facts: u32,
-    /// How many transitions it made.
+    /// The number of transitions made.
     pub transitions: u32,
-    /// How many effects it sent.
+    /// The number of effects sent.
     pub effects: u32,
-    /// How many of the folded facts were failures.
+    /// The number of observations that were failures.
     pub failures: u32,
-    /// How long it took, in microseconds.
+    /// Its duration in microseconds.
     pub micros: u64,
 }
 
-/// One event.
+/// An event in the run's history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventView {
-    /// Its place in the journal; rises.
+    /// The event's sequence number in the journal.
     pub seq: u64,
-    /// When it happened, or happened last.
+    /// When it last happened.
     pub at: Timestamp,
-    /// During which pass.
+    /// The pass in which it happened.
     pub pass: PassNumber,
-    /// The slot or group, empty for the run.
+    /// The slot or group, or empty for the whole run.
     pub subject: String,
-    /// A stable word for what kind it is, such as `stage`, `effect`, `failure`, `hold`, `shape`.
+    /// A stable category, such as `stage`, `effect`, `failure`, `hold` or `shape`.
     pub kind: String,
-    /// What happened.
+    /// The message.
     pub text: String,
-    /// How often, if it repeats.
+    /// The number of times that it happened.
     pub count: u64,
 }
 
-/// An owned resource that no record accounts for.
+/// A provider resource that belongs to the run but has no record in the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrphanView {
-    /// Who holds it.
+    /// The provider that has the resource.
     pub provider: ProviderName,
-    /// The slot that it names.
+    /// The slot that the resource is labelled with.
     pub slot: LogicalNodeId,
-    /// The lease.
+    /// The provider's ID for the lease.
     pub lease: String,
-    /// Where a person finds it at its provider; nothing if the name of the lease says all.
+    /// Where to find the resource at its provider, if the lease ID is not enough.
     #[serde(default)]
     pub place: Option<String>,
-    /// True if nothing of it runs any more: it takes nothing but its name, and counts no more.
+    /// True if nothing in it is running. It then no longer counts towards the group's size.
     #[serde(default)]
     pub ended: bool,
 }
 
-/// One provider.
+/// The state of a provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderView {
-    /// Its name.
+    /// The provider's name.
     pub name: ProviderName,
-    /// When it was last listed in full.
+    /// The time of the last complete listing.
     pub listed_at: Option<Timestamp>,
-    /// Why the last listing was not to be had.
+    /// The error of the last listing, if it failed.
     pub trouble: Option<String>,
-    /// Until when it is left alone.
+    /// The time until which calls to it are paused.
     pub paused_until: Option<Timestamp>,
 }
 
-/// A run, as one snapshot.
+/// A snapshot of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunView {
-    /// The version of this form.
+    /// The version of this JSON format.
     pub schema: u32,
     /// The run's name.
     pub run: RunName,
-    /// Its identity.
+    /// The run's UUID.
     pub uuid: Uuid,
-    /// Who drives it, if anyone does.
+    /// The driver, if one is running.
     pub driver: Option<DriverView>,
     /// The generation of the live shape.
     pub generation: Generation,
-    /// Where that came from: `file`, `console`, `cli`, or the `driver` itself, as when an update failed.
+    /// The source of the last change to the shape: `file`, `console`, `cli` or `driver`.
     #[serde(default)]
     pub changed_by: Option<String>,
-    /// Who that was; of the driver, and why.
+    /// The user who made that change, or the driver's reason for it.
     #[serde(default)]
     pub changed_who: Option<String>,
-    /// The last pass that did something.
+    /// The last pass that did some work.
     pub pass: PassNumber,
-    /// When this snapshot was made.
+    /// When this snapshot was taken.
     pub at: Timestamp,
-    /// How the run stands.
+    /// The overall state.
     pub state: RunState,
-    /// How many nodes are wanted, without those that are switched off.
+    /// The number of desired nodes, excluding stopped ones.
     pub want: u32,
-    /// How many of them are ready.
+    /// The number of those that are ready.
     pub ready: u32,
-    /// When the next thing falls due.
+    /// When the next timer is due.
     pub due: Option<Timestamp>,
-    /// How many letters each ribbon has.
+    /// The length of each node's `ribbon`.
     pub ribbon_len: u32,
-    /// The desired-state file, if one is followed.
+    /// The config file, if the driver watches one.
     pub file: Option<FileView>,
     /// The groups in order.
     pub groups: Vec<GroupView>,
@@ -368,18 +368,18 @@ pub struct RunView {
     pub nodes: Vec<NodeView>,
     /// Open holds.
     pub holds: Vec<HoldView>,
-    /// What is not as it should be, and why; nothing once the run has converged.
+    /// The reasons why the run has not converged. Empty once it has.
     #[serde(default)]
     pub outstanding: Vec<OutstandingView>,
-    /// The last passes that did something, newest first.
+    /// Recent passes that did some work, newest first.
     pub passes: Vec<PassView>,
-    /// The last events, newest first.
+    /// Recent events, newest first.
     pub events: Vec<EventView>,
-    /// Owned resources without a record.
+    /// Provider resources that belong to the run but have no record.
     pub orphans: Vec<OrphanView>,
     /// The providers.
     pub providers: Vec<ProviderView>,
-    /// Where what is observed is not what is desired, in a stable order.
+    /// The differences between the desired and the observed state, in a stable order.
     #[serde(default)]
     pub drift: Vec<DriftView>,
 }

@@ -1,41 +1,41 @@
-//! The lines of `GET /v1/watch`, a JSON object each.
+//! The stream format of `GET /v1/watch`: one JSON object per line.
 
 use reconciler_core::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{delta::RunDelta, run::RunView};
 
-/// One line of a watch.
+/// One line of a watch stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum WatchLine {
-    /// The run as it is; what was known before is to be forgotten.
+    /// The full state of the run. It replaces everything received before.
     Snapshot {
-        /// From where a later watch goes on.
+        /// The cursor for resuming the watch after this line.
         cursor: String,
         /// The run.
         view: Box<RunView>,
     },
-    /// What changed since the line before.
+    /// The change since the previous line.
     Delta {
-        /// From where a later watch goes on.
+        /// The cursor for resuming the watch after this line.
         cursor: String,
         /// The change.
         delta: Box<RunDelta>,
     },
-    /// Changes are missing here; a snapshot follows.
+    /// Some changes were missed. A snapshot follows.
     Gap {
-        /// Why, in one line.
+        /// The reason, on one line.
         why: String,
     },
-    /// Nothing changed for a while, and the driver is there.
+    /// A heartbeat: nothing has changed.
     Alive {
         /// The driver's time.
         at: Timestamp,
     },
-    /// The driver stops; no line follows.
+    /// The driver is shutting down. This is the last line.
     End {
-        /// Why, in one line.
+        /// The reason, on one line.
         why: String,
     },
 }

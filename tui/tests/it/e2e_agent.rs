@@ -141,7 +141,7 @@ fn a_wrong_or_used_token_never_joins() {
     let other = environ(all["web-1"].0)["LEVELHEAD_AGENT_TOKEN"].clone();
     for wrong in ["", "00", other.as_str()] {
         let (exit, said) = impostor(&world, agent, &[("LEVELHEAD_AGENT_TOKEN", wrong)]);
-        assert!(exit == 71 && said.contains("the token is not good"), "{exit}: {said}");
+        assert!(exit == 71 && said.contains("the token is invalid"), "{exit}: {said}");
     }
     let (exit, said) = impostor(&world, agent, &[("LEVELHEAD_AGENT_CERT", "00")]);
     assert!(exit == 64 && said.contains("LEVELHEAD_AGENT_CERT"), "{exit}: {said}");

@@ -101,7 +101,7 @@ fn remove(world: &World, stray: i32) {
 fn a_verb_beside_a_driver_sees_that_an_orphan_is_gone() {
     let (world, stray) = strayed();
     let held = world.expect(72, &["up", "--yes", "FILE"]);
-    assert!(held.err.contains("in the way: web: process holds what no record"), "{held:?}");
+    assert!(held.err.contains("orphaned: web: process holds what no record"), "{held:?}");
     remove(&world, stray);
     world.expect(0, &["up", "--yes", "FILE"]);
 }

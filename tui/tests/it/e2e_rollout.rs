@@ -107,7 +107,7 @@ fn an_update_that_fails_is_taken_back() {
     assert!(lacks.contains("and not") && lacks.contains(failed), "{lacks}");
     assert_eq!(world.pids(), before);
     let again = world.expect(72, &["up", "--yes", "FILE"]);
-    let line = again.err.lines().find(|line| line.starts_with("not there: web: runs "));
+    let line = again.err.lines().find(|line| line.starts_with("outstanding: web: runs "));
     assert!(line.is_some_and(|line| line.contains(failed)), "{again:?}");
     assert!(again.err.contains("held: 3 of 3 nodes ready"), "{again:?}");
     let told = until("the update is told of", || {

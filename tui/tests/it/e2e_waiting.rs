@@ -44,7 +44,7 @@ fn printed(done: &Done) -> Vec<String> {
 fn a_verb_does_not_wait_for_a_paused_update() {
     let world = paused();
     let up = world.expect(72, &["up", "--yes", "--timeout", "80s", "FILE"]);
-    let told = "not there: web-1 and 1 more: of another revision; the update is paused";
+    let told = "outstanding: web-1 and 1 more: of another revision; the update is paused";
     assert!(up.err.contains(told), "{up:?}");
     let next = printed(&up);
     assert!(next[0].starts_with("levelhead update web --resume --file "), "{next:?}");

@@ -1,4 +1,5 @@
-//! The talk with one agent: who it is, what it says, and what it is told, for as long as both sides live.
+//! Handles one agent connection: authenticates it, then relays frames between the agent and the
+//! event loop.
 
 use std::{io, time::Duration};
 
@@ -25,23 +26,23 @@ use crate::{
 /// A connection is closed after this long without a frame: three heartbeats.
 const SILENCE: Duration = Duration::from_secs(15);
 
-/// Tells the driver that a connection is over, however it ends.
-struct Ends {
+/// Reports the disconnect to the event loop when dropped, however the connection ends.
+struct DisconnectGuard {
     inbox: mpsc::UnboundedSender<Message>,
     attempt: Uuid,
     connection: u64,
 }
 
-impl Drop for Ends {
+impl Drop for DisconnectGuard {
     fn drop(&mut self) {
         let Self { attempt, connection, .. } = *self;
-        // A driver that is gone does not want to know.
+        // Sending fails only if the driver has stopped.
         drop(self.inbox.send(Message::Agent(AgentEvent::Disconnected { attempt, connection })));
     }
 }
 
-/// Talks with one agent to the end.
-pub(super) async fn talk(
+/// Serves one agent connection until it closes.
+pub(super) async fn serve_agent(
     stream: TcpStream,
     acceptor: &TlsAcceptor,
     grants: &Grants,
@@ -52,75 +53,75 @@ pub(super) async fn talk(
     let (read, mut write) = tokio::io::split(stream);
     let mut frames = Frames::new(read);
     let greeting = timeout(HEAD_TIME, frames.next::<Greeting>()).await??;
-    let (to, said) = mpsc::unbounded_channel();
+    let (to, commands) = mpsc::unbounded_channel();
     let attempt = greeting.hello.attempt;
-    let turned = match asked(greeting, grants, &inbox, (connection, to)).await {
+    let rejection = match request_join(greeting, grants, &inbox, (connection, to)).await {
         Ok(welcome) => {
-            let ends = Ends { inbox, attempt, connection };
+            let guard = DisconnectGuard { inbox, attempt, connection };
             send(&mut write, &ToAgent::Welcome(welcome)).await?;
-            return go_on(&mut frames, &mut write, said, &ends).await;
+            return relay(&mut frames, &mut write, commands, &guard).await;
         }
-        Err(turned) => turned,
+        Err(rejection) => rejection,
     };
-    let JoinRejection { why, again } = turned;
+    let JoinRejection { why, again } = rejection;
     send(&mut write, &ToAgent::Refused { why: why.to_owned(), again }).await
 }
 
-/// Asks the driver whether the agent is let in.
-async fn asked(
+/// Checks the agent's protocol version and token, then asks the event loop to admit it.
+async fn request_join(
     greeting: Greeting,
     grants: &Grants,
     inbox: &mpsc::UnboundedSender<Message>,
     (connection, to): (u64, mpsc::UnboundedSender<AgentCommand>),
 ) -> Result<Welcome, JoinRejection> {
     let Greeting { hello, probe_options, .. } = greeting;
-    let never = |why| JoinRejection { why, again: false };
+    let permanent = |why| JoinRejection { why, again: false };
     if hello.version != VERSION {
-        return Err(never("it speaks another version of the protocol"));
+        return Err(permanent("the agent's protocol version is not supported"));
     }
     if !grants.knows(&hello) {
-        tracing::warn!(slot = %hello.slot, attempt = %hello.attempt, "an agent showed a token that is not good");
-        return Err(never("the token is not good"));
+        tracing::warn!(slot = %hello.slot, attempt = %hello.attempt, "rejected an agent: its token is invalid");
+        return Err(permanent("the token is invalid"));
     }
     let (answer, reply) = oneshot::channel();
     let seal = hello.seal();
     let Hello { slot, attempt, session, .. } = hello;
-    let knock = JoinRequest { slot, attempt, seal, session, connection, probe_options, to, answer };
-    let stops = || JoinRejection { why: "the driver stops", again: true };
-    inbox.send(Message::Agent(AgentEvent::Join(knock))).map_err(|_gone| stops())?;
-    reply.await.unwrap_or_else(|_gone| Err(stops()))
+    let request = JoinRequest { slot, attempt, seal, session, connection, probe_options, to, answer };
+    let stopping = || JoinRejection { why: "the driver is shutting down", again: true };
+    inbox.send(Message::Agent(AgentEvent::Join(request))).map_err(|_gone| stopping())?;
+    reply.await.unwrap_or_else(|_gone| Err(stopping()))
 }
 
-/// Passes on what is said, either way, until one side is gone or silent.
-async fn go_on<R, W>(
+/// Relays frames in both directions until one side closes or times out.
+async fn relay<R, W>(
     frames: &mut Frames<R>,
     write: &mut W,
-    mut said: mpsc::UnboundedReceiver<AgentCommand>,
-    ends: &Ends,
+    mut commands: mpsc::UnboundedReceiver<AgentCommand>,
+    guard: &DisconnectGuard,
 ) -> io::Result<()>
 where
     R: tokio::io::AsyncRead + Unpin,
     W: tokio::io::AsyncWrite + Unpin,
 {
-    let Ends { inbox, attempt, connection } = ends;
+    let DisconnectGuard { inbox, attempt, connection } = guard;
     let (attempt, connection) = (*attempt, *connection);
-    let mut silent_at = Instant::now() + SILENCE;
+    let mut deadline = Instant::now() + SILENCE;
     loop {
         let frame = tokio::select! {
-            heard = timeout_at(silent_at, frames.next::<FromAgent>()) => {
-                let heard = heard??;
-                silent_at = Instant::now() + SILENCE;
-                if heard == FromAgent::Beat {
+            received = timeout_at(deadline, frames.next::<FromAgent>()) => {
+                let received = received??;
+                deadline = Instant::now() + SILENCE;
+                if received == FromAgent::Beat {
                     ToAgent::Beat
                 } else {
-                    let heard = AgentEvent::Frame { attempt, connection, frame: heard };
-                    if inbox.send(Message::Agent(heard)).is_err() {
+                    let event = AgentEvent::Frame { attempt, connection, frame: received };
+                    if inbox.send(Message::Agent(event)).is_err() {
                         return Ok(());
                     }
                     continue;
                 }
             }
-            said = said.recv() => match said {
+            command = commands.recv() => match command {
                 Some(AgentCommand::Send(frame)) => frame,
                 Some(AgentCommand::Probe(request)) => {
                     timeout(SILENCE, send(write, &request)).await??;
@@ -130,7 +131,7 @@ where
                     Ok(Ok(())) => ToAgent::Taken,
                     Ok(Err(_)) | Err(_) => return Ok(()),
                 },
-                // Another connection of the same agent took its place.
+                // A newer connection from the same agent replaced this one.
                 None => return Ok(()),
             },
         };

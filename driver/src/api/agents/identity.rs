@@ -1,6 +1,8 @@
-//! By what agents know their driver, and it them: a key with its certificate, and the secret that tokens come from.
+//! The driver's identity towards agents: a TLS key and certificate, and the secret that join tokens
+//! are derived from.
 //!
-//! All of it is made once and kept with the run, for its owner alone: agents outlive the driver that started them.
+//! Agents outlive the driver that started them, so the identity is created once and stored in an
+//! owner-only file in the state directory.
 
 use std::{io, net::SocketAddr, path::Path};
 
@@ -11,37 +13,37 @@ use tokio_rustls::rustls::crypto::SecureRandom;
 
 use crate::api::security::{certificates::provider, private_file};
 
-/// The file's form; it rises when an older driver would misread it.
-const FORM: u32 = 1;
+/// The file format version. Increase it when an older driver would misread the file.
+const FORMAT_VERSION: u32 = 1;
 
-/// What is kept. It holds secrets, so it is never shown.
+/// The stored identity. It contains secrets, so it does not implement `Debug`.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Identity {
     form: u32,
-    /// What tokens are derived from.
+    /// The secret that join tokens are derived from.
     pub(super) secret: [u8; 32],
-    /// The key, PKCS #8 in DER.
+    /// The private key, as PKCS #8 DER.
     pub(super) key: Vec<u8>,
-    /// Its certificate, DER.
+    /// The self-signed certificate, as DER.
     pub(super) certificate: Vec<u8>,
-    /// Where agents were told to come, if the port was chosen by the system.
+    /// The listening port, if the system chose it.
     pub(super) port: Option<u16>,
 }
 
 impl Identity {
-    /// The one that is kept at `path`, or a new one.
-    pub(super) fn of(path: &Path) -> io::Result<Self> {
+    /// Loads the identity from `path`, or creates it if the file does not exist.
+    pub(super) fn load_or_create(path: &Path) -> io::Result<Self> {
         let bytes = match std::fs::read(path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Self::new(path),
             Err(error) => return Err(error),
         };
-        let kept: Self = serde_json::from_slice(&bytes)?;
-        if kept.form == FORM {
-            return Ok(kept);
+        let stored: Self = serde_json::from_slice(&bytes)?;
+        if stored.form == FORMAT_VERSION {
+            return Ok(stored);
         }
-        let text = format!("it has form {}, and this version reads {FORM}", kept.form);
+        let text = format!("unsupported format version {}, expected {FORMAT_VERSION}", stored.form);
         Err(io::Error::new(io::ErrorKind::InvalidData, text))
     }
 
@@ -52,28 +54,28 @@ impl Identity {
             .map_err(io::Error::other)?;
         let mut secret = [0; 32];
         let random: &dyn SecureRandom = provider().secure_random;
-        random.fill(&mut secret).map_err(|_none| io::Error::other("there are no random bytes"))?;
-        let made = Self {
-            form: FORM,
+        random.fill(&mut secret).map_err(|_none| io::Error::other("cannot generate random bytes"))?;
+        let identity = Self {
+            form: FORMAT_VERSION,
             secret,
             key: key.serialize_der(),
             certificate: certificate.der().to_vec(),
             port: None,
         };
-        made.keep(path)?;
-        Ok(made)
+        identity.save(path)?;
+        Ok(identity)
     }
 
-    /// Notes where agents are told to come.
-    pub(super) fn came_to(&mut self, address: SocketAddr, path: &Path) -> io::Result<()> {
+    /// Stores the listening port, so that later drivers reuse it.
+    pub(super) fn save_port(&mut self, address: SocketAddr, path: &Path) -> io::Result<()> {
         if self.port == Some(address.port()) {
             return Ok(());
         }
         self.port = Some(address.port());
-        self.keep(path)
+        self.save(path)
     }
 
-    fn keep(&self, path: &Path) -> io::Result<()> {
+    fn save(&self, path: &Path) -> io::Result<()> {
         private_file::replace(path, &serde_json::to_vec(self)?)
     }
 }

@@ -1,4 +1,4 @@
-//! Opens the door to agents, and takes in who comes.
+//! Opens the agent listener and accepts connections on it.
 
 use std::{io, sync::Arc};
 
@@ -16,11 +16,11 @@ use tokio_rustls::{
     },
 };
 
-use super::{connection::talk, identity::Identity};
+use super::{connection::serve_agent, identity::Identity};
 use crate::{
     api::{
         security::certificates::provider,
-        server::{accept::told, limits::AGENTS},
+        server::{accept::shutdown_requested, limits::AGENTS},
     },
     mailbox::{
         agent::{AgentEvent, ListenError, ListenRequest, Listening},
@@ -28,23 +28,23 @@ use crate::{
     },
 };
 
-/// Wait after an accept that failed, as where no descriptor is left.
+/// The delay after a failed `accept`, such as when file descriptors run out.
 const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
 
-/// A door that was opened and is not served yet.
-struct Door {
+/// A listener that is bound but not yet accepting.
+struct BoundListener {
     listener: std::net::TcpListener,
     tls: Arc<ServerConfig>,
     opened: Listening,
 }
 
-/// Opens a door. It makes keys and syncs files, so it may take a while.
+/// Binds the listener. This blocks, because it may generate a key and sync a file.
 ///
-/// A port that the system chose once is asked for again: agents that were told of it come there.
-fn open(opening: &ListenRequest) -> Result<Door, ListenError> {
-    let ListenRequest { run, place, identity: path } = opening;
+/// A port that the system chose earlier is reused, because running agents still connect to it.
+fn open(request: &ListenRequest) -> Result<BoundListener, ListenError> {
+    let ListenRequest { run, place, identity: path } = request;
     let failed = |source| ListenError::Identity { path: path.clone(), source };
-    let mut identity = Identity::of(path).map_err(failed)?;
+    let mut identity = Identity::load_or_create(path).map_err(failed)?;
     let mut address = place.listen;
     if let (0, Some(port)) = (address.port(), identity.port) {
         address.set_port(port);
@@ -57,10 +57,10 @@ fn open(opening: &ListenRequest) -> Result<Door, ListenError> {
     };
     let (listener, bound) = bind().map_err(|source| ListenError::Bind { address, source })?;
     if place.listen.port() == 0 {
-        identity.came_to(bound, path).map_err(failed)?;
+        identity.save_port(bound, path).map_err(failed)?;
     }
-    let told = place.address.clone().unwrap_or_else(|| bound.to_string());
-    let grants = Grants::new(*run, &identity.secret, told, &identity.certificate);
+    let advertised = place.address.clone().unwrap_or_else(|| bound.to_string());
+    let grants = Grants::new(*run, &identity.secret, advertised, &identity.certificate);
     let tls = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_no_client_auth()
@@ -69,46 +69,47 @@ fn open(opening: &ListenRequest) -> Result<Door, ListenError> {
             PrivatePkcs8KeyDer::from(identity.key).into(),
         )?;
     let opened = Listening { grants: Arc::new(grants), address: bound };
-    Ok(Door { listener, tls: Arc::new(tls), opened })
+    Ok(BoundListener { listener, tls: Arc::new(tls), opened })
 }
 
-/// Opens and serves doors until `closed` is told; an agent whose driver goes away comes back by itself.
+/// Opens and serves each requested listener until shutdown. Agents reconnect by themselves
+/// afterwards.
 pub(in super::super) async fn serve(
-    mut doors: mpsc::UnboundedReceiver<ListenRequest>,
+    mut requests: mpsc::UnboundedReceiver<ListenRequest>,
     inbox: mpsc::UnboundedSender<Message>,
     mut closed: watch::Receiver<bool>,
 ) {
     let mut served = JoinSet::new();
     loop {
         tokio::select! {
-            Some(opening) = doors.recv() => {
-                served.spawn(keep(opening, inbox.clone()));
+            Some(request) = requests.recv() => {
+                served.spawn(open_and_serve(request, inbox.clone()));
             }
-            () = told(&mut closed) => break,
+            () = shutdown_requested(&mut closed) => break,
         }
     }
     served.shutdown().await;
 }
 
-/// Opens a door, says what came of it, and serves it.
-async fn keep(opening: ListenRequest, inbox: mpsc::UnboundedSender<Message>) {
-    let opened = tokio::task::spawn_blocking(move || open(&opening)).await;
+/// Opens a listener, reports the result to the event loop, and serves it.
+async fn open_and_serve(request: ListenRequest, inbox: mpsc::UnboundedSender<Message>) {
+    let opened = tokio::task::spawn_blocking(move || open(&request)).await;
     let opened = opened.unwrap_or_else(|error| Err(ListenError::Broken(io::Error::other(error))));
-    let (told, door) = match opened {
-        Ok(Door { listener, tls, opened }) => {
+    let (result, bound) = match opened {
+        Ok(BoundListener { listener, tls, opened }) => {
             let grants = Arc::clone(&opened.grants);
             (Ok(opened), Some((listener, tls, grants)))
         }
         Err(error) => (Err(error), None),
     };
-    // A driver that is gone has no use for it.
-    let wanted = inbox.send(Message::Agent(AgentEvent::Listening(told))).is_ok();
-    if let (true, Some((listener, tls, grants))) = (wanted, door) {
-        stand(listener, tls, grants, inbox).await;
+    // Do not serve if the driver has already stopped.
+    let wanted = inbox.send(Message::Agent(AgentEvent::Listening(result))).is_ok();
+    if let (true, Some((listener, tls, grants))) = (wanted, bound) {
+        accept_loop(listener, tls, grants, inbox).await;
     }
 }
 
-async fn stand(
+async fn accept_loop(
     listener: std::net::TcpListener,
     tls: Arc<ServerConfig>,
     grants: Arc<Grants>,
@@ -116,30 +117,30 @@ async fn stand(
 ) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
-        Err(error) => return tracing::error!(%error, "agents cannot be listened to"),
+        Err(error) => return tracing::error!(%error, "cannot listen for agents"),
     };
-    let (acceptor, places) = (TlsAcceptor::from(tls), Arc::new(Semaphore::new(AGENTS)));
-    let (mut talks, mut number) = (JoinSet::new(), 0_u64);
+    let (acceptor, permits) = (TlsAcceptor::from(tls), Arc::new(Semaphore::new(AGENTS)));
+    let (mut connections, mut number) = (JoinSet::new(), 0_u64);
     loop {
-        while talks.try_join_next().is_some() {}
+        while connections.try_join_next().is_some() {}
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
             Err(error) => {
-                tracing::warn!(%error, "an agent could not be taken in");
+                tracing::warn!(%error, "cannot accept an agent connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
-        // Who finds no place sees that the connection was closed, and comes back.
-        let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
+        // At the limit, close the connection. The agent will retry.
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else { continue };
         number += 1;
         let (acceptor, grants) = (acceptor.clone(), Arc::clone(&grants));
         let (inbox, number) = (inbox.clone(), number);
-        talks.spawn(async move {
-            if let Err(error) = talk(stream, &acceptor, &grants, (inbox, number)).await {
-                tracing::debug!(%error, "the connection of an agent ended");
+        connections.spawn(async move {
+            if let Err(error) = serve_agent(stream, &acceptor, &grants, (inbox, number)).await {
+                tracing::debug!(%error, "agent connection closed");
             }
-            drop(place);
+            drop(permit);
         });
     }
 }

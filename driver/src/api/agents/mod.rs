@@ -1,4 +1,5 @@
-//! The driver's door to agents: TLS with a certificate of its own that they pin, and a token for each attempt.
+//! The listener for agents. It uses TLS with a self-signed certificate that agents pin, and one
+//! join token per attempt.
 
 mod connection;
 mod identity;

@@ -1,39 +1,39 @@
-//! Why a call to a driver brought no answer.
+//! The error type of the API client.
 
 use std::io;
 
 use crate::view::Refusal;
 
-/// Why a call brought no answer.
+/// An error from a request to a driver.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// The driver refused; nothing was changed.
+    /// The driver refused the request and changed nothing.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The socket could not be used.
-    #[error("no driver answers at {place}")]
+    /// The driver could not be reached, or did not respond.
+    #[error("cannot reach the driver at {place}")]
     Socket {
-        /// Where it was called.
+        /// The socket path or URL.
         place: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// Who answers is not to be trusted, or trusts nobody here.
-    #[error("who answers at {place} is not to be trusted: {why}")]
+    /// The TLS handshake failed, because one side does not trust the other.
+    #[error("cannot verify the driver at {place}: {why}")]
     Untrusted {
-        /// Where it was called.
+        /// The driver's URL.
         place: String,
-        /// What is wrong with what it showed.
+        /// The reason for the failure.
         why: String,
     },
-    /// The connection broke; whether a change was made is not known.
-    #[error("the driver broke off the call; what became of it is not known")]
+    /// The connection was lost. A requested change may or may not have been applied.
+    #[error("lost the connection to the driver; the outcome of the request is unknown")]
     Broken(#[source] hyper::Error),
-    /// The answer cannot be read, as from another version.
-    #[error("the driver's answer cannot be read")]
+    /// The response could not be parsed, for example because the driver has another version.
+    #[error("cannot parse the driver's response")]
     Answer(#[source] serde_json::Error),
-    /// The call could not be made.
-    #[error("the call cannot be written")]
+    /// The request could not be built.
+    #[error("cannot build the request")]
     Call(#[source] axum::http::Error),
 }

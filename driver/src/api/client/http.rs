@@ -1,4 +1,4 @@
-//! Calls a driver: over its socket.
+//! The client for the control API, over a Unix socket or TLS.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -12,7 +12,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{
     error::CallError,
     tls::{Credentials, Remote, RemoteError},
-    transport::{Target, silent},
+    transport::{Target, timed_out},
 };
 use crate::{
     api::wire::{ApplyCall, PlanCall, ReleaseCall},
@@ -22,11 +22,11 @@ use crate::{
     },
 };
 
-/// How long a driver may take to answer; more than a snapshot call waits for news.
-const ANSWER_BOUND: Duration = Duration::from_secs(30);
+/// The timeout of a request. It is longer than the server's long-poll wait.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl CallError {
-    /// What an answer says that is none of success.
+    /// Parses the body of an error response.
     pub(crate) fn refused(body: &[u8]) -> Self {
         match serde_json::from_slice::<Refusal>(body) {
             Ok(refusal) => refusal.into(),
@@ -35,45 +35,48 @@ impl CallError {
     }
 }
 
-/// A driver in another process.
+/// A client for a driver in another process.
 #[derive(Clone, Debug)]
 pub struct Client {
     target: Target,
 }
 
 impl Client {
-    /// Calls the driver at `socket`; connects with each call.
+    /// Creates a client for the driver at `socket`. Each request opens its own connection.
     pub fn new(socket: impl Into<PathBuf>) -> Self {
         Self { target: Target::Socket(socket.into()) }
     }
 
-    /// Calls the driver at `url`, such as `https://host:7700`.
+    /// Creates a client for the driver at `url`, such as `https://host:7700`.
     ///
     /// # Errors
-    /// Refuses an address that is none, and credentials that are of no use.
+    ///
+    /// Fails if the URL is invalid or the credentials cannot be loaded.
     pub fn remote(url: &str, credentials: &Credentials) -> Result<Self, RemoteError> {
         Ok(Self { target: Target::Remote(Box::new(Remote::new(url, credentials)?)) })
     }
 
-    /// Where it calls.
     pub(crate) const fn target(&self) -> &Target {
         &self.target
     }
 
-    /// Asks whether a driver answers at all.
+    /// Checks that the driver responds.
     ///
     /// # Errors
-    /// Fails if none does.
+    ///
+    /// Fails if it does not.
     pub async fn answers(&self) -> Result<(), CallError> {
-        let _standing: serde_json::Value =
+        let _health: serde_json::Value =
             self.call(Method::GET, "/v1/health", Body::empty()).await?;
         Ok(())
     }
 
-    /// The state of the run; with `after`, as soon as a later pass did something, or after ten seconds.
+    /// Returns the state of the run. With `after`, waits up to ten seconds for a later pass that
+    /// did some work.
     ///
     /// # Errors
-    /// Fails if the driver does not answer.
+    ///
+    /// Fails if the driver does not respond.
     pub async fn snapshot(&self, after: Option<PassNumber>) -> Result<RunView, CallError> {
         let path = match after {
             Some(pass) => format!("/v1/snapshot?after={pass}"),
@@ -82,33 +85,37 @@ impl Client {
         self.call(Method::GET, &path, Body::empty()).await
     }
 
-    /// Explains a slot, or every slot of a group.
+    /// Explains the state of a slot, or of every slot in a group.
     ///
     /// # Errors
-    /// Fails if there is no such subject, or the driver does not answer.
+    ///
+    /// Fails if the slot or group does not exist, or the driver does not respond.
     pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
         let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
         if !subject.chars().all(plain) {
-            // Such a name is none of ours, and would not survive the way there.
-            let message = format!("there is no slot or group `{subject}`");
+            // Such a name cannot exist, and would need escaping in the URL.
+            let message = format!("no slot or group named `{subject}`");
             return Err(refuse(RefusalKind::Invalid, message).into());
         }
         let path = format!("/v1/explain?subject={subject}");
         self.call(Method::GET, &path, Body::empty()).await
     }
 
-    /// What the agent of `slot` told last of what its workload wrote.
+    /// Returns the latest workload output that the agent of `slot` reported.
     ///
     /// # Errors
-    /// Fails if no agent of it is heard, or the driver does not answer.
+    ///
+    /// Fails if the slot has no connected agent, or the driver does not respond.
     pub async fn output(&self, slot: &LogicalNodeId) -> Result<OutputView, CallError> {
         self.call(Method::GET, &format!("/v1/output?slot={slot}"), Body::empty()).await
     }
 
-    /// Events of the journal after a cursor, or the newest; with `wait`, as soon as there is one, or after ten seconds.
+    /// Returns the journal events after a cursor, or the newest ones. With `wait`, waits up to ten
+    /// seconds for an event.
     ///
     /// # Errors
-    /// Fails if the cursor is none of this run's, or the driver does not answer.
+    ///
+    /// Fails if the cursor belongs to another run, or the driver does not respond.
     pub async fn events(
         &self,
         after: Option<&str>,
@@ -120,18 +127,20 @@ impl Client {
         self.call(Method::GET, &path, Body::empty()).await
     }
 
-    /// What `edit` would do.
+    /// Returns the plan for `edit` without applying it.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    ///
+    /// Fails if the driver refuses the request or does not respond.
     pub async fn plan(&self, edit: Edit) -> Result<PlanView, CallError> {
         self.post("/v1/plan", &PlanCall { edit }).await
     }
 
-    /// Does what was shown.
+    /// Applies `edit` if its plan still has the given `hash`.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    ///
+    /// Fails if the driver refuses the request or does not respond.
     pub async fn apply(
         &self,
         edit: Edit,
@@ -141,10 +150,11 @@ impl Client {
         Ok(self.accept(edit, Consent::to(hash), source).await?.generation)
     }
 
-    /// Does what was shown, or what it became, as far as it is consented to.
+    /// Applies `edit` if `consent` covers its current plan.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    ///
+    /// Fails if the driver refuses the request or does not respond.
     pub async fn accept(
         &self,
         edit: Edit,
@@ -155,10 +165,11 @@ impl Client {
         self.post("/v1/apply", &ApplyCall { edit, hash, since, source }).await
     }
 
-    /// Shows what a release would end, and ends it if `confirm` is right.
+    /// Previews the release of a hold, or performs it if `confirm` is the preview's hash.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    ///
+    /// Fails if the driver refuses the request or does not respond.
     pub async fn release(
         &self,
         subject: String,
@@ -182,13 +193,13 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<T, CallError> {
-        match tokio::time::timeout(ANSWER_BOUND, self.exchange(method, path, body)).await {
-            Ok(answer) => answer,
-            Err(_late) => Err(silent(&self.target)),
+        match tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(method, path, body)).await {
+            Ok(reply) => reply,
+            Err(_late) => Err(timed_out(&self.target)),
         }
     }
 
-    /// A request as a driver takes it.
+    /// Builds a request with the headers that the driver expects.
     pub(crate) fn request(
         &self,
         method: Method,
@@ -220,12 +231,12 @@ impl Client {
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(CallError::Broken)?;
         let request = self.request(method, path, body)?;
-        let answer = async move {
+        let reply = async move {
             let response = sender.send_request(request).await?;
             let status = response.status();
             Ok((status, response.into_body().collect().await?.to_bytes()))
         };
-        let (status, bytes) = drive(connection, answer).await.map_err(CallError::Broken)?;
+        let (status, bytes) = drive(connection, reply).await.map_err(CallError::Broken)?;
         if status == StatusCode::OK {
             return serde_json::from_slice(&bytes).map_err(CallError::Answer);
         }
@@ -233,18 +244,18 @@ impl Client {
     }
 }
 
-/// Waits for an answer while the connection does its work beside it.
+/// Polls the connection until the response is complete.
 async fn drive<T>(
     connection: impl Future<Output = hyper::Result<()>>,
-    answer: impl Future<Output = hyper::Result<T>>,
+    reply: impl Future<Output = hyper::Result<T>>,
 ) -> hyper::Result<T> {
     let mut connection = std::pin::pin!(connection);
-    let mut answer = std::pin::pin!(answer);
+    let mut reply = std::pin::pin!(reply);
     tokio::select! {
-        answer = &mut answer => answer,
+        reply = &mut reply => reply,
         broken = &mut connection => {
             broken?;
-            answer.await
+            reply.await
         }
     }
 }

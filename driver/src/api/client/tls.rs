@@ -1,4 +1,4 @@
-//! The way to a driver over the network: its address, whom to trust, and what to show.
+//! Connects to a remote driver over TLS.
 
 use std::{fmt, io, path::PathBuf, sync::Arc, time::Duration};
 
@@ -15,38 +15,38 @@ use crate::api::security::{
     tls_listener::ListenError,
 };
 
-/// How long a connection and its handshake may take, each.
+/// The timeout for connecting, and again for the TLS handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 
-/// What a caller over the network has.
+/// The credentials for connecting to a remote driver.
 #[derive(Clone, Debug, Default)]
 pub struct Credentials {
-    /// Whose certificates drivers have, PEM.
+    /// A PEM file with the CA certificates that the driver's certificate is checked against.
     pub ca: PathBuf,
-    /// The token to show, if there is one.
+    /// The API token to send.
     pub token: Option<String>,
-    /// The certificate and the key to show, PEM, if there are.
+    /// The PEM files of a client certificate and its key.
     pub cert: Option<(PathBuf, PathBuf)>,
 }
 
-/// Why a driver cannot be called over the network.
+/// An error from configuring a client for a remote driver.
 #[derive(Debug, thiserror::Error)]
 pub enum RemoteError {
-    /// The address is none.
-    #[error("`{0}` is no address of a driver; write it as https://HOST:PORT")]
+    /// The URL is not of the form `https://HOST:PORT`.
+    #[error("`{0}` is not a valid driver address; use https://HOST:PORT")]
     Address(String),
-    /// The token cannot be sent.
-    #[error("the token has characters that cannot be sent")]
+    /// The token is not a valid HTTP header value.
+    #[error("the token contains invalid characters")]
     Token,
-    /// A file is of no use.
+    /// A certificate or key file cannot be used.
     #[error(transparent)]
     File(#[from] ListenError),
-    /// Key and certificate do not fit.
+    /// TLS rejected a certificate, for example because the key does not match.
     #[error("the certificate cannot be used")]
     Tls(#[from] rustls::Error),
 }
 
-/// A driver somewhere else.
+/// The address and TLS settings of a remote driver.
 #[derive(Clone)]
 pub(crate) struct Remote {
     host: String,
@@ -69,7 +69,6 @@ impl fmt::Display for Remote {
 }
 
 impl Remote {
-    /// The driver at `url`.
     pub(crate) fn new(url: &str, credentials: &Credentials) -> Result<Self, RemoteError> {
         let bad = || RemoteError::Address(url.to_owned());
         let uri: Uri = url.parse().map_err(|_bad| bad())?;
@@ -92,40 +91,38 @@ impl Remote {
         Ok(Self { host: host.to_owned(), port, name, connector, token })
     }
 
-    /// Host and port.
     pub(crate) fn authority(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// What is shown with each call.
+    /// The value of the `Authorization` header.
     pub(crate) const fn token(&self) -> Option<&HeaderValue> {
         self.token.as_ref()
     }
 
     pub(crate) async fn connect(&self) -> io::Result<TlsStream<TcpStream>> {
-        let late = || io::Error::new(io::ErrorKind::TimedOut, "it does not answer in time");
+        let late = || io::Error::new(io::ErrorKind::TimedOut, "connection timed out");
         let stream = timeout(CONNECT_TIME, TcpStream::connect(self.authority())).await;
         let stream = stream.map_err(|_late| late())??;
         stream.set_nodelay(true)?;
-        let shaken = timeout(CONNECT_TIME, self.connector.connect(self.name.clone(), stream)).await;
-        shaken.map_err(|_late| late())?
+        let handshake = timeout(CONNECT_TIME, self.connector.connect(self.name.clone(), stream)).await;
+        handshake.map_err(|_late| late())?
     }
 }
 
-/// What is wrong with who answers, in words that say what to do.
-pub(crate) fn distrust(error: &rustls::Error) -> String {
+/// Explains a TLS verification error.
+pub(crate) fn explain_tls_error(error: &rustls::Error) -> String {
     use rustls::CertificateError as Bad;
     let rustls::Error::InvalidCertificate(bad) = error else { return error.to_string() };
     if bad.to_string().contains("CaUsedAsEndEntity") {
-        return "its certificate is that of an authority; a server needs one of its own, which an \
-                authority signed and which is none (CA:FALSE)"
+        return "it presented a CA certificate; give it a server certificate (CA:FALSE) signed by the CA"
             .to_owned();
     }
-    // Authorities of one name are told apart by their signature alone.
+    // `BadSignature` means that a CA has the issuer's name but another key.
     if matches!(bad, Bad::UnknownIssuer | Bad::BadSignature) {
-        return "its certificate is signed by none of the authorities that --ca names".to_owned();
+        return "its certificate is not signed by any CA in the --ca file".to_owned();
     }
-    format!("its certificate: {bad}")
+    format!("its certificate is invalid: {bad}")
 }
 
 fn config(credentials: &Credentials) -> Result<ClientConfig, RemoteError> {

@@ -1,4 +1,4 @@
-//! Where a driver is called, and the way there.
+//! Connects to a driver, through its Unix socket or over the network.
 
 use std::{fmt, io, path::PathBuf, time::Duration};
 
@@ -10,26 +10,26 @@ use tokio_rustls::rustls;
 
 use super::{
     error::CallError,
-    tls::{Remote, distrust},
+    tls::{Remote, explain_tls_error},
 };
 use crate::api::server::unix_socket;
 
-/// How long a driver may take from its lock to its socket.
-const CONNECT_BOUND: Duration = Duration::from_secs(3);
-/// Time between two tries to connect.
+/// How long a starting driver may take between locking the run and opening its socket.
+const STARTUP_WAIT: Duration = Duration::from_secs(3);
+/// The delay between connection attempts.
 const CONNECT_PERIOD: Duration = Duration::from_millis(50);
 
-/// A connection of either kind.
+/// A Unix or TLS stream.
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Where a driver is called.
+/// The address of a driver.
 #[derive(Clone, Debug)]
 pub(crate) enum Target {
-    /// Its socket on this machine.
+    /// A Unix socket on this machine.
     Socket(PathBuf),
-    /// Another machine.
+    /// A TLS listener.
     Remote(Box<Remote>),
 }
 
@@ -43,9 +43,9 @@ impl fmt::Display for Target {
 }
 
 impl Target {
-    /// Connects; a driver of this machine that is only starting gets a moment to open its socket.
+    /// Connects. Retries briefly for a local driver, which may still be starting.
     pub(crate) async fn connect(&self) -> Result<Box<dyn Duplex>, CallError> {
-        let patience = Instant::now() + CONNECT_BOUND;
+        let deadline = Instant::now() + STARTUP_WAIT;
         loop {
             let tried = match self {
                 Self::Socket(path) => unix_socket::connect(path)
@@ -57,7 +57,7 @@ impl Target {
             };
             match tried {
                 Ok(stream) => return Ok(stream),
-                Err(error) if self.is_starting(&error) && Instant::now() < patience => {
+                Err(error) if self.is_starting(&error) && Instant::now() < deadline => {
                     tokio::time::sleep(CONNECT_PERIOD).await;
                 }
                 Err(source) => return Err(self.failed(source)),
@@ -65,17 +65,17 @@ impl Target {
         }
     }
 
-    /// Why no call can be made: of somebody who is there, but not whom to trust, that is another thing.
+    /// Converts a connection error, separating TLS failures from an unreachable driver.
     fn failed(&self, source: io::Error) -> CallError {
         let place = self.to_string();
         let tls = source.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
-        match tls.map(distrust) {
+        match tls.map(explain_tls_error) {
             Some(why) => CallError::Untrusted { place, why },
             None => CallError::Socket { place, source },
         }
     }
 
-    /// True for what a socket says that is about to be opened.
+    /// Returns true if the error could mean that a local driver has not opened its socket yet.
     fn is_starting(&self, error: &io::Error) -> bool {
         match self {
             Self::Socket(_) => {
@@ -86,9 +86,9 @@ impl Target {
     }
 }
 
-/// What is told of a driver that took a call and says nothing.
-pub(crate) fn silent(target: &Target) -> CallError {
-    let text = "the driver is there and does not answer";
+/// The error for a driver that accepted the connection but did not respond in time.
+pub(crate) fn timed_out(target: &Target) -> CallError {
+    let text = "the driver accepted the connection but did not respond";
     let source = io::Error::new(io::ErrorKind::TimedOut, text);
     CallError::Socket { place: target.to_string(), source }
 }

@@ -1,4 +1,4 @@
-//! The client's side of a watch: lines as they come, and the view that they make.
+//! The client side of `GET /v1/watch`. It applies the streamed changes to a local view of the run.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,55 +8,59 @@ use hyper::{Method, StatusCode, body::Incoming};
 use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 
-use super::{error::CallError, http::Client, transport::silent};
+use super::{error::CallError, http::Client, transport::timed_out};
 use crate::{
-    api::server::watch::view_cache::Copies,
+    api::server::watch::view_cache::ViewCache,
     view::{RunView, WatchLine},
 };
 
-/// A driver says something at least every five seconds; one that is silent for so long is gone or stuck.
+/// The driver sends a line at least every five seconds, so this much silence means that it is gone
+/// or stuck.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
-/// What a watch showed.
+/// An item from a watch.
 #[derive(Clone, Debug)]
 pub enum Seen {
-    /// The run as it is now.
+    /// The current state of the run.
     View(Arc<RunView>),
-    /// Changes were missed, and why; the run as it is now follows.
+    /// Some changes were missed, for the given reason. A full view follows.
     Gap(String),
-    /// Nothing is new, and the driver is there.
+    /// A heartbeat: nothing has changed.
     Alive,
 }
 
-/// A watch of a driver in another process.
+/// A watch on a driver in another process.
 #[derive(Debug)]
 pub(crate) struct Watch {
     client: Client,
     body: Option<Incoming>,
-    /// What came and is no whole line yet.
-    rest: Vec<u8>,
+    /// Received bytes that have not been parsed yet.
+    buffer: Vec<u8>,
     cursor: Option<String>,
-    copies: Copies,
+    views: ViewCache,
 }
 
 impl Watch {
-    /// A watch that begins with its first `next`.
+    /// Creates a watch. It connects on the first call to `next`.
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, body: None, rest: Vec::new(), cursor: None, copies: Copies::default() }
+        Self { client, body: None, buffer: Vec::new(), cursor: None, views: ViewCache::default() }
     }
 
-    /// What is to be seen next. After a failure the next call goes on from where it was.
+    /// Returns the next item. After an error, the next call reconnects and resumes from the last
+    /// cursor.
     ///
     /// # Errors
-    /// Fails if the driver does not answer, says nothing for too long, or stops.
+    ///
+    /// Fails if the driver cannot be reached, stays silent for too long, or shuts down.
     ///
     /// # Cancel safety
-    /// Dropping the future loses nothing.
+    ///
+    /// Dropping the future loses no data.
     pub(crate) async fn next(&mut self) -> Result<Seen, CallError> {
         let seen = self.read().await;
         if seen.is_err() {
             self.body = None;
-            self.rest.clear();
+            self.buffer.clear();
         }
         seen
     }
@@ -67,67 +71,67 @@ impl Watch {
                 return Ok(seen);
             }
             if self.body.is_none() {
-                let body = self.begin().await?;
+                let body = self.connect().await?;
                 self.body = Some(body);
             }
             let Some(body) = &mut self.body else { continue };
             let frame = match timeout(SILENCE_MAX, body.frame()).await {
-                Err(_late) => return Err(silent(self.client.target())),
-                Ok(None) => return Err(self.over("the driver closed the watch")),
+                Err(_late) => return Err(timed_out(self.client.target())),
+                Ok(None) => return Err(self.closed("the driver closed the watch")),
                 Ok(Some(frame)) => frame.map_err(CallError::Broken)?,
             };
             if let Ok(bytes) = frame.into_data() {
-                self.rest.extend_from_slice(&bytes);
+                self.buffer.extend_from_slice(&bytes);
             }
         }
     }
 
-    /// Takes all whole lines that came: many changes are one view.
+    /// Parses all complete lines in the buffer, merging consecutive changes into one view.
     fn take_lines(&mut self) -> Result<Option<Seen>, CallError> {
         let mut is_new = false;
         let mut taken = 0;
-        let rest = std::mem::take(&mut self.rest);
-        while let Some(len) = rest[taken..].iter().position(|byte| *byte == b'\n') {
-            let line = serde_json::from_slice(&rest[taken..taken + len]);
+        let buffer = std::mem::take(&mut self.buffer);
+        while let Some(len) = buffer[taken..].iter().position(|byte| *byte == b'\n') {
+            let line = serde_json::from_slice(&buffer[taken..taken + len]);
             match line.map_err(CallError::Answer)? {
                 WatchLine::Snapshot { cursor, view } => {
                     self.cursor = Some(cursor);
-                    self.copies.begin(*view);
+                    self.views.reset(*view);
                     is_new = true;
                 }
                 WatchLine::Delta { cursor, delta } => {
                     self.cursor = Some(cursor);
-                    is_new |= self.copies.follow(*delta);
+                    is_new |= self.views.apply(*delta);
                 }
-                // What came before it is shown first; the line itself stays for the next look.
+                // Return the earlier changes first, and leave this line for the next call.
                 WatchLine::Gap { .. } | WatchLine::End { .. } | WatchLine::Alive { .. }
                     if is_new =>
                 {
                     break;
                 }
                 WatchLine::Gap { why } => {
-                    self.rest = rest[taken + len + 1..].to_vec();
+                    self.buffer = buffer[taken + len + 1..].to_vec();
                     return Ok(Some(Seen::Gap(why)));
                 }
                 WatchLine::Alive { .. } => {
-                    self.rest = rest[taken + len + 1..].to_vec();
+                    self.buffer = buffer[taken + len + 1..].to_vec();
                     return Ok(Some(Seen::Alive));
                 }
-                WatchLine::End { why } => return Err(self.over(&why)),
+                WatchLine::End { why } => return Err(self.closed(&why)),
             }
             taken += len + 1;
         }
-        self.rest = rest[taken..].to_vec();
-        Ok(self.copies.newest().filter(|_| is_new).cloned().map(Seen::View))
+        self.buffer = buffer[taken..].to_vec();
+        Ok(self.views.newest().filter(|_| is_new).cloned().map(Seen::View))
     }
 
-    fn over(&self, why: &str) -> CallError {
+    fn closed(&self, why: &str) -> CallError {
         let source = std::io::Error::new(std::io::ErrorKind::ConnectionAborted, why);
         CallError::Socket { place: self.client.target().to_string(), source }
     }
 
-    /// Asks for the watch, from where this one has come.
-    async fn begin(&mut self) -> Result<Incoming, CallError> {
+    /// Opens the stream, resuming from the cursor if there is one.
+    async fn connect(&mut self) -> Result<Incoming, CallError> {
         let path = match &self.cursor {
             Some(cursor) => format!("/v1/watch?cursor={cursor}"),
             None => "/v1/watch".to_owned(),
@@ -137,16 +141,16 @@ impl Watch {
         let (mut sender, connection) = handshake.map_err(CallError::Broken)?;
         #[expect(
             clippy::disallowed_methods,
-            reason = "it ends when the body that it brings is dropped"
+            reason = "the task ends when the response body is dropped"
         )]
         tokio::spawn(async move {
             if let Err(error) = connection.await {
-                tracing::debug!(%error, "a watch broke off");
+                tracing::debug!(%error, "watch connection failed");
             }
         });
         let request = self.client.request(Method::GET, &path, Body::empty())?;
         let response = timeout(SILENCE_MAX, sender.send_request(request)).await;
-        let response = response.map_err(|_late| silent(self.client.target()))?;
+        let response = response.map_err(|_late| timed_out(self.client.target()))?;
         let response = response.map_err(CallError::Broken)?;
         if response.status() == StatusCode::OK {
             return Ok(response.into_body());

@@ -1,5 +1,7 @@
-//! Who calls, and what they may do. Over the socket of the run its owner calls; over the network a token or a
-//! certificate says who it is.
+//! Authenticates and authorizes API requests.
+//!
+//! File permissions protect the Unix socket. Over the network, a client needs a token or a
+//! certificate.
 
 use axum::{
     extract::Request,
@@ -12,48 +14,48 @@ use crate::{
     view::{Refusal, RefusalKind, refusal::refuse},
 };
 
-/// What TLS says of the other side of a connection.
+/// The TLS properties of a client connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Peer {
-    /// True if it showed a certificate that was checked.
+    /// True if the client presented a verified certificate.
     pub(crate) is_certified: bool,
 }
 
-/// Who calls, for the journal; known of callers over the network.
+/// The authenticated identity of a network client, for the journal.
 #[derive(Clone, Debug)]
 pub(crate) struct Caller(pub(crate) String);
 
-/// How a listener knows its callers.
+/// How a listener authenticates its clients.
 #[derive(Clone, Debug)]
 pub(crate) enum Guard {
-    /// Who can open the socket owns the run.
+    /// No check: only the run's owner can open the socket.
     Owner,
-    /// A token, or a certificate.
+    /// A token or a client certificate is required.
     Tokens(Tokens),
 }
 
-/// Calls that are posted and change nothing.
-const HARMLESS: [&str; 1] = ["/v1/plan"];
+/// `POST` routes that change nothing, and so accept read-only tokens.
+const READ_ONLY_POSTS: [&str; 1] = ["/v1/plan"];
 
 impl Guard {
-    /// Lets a call in, and notes who makes it.
+    /// Authorizes a request and attaches its [`Caller`].
     pub(crate) fn admit(&self, request: &mut Request) -> Result<(), Refused> {
         let Self::Tokens(tokens) = self else { return Ok(()) };
-        let shown = request.headers().get(header::AUTHORIZATION);
+        let credentials = request.headers().get(header::AUTHORIZATION);
         let peer = request.extensions().get::<Peer>();
         let is_certified = peer.is_some_and(|peer| peer.is_certified);
-        let Some(shown) = shown else {
+        let Some(credentials) = credentials else {
             if is_certified {
                 request.extensions_mut().insert(Caller("certificate".to_owned()));
                 return Ok(());
             }
-            return Err(unknown("a token or a client certificate is needed"));
+            return Err(unauthorized("a token or a client certificate is required"));
         };
-        let secret = shown.to_str().ok().and_then(|text| bearer(text));
+        let secret = credentials.to_str().ok().and_then(|text| bearer(text));
         let token = secret.and_then(|secret| tokens.find(secret));
-        let Some(token) = token else { return Err(unknown("the token is not known")) };
+        let Some(token) = token else { return Err(unauthorized("the token is unknown or has been revoked")) };
         let changes = request.method() != Method::GET && request.method() != Method::HEAD;
-        if token.read_only && changes && !HARMLESS.contains(&request.uri().path()) {
+        if token.read_only && changes && !READ_ONLY_POSTS.contains(&request.uri().path()) {
             let text = format!("the token `{}` is read-only", token.name);
             return Err(refuse(RefusalKind::Forbidden, text).into());
         }
@@ -62,14 +64,14 @@ impl Guard {
     }
 }
 
-/// The secret in a header; the name of the scheme is the same in capitals.
+/// Returns the token from an `Authorization` header. The scheme is case-insensitive.
 fn bearer(text: &str) -> Option<&str> {
     let (scheme, secret) = text.trim().split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| secret.trim())
 }
 
-fn unknown(text: &str) -> Refused {
-    let hint = Some("where the driver is, `levelhead token add NAME` makes a token".to_owned());
+fn unauthorized(text: &str) -> Refused {
+    let hint = Some("run `levelhead token add NAME` on the driver's machine".to_owned());
     let refusal = Refusal { hint, ..refuse(RefusalKind::Forbidden, text) };
     Refused::with(StatusCode::UNAUTHORIZED, refusal)
 }
@@ -79,7 +81,7 @@ mod tests {
     use super::bearer;
 
     #[test]
-    fn the_scheme_of_a_token_is_read_in_any_case() {
+    fn bearer_scheme_is_case_insensitive() {
         for text in ["Bearer it", "bearer it", "BEARER  it "] {
             assert_eq!(bearer(text), Some("it"));
         }

@@ -10,12 +10,12 @@ use tokio_rustls::rustls::{
 
 use super::tls_listener::ListenError;
 
-/// The cryptography: one choice for both sides.
+/// The crypto provider, for both clients and servers.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-/// The certificates of a PEM file, of which there is at least one.
+/// Reads the certificates in a PEM file, which must contain at least one.
 pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, ListenError> {
     let bad = |source| ListenError::Pem { path: path.to_owned(), source };
     let all = CertificateDer::pem_file_iter(path).map_err(bad)?;
@@ -26,7 +26,7 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
     Ok(all)
 }
 
-/// The chain that this side presents, its own certificate first.
+/// Reads the certificate chain that this side presents, leaf first.
 pub(crate) fn own_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, ListenError> {
     let chain = certificates(path)?;
     let problem = chain.first().and_then(|own| ParsedCertificate::try_from(own).err());
@@ -39,7 +39,7 @@ pub(crate) fn own_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, Lis
     Ok(chain)
 }
 
-/// The private key of a PEM file.
+/// Reads the private key in a PEM file.
 pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, ListenError> {
     let bad = |source| ListenError::Pem { path: path.to_owned(), source };
     let text = fs::read(path).map_err(|error| bad(pem::Error::Io(error)))?;

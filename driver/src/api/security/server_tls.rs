@@ -84,7 +84,7 @@ fn config(files: &ListenFiles) -> Result<ServerConfig, ListenError> {
     Ok(builder.with_single_cert(chain, key)?)
 }
 
-/// Checks a certificate where a client shows one; without it, a token is needed.
+/// Builds a verifier for optional client certificates. Clients without one need a token.
 fn verifier(ca: &Path) -> Result<Arc<dyn ClientCertVerifier>, ListenError> {
     let mut roots = RootCertStore::empty();
     for cert in certificates(ca)? {

@@ -1,4 +1,4 @@
-//! The network side of the API: an address, a certificate, and who is let in. There is no way without them.
+//! The API's network listener. TLS and client authentication are mandatory.
 
 use std::{
     io,
@@ -14,59 +14,61 @@ use super::{
     tokens::{TokenError, Tokens},
 };
 
-/// Where the files of a listener are.
+/// The TLS files of a listener.
 #[derive(Clone, Debug)]
 pub struct ListenFiles {
-    /// The certificate chain, PEM, its own first.
+    /// A PEM file with the certificate chain, leaf first.
     pub cert: PathBuf,
-    /// Its key, PEM. Only its owner may write it, and only its owner and group may read it.
+    /// A PEM file with the private key. Only its owner may write it, and only its owner and group
+    /// may read it.
     pub key: PathBuf,
-    /// Whose certificates let a client in without a token, PEM.
+    /// A PEM file with CA certificates. Clients with a certificate signed by one of them need no
+    /// token.
     pub client_ca: Option<PathBuf>,
 }
 
-/// Why a driver does not listen; nothing was begun.
+/// An error from setting up the network listener.
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
-    /// A PEM file is none, or not to be read.
+    /// A PEM file cannot be read or is invalid.
     #[error("cannot use {}", path.display())]
     Pem {
-        /// Which.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: pem::Error,
     },
-    /// A key that others can read is no secret.
+    /// Other users can read or change the private key.
     #[error("other users can read or change the key {}", path.display())]
     OpenKey {
-        /// Which.
+        /// The path of the key.
         path: PathBuf,
     },
-    /// Key and certificate do not fit, or are of no use.
+    /// TLS rejected a certificate, for example because the key does not match.
     #[error("the certificate cannot be used")]
     Tls(#[from] rustls::Error),
-    /// The certificates of clients cannot be checked.
-    #[error("the clients' certificates cannot be checked")]
+    /// The client CA cannot be used to verify certificates.
+    #[error("the client CA cannot be used")]
     Verifier(#[from] VerifierBuilderError),
-    /// Nobody could call.
-    #[error("nobody is let in: there is no token, and no authority for clients' certificates")]
+    /// There are no tokens and no client CA, so no client could authenticate.
+    #[error("no client could authenticate: the run has no token and no client CA is set")]
     Nobody,
-    /// The tokens cannot be read.
+    /// The token file cannot be read.
     #[error(transparent)]
     Tokens(#[from] TokenError),
-    /// The address cannot be used.
+    /// The address cannot be bound.
     #[error("cannot listen on {address}")]
     Bind {
-        /// Which.
+        /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
 }
 
-/// An address that is listened on, with TLS.
+/// A bound TLS listener for the control API.
 #[derive(Debug)]
 pub struct Listen {
     pub(crate) listener: TcpListener,
@@ -75,11 +77,12 @@ pub struct Listen {
 }
 
 impl Listen {
-    /// Listens on `address` for the run in `paths`.
+    /// Binds `address` for the run in `paths`.
     ///
     /// # Errors
-    /// Refuses files that are of no use, and a listener that nobody could call; says so if the address is not to be
-    /// had.
+    ///
+    /// Fails if the TLS files are unusable, no client could authenticate, or the address cannot be
+    /// bound.
     pub fn bind(
         address: SocketAddr,
         files: &ListenFiles,
@@ -99,10 +102,11 @@ impl Listen {
         Ok(Self { listener, tls, tokens })
     }
 
-    /// The address, with the port that was given where none was asked for.
+    /// Returns the bound address, including the port if the system chose it.
     ///
     /// # Errors
-    /// Fails if the system does not say.
+    ///
+    /// Fails if the system cannot report the address.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }

@@ -1,4 +1,4 @@
-//! Tokens: who may call a driver over the network, and whether only to look. Their hashes alone are kept.
+//! API tokens for network clients. Only their hashes are stored.
 
 use std::{fs, io, path::PathBuf};
 
@@ -9,58 +9,59 @@ use sha2::{Digest as _, Sha256};
 
 use super::private_file;
 
-/// Tokens of one run: a person's, a scraper's, a few machines'.
+/// The maximum number of tokens per run.
 const TOKENS_MAX: usize = 64;
-/// Bytes of the longest name.
+/// The maximum length of a token name, in bytes.
 const NAME_MAX: usize = 64;
 
-/// A token as it is kept.
+/// A stored token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Token {
-    /// What it is called; stands in the journal beside what it changed.
+    /// The token's name. The journal records it with each change made with the token.
     pub name: String,
-    /// The SHA-256 of the token, in hex.
+    /// The SHA-256 of the secret, in hexadecimal.
     pub hash: String,
-    /// True if it may look and plan, and change nothing.
+    /// True if the token can only read and plan.
     pub read_only: bool,
-    /// When it was made.
+    /// When the token was created.
     pub created_at: Timestamp,
 }
 
-/// Why tokens cannot be read or changed.
+/// An error from reading or changing the tokens.
 #[derive(Debug, thiserror::Error)]
 pub enum TokenError {
-    /// The file cannot be used.
+    /// The token file cannot be read or written.
     #[error("cannot use {}", path.display())]
     File {
-        /// Which.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// The change makes no sense; nothing was changed.
+    /// The request is invalid. Nothing was changed.
     #[error("{0}")]
     Refused(String),
 }
 
-/// The tokens of a run.
+/// The token store of a run.
 #[derive(Clone, Debug)]
 pub struct Tokens {
     path: PathBuf,
 }
 
 impl Tokens {
-    /// Those of the run in `paths`.
+    /// Returns the token store of the run in `paths`.
     pub fn of(paths: &StatePaths) -> Self {
         Self { path: paths.dir().join("tokens.json") }
     }
 
-    /// All of them, in the order in which they were made.
+    /// Returns all tokens, oldest first.
     ///
     /// # Errors
-    /// Fails if the file is there and cannot be read.
+    ///
+    /// Fails if the file exists but cannot be read.
     pub fn all(&self) -> Result<Vec<Token>, TokenError> {
         match fs::read(&self.path) {
             Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| self.failed(error.into())),
@@ -69,10 +70,12 @@ impl Tokens {
         }
     }
 
-    /// Adds a token; `secret` itself is kept nowhere.
+    /// Adds a token. Only the hash of `secret` is stored.
     ///
     /// # Errors
-    /// Refuses a name that is taken or cannot be shown, and more tokens than are of use.
+    ///
+    /// Fails if the name is invalid or taken, the token limit is reached, or the file cannot be
+    /// updated.
     pub fn add(
         &self,
         name: &str,
@@ -82,38 +85,40 @@ impl Tokens {
     ) -> Result<(), TokenError> {
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
         if name.is_empty() || name.len() > NAME_MAX || !name.chars().all(plain) {
-            let text = format!("a token's name has letters, digits and `-_.@`, at most {NAME_MAX}");
+            let text = format!("invalid name: use 1 to {NAME_MAX} letters, digits or `-_.@`");
             return Err(TokenError::Refused(text));
         }
         let mut all = self.all()?;
         if all.iter().any(|token| token.name == name) {
-            return Err(TokenError::Refused(format!("there is a token `{name}` already")));
+            return Err(TokenError::Refused(format!("a token named `{name}` already exists")));
         }
         if all.len() >= TOKENS_MAX {
-            return Err(TokenError::Refused(format!("there are {TOKENS_MAX} tokens already")));
+            return Err(TokenError::Refused(format!("the limit of {TOKENS_MAX} tokens is reached")));
         }
         let (name, hash) = (name.to_owned(), hash(secret));
         all.push(Token { name, hash, read_only, created_at: now });
         self.write(&all)
     }
 
-    /// Takes a token back; the next call with it is refused.
+    /// Revokes a token, effective from the next request.
     ///
     /// # Errors
-    /// Refuses a name that no token has.
+    ///
+    /// Fails if no token has that name, or the file cannot be updated.
     pub fn revoke(&self, name: &str) -> Result<(), TokenError> {
         let mut all = self.all()?;
         let before = all.len();
         all.retain(|token| token.name != name);
         if all.len() == before {
-            return Err(TokenError::Refused(format!("there is no token `{name}`")));
+            return Err(TokenError::Refused(format!("there is no token named `{name}`")));
         }
         self.write(&all)
     }
 
-    /// The token that `secret` is. Read anew each time: a token that was taken back is of no use from then on.
+    /// Looks up the token for `secret`. It reads the file each time, so a revocation applies
+    /// immediately.
     pub(crate) fn find(&self, secret: &str) -> Option<Token> {
-        let all = self.all().inspect_err(|error| tracing::error!(%error, "no token is accepted"));
+        let all = self.all().inspect_err(|error| tracing::error!(%error, "rejecting all tokens"));
         let hash = hash(secret);
         all.ok()?.into_iter().find(|token| token.hash == hash)
     }
@@ -128,7 +133,7 @@ impl Tokens {
     }
 }
 
-/// What is kept of a token. It is long and random, so one round is enough.
+/// Hashes a secret. Secrets are long and random, so one round of SHA-256 is enough.
 fn hash(secret: &str) -> String {
     hex::encode(Sha256::digest(secret))
 }

@@ -1,4 +1,4 @@
-//! Takes connections and serves each of them, within the bounds of `limits`, until the driver stops.
+//! Accepts and serves API connections, within the limits, until the driver shuts down.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,121 +22,118 @@ use tokio_io_timeout::TimeoutStream;
 use tokio_rustls::TlsAcceptor;
 
 use super::{
-    connection_limit::{Seat, Seats},
+    connection_limit::{ConnectionPermit, ConnectionLimiter},
     counters::ApiCounters,
     limits::{CONNECTIONS, HANDSHAKE_TIME, HEAD_BYTES, HEAD_TIME, HEADERS, STALL_TIME},
 };
 use crate::api::security::{auth::Peer, server_tls::ServerTls};
 
-/// What a client reads that finds no place.
-const NO_PLACE: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\n\
-    content-length: 69\r\nretry-after: 1\r\nconnection: close\r\n\r\n\
-    {\"kind\":\"busy\",\"message\":\"no place\",\"moved\":[],\"hint\":\"try it again\"}";
-/// Wait after an accept that failed, as where no descriptor is left.
+/// The response to a client that is rejected at the connection limit.
+const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\n\
+    content-length: 82\r\nretry-after: 1\r\nconnection: close\r\n\r\n\
+    {\"kind\":\"busy\",\"message\":\"too many connections\",\"moved\":[],\"hint\":\"retry shortly\"}";
+/// The delay after a failed `accept`, such as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Where connections come from.
-pub(crate) enum Door {
-    /// The socket of the run.
+pub(crate) enum Listener {
     Unix(UnixListener),
-    /// The network.
     Tls(TcpListener, ServerTls),
 }
 
-/// A connection before anything was said.
-enum Knock {
+/// An accepted connection, before any TLS handshake.
+enum Incoming {
     Unix(UnixStream),
     Tls(TcpStream, TlsAcceptor),
 }
 
-impl Door {
-    async fn accept(&self) -> std::io::Result<Knock> {
+impl Listener {
+    async fn accept(&self) -> std::io::Result<Incoming> {
         match self {
-            Self::Unix(listener) => Ok(Knock::Unix(listener.accept().await?.0)),
-            Self::Tls(listener, tls) => Ok(Knock::Tls(listener.accept().await?.0, tls.acceptor())),
+            Self::Unix(listener) => Ok(Incoming::Unix(listener.accept().await?.0)),
+            Self::Tls(listener, tls) => Ok(Incoming::Tls(listener.accept().await?.0, tls.acceptor())),
         }
     }
 }
 
-impl Knock {
-    /// Tells that there is no place. Who does not get this sees that the connection was closed.
-    fn turn_away(&self) {
+impl Incoming {
+    /// Rejects the connection at the limit. A TLS client only sees it close.
+    fn reject(&self) {
         if let Self::Unix(stream) = self {
-            drop(stream.try_write(NO_PLACE));
+            drop(stream.try_write(TOO_MANY_CONNECTIONS));
         }
     }
 
-    /// Serves it to its end.
-    async fn serve(self, router: Router, seat: Arc<Seat>, closed: watch::Receiver<bool>) {
+    /// Serves the connection until it closes.
+    async fn serve(self, router: Router, permit: Arc<ConnectionPermit>, closed: watch::Receiver<bool>) {
         match self {
-            Self::Unix(stream) => connection(stream, router, seat, closed).await,
+            Self::Unix(stream) => connection(stream, router, permit, closed).await,
             Self::Tls(stream, tls) => {
                 drop(stream.set_nodelay(true));
                 match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
                     Ok(Ok(stream)) => {
                         let is_certified = stream.get_ref().1.peer_certificates().is_some();
                         let router = router.layer(Extension(Peer { is_certified }));
-                        connection(stream, router, seat, closed).await;
+                        connection(stream, router, permit, closed).await;
                     }
-                    Ok(Err(error)) => tracing::debug!(%error, "a handshake failed"),
-                    Err(_late) => tracing::debug!("a handshake took too long"),
+                    Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
+                    Err(_late) => tracing::debug!("TLS handshake timed out"),
                 }
             }
         }
     }
 }
 
-/// Serves connections of `door` until `closed` is told; then what was asked before is answered still.
+/// Serves connections from `listener` until shutdown, then finishes the requests in progress.
 pub(crate) async fn serve(
-    door: Door,
+    listener: Listener,
     router: Router,
     counters: Arc<ApiCounters>,
     mut closed: watch::Receiver<bool>,
 ) {
-    let seats = Seats::new(CONNECTIONS);
+    let limiter = ConnectionLimiter::new(CONNECTIONS);
     let mut served = JoinSet::new();
     let closing = closed.clone();
     loop {
         let accepted = tokio::select! {
-            accepted = door.accept() => accepted,
-            () = told(&mut closed) => break,
+            accepted = listener.accept() => accepted,
+            () = shutdown_requested(&mut closed) => break,
         };
         while served.try_join_next().is_some() {}
-        let knock = match accepted {
-            Ok(knock) => knock,
+        let incoming = match accepted {
+            Ok(incoming) => incoming,
             Err(error) => {
-                tracing::warn!(%error, "a connection could not be taken");
+                tracing::warn!(%error, "cannot accept an API connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
-        let offer = seats.find();
+        let reservation = limiter.reserve();
         let (router, counters, closed) = (router.clone(), Arc::clone(&counters), closing.clone());
-        let taken = offer.map(|offer| Arc::clone(&seats).take(offer));
-        let Some(taken) = taken else {
+        let acquired = reservation.map(|reservation| Arc::clone(&limiter).acquire(reservation));
+        let Some(acquired) = acquired else {
             counters.rejected.inc();
-            knock.turn_away();
+            incoming.reject();
             continue;
         };
         served.spawn(async move {
-            let Some(seat) = taken.await else {
+            let Some(permit) = acquired.await else {
                 counters.rejected.inc();
-                return knock.turn_away();
+                return incoming.reject();
             };
             counters.connections.inc();
-            knock.serve(router, seat, closed).await;
+            incoming.serve(router, permit, closed).await;
             counters.connections.dec();
         });
     }
     while served.join_next().await.is_some() {}
 }
 
-/// Serves one connection to its end. A client that takes nothing, or says nothing, is cut, and so is one that rests
-/// while its place is wanted.
+/// Serves HTTP on one connection. Closes it if the client stalls, or if it is idle and a new
+/// connection needs its permit.
 async fn connection<S>(
     stream: S,
     router: Router,
-    seat: Arc<Seat>,
+    permit: Arc<ConnectionPermit>,
     mut closed: watch::Receiver<bool>,
 ) where
     S: AsyncRead + AsyncWrite + Send + 'static,
@@ -144,10 +141,10 @@ async fn connection<S>(
     let mut stream = TimeoutStream::new(stream);
     stream.set_write_timeout(Some(STALL_TIME));
     let io = TokioIo::new(Box::pin(stream));
-    let (router, at_work) = (TowerToHyperService::new(router), Arc::clone(&seat));
+    let (router, active) = (TowerToHyperService::new(router), Arc::clone(&permit));
     let service = service_fn(move |request| {
-        let (work, answer) = (at_work.work(), router.call(request));
-        async move { answer.await.map(|answer| answer.map(|body| work.until_sent(body))) }
+        let (guard, response) = (active.start_request(), router.call(request));
+        async move { response.await.map(|response| response.map(|body| guard.until_sent(body))) }
     });
     let mut connection = std::pin::pin!(
         http1::Builder::new()
@@ -159,25 +156,25 @@ async fn connection<S>(
     );
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,
-        () = told(&mut closed) => {
+        () = shutdown_requested(&mut closed) => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }
-        () = seat.asked_to_leave() => {
-            if seat.is_resting() {
+        () = permit.evicted() => {
+            if permit.is_idle() {
                 return;
             }
-            // Something was asked in the same moment: it is answered still.
+            // A request arrived at the same moment, so finish it first.
             connection.as_mut().graceful_shutdown();
             connection.await
         }
     };
     if let Err(error) = ended {
-        tracing::debug!(%error, "a connection of the control API broke off");
+        tracing::debug!(%error, "API connection failed");
     }
 }
 
-/// Waits until the end is told; the sender tells by going away, too.
-pub(crate) async fn told(closed: &mut watch::Receiver<bool>) {
+/// Waits until shutdown is signalled or the sender is dropped.
+pub(crate) async fn shutdown_requested(closed: &mut watch::Receiver<bool>) {
     drop(closed.wait_for(|closed| *closed).await);
 }

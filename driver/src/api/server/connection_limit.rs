@@ -1,5 +1,7 @@
-//! Places for connections: where all are taken, the one that has rested longest gives way to a new one, so that who
-//! holds many and says nothing shuts nobody out. One that is answered, or is sent a watch, keeps its place.
+//! Limits concurrent connections. At the limit, the longest-idle one is closed so that idle clients
+//! cannot lock others out.
+//!
+//! A connection that is sending a response or a watch stream is never evicted.
 
 use std::{
     collections::BTreeMap,
@@ -21,147 +23,146 @@ use tokio::{
 
 use crate::util::mutex::locked;
 
-/// How long one that is asked to leave may take: it has nothing left to do.
-const LEAVE_TIME: Duration = Duration::from_secs(1);
+/// How long to wait for an evicted connection to close. It is idle, so that is quick.
+const EVICTION_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The places of one listener.
+/// The connection limit of one listener.
 #[derive(Debug)]
-pub(crate) struct Seats {
+pub(crate) struct ConnectionLimiter {
     free: Arc<Semaphore>,
-    turns: AtomicU64,
-    /// Connections that rest, by the turn in which they began to.
-    resting: Mutex<BTreeMap<u64, Arc<Place>>>,
+    next_sequence: AtomicU64,
+    /// The idle connections, keyed by the order in which they became idle.
+    idle: Mutex<BTreeMap<u64, Arc<Entry>>>,
 }
 
-/// One of the places. Who asked its holder to leave inherits it: were it free in between, a later one could take it.
+/// One unit of the limit. On drop, its permit goes directly to the connection that evicted the
+/// holder, so that a later connection cannot take it first.
 #[derive(Debug)]
-struct Place {
+struct Entry {
     permit: Option<OwnedSemaphorePermit>,
-    leave: Notify,
-    heir: Mutex<Option<oneshot::Sender<OwnedSemaphorePermit>>>,
+    evict: Notify,
+    successor: Mutex<Option<oneshot::Sender<OwnedSemaphorePermit>>>,
 }
 
-impl Drop for Place {
+impl Drop for Entry {
     fn drop(&mut self) {
-        if let Some((heir, permit)) = locked(&self.heir).take().zip(self.permit.take()) {
-            // Where the heir waits no more, the place is free for anybody.
-            drop(heir.send(permit));
+        if let Some((successor, permit)) = locked(&self.successor).take().zip(self.permit.take()) {
+            // If the successor has stopped waiting, this releases the permit.
+            drop(successor.send(permit));
         }
     }
 }
 
-/// A place, or the promise of one whose holder was asked to leave.
-pub(crate) enum Offer {
-    Free(Arc<Seat>),
-    Leaving(oneshot::Receiver<OwnedSemaphorePermit>),
+/// A permit, or a claim on the permit of an evicted connection.
+pub(crate) enum Reservation {
+    Free(Arc<ConnectionPermit>),
+    Evicting(oneshot::Receiver<OwnedSemaphorePermit>),
 }
 
-/// The place of one connection.
-pub(crate) struct Seat {
-    seats: Arc<Seats>,
-    place: Arc<Place>,
-    rests: Mutex<Option<u64>>,
+/// Held by a connection for as long as it is open.
+pub(crate) struct ConnectionPermit {
+    limiter: Arc<ConnectionLimiter>,
+    entry: Arc<Entry>,
+    idle_since: Mutex<Option<u64>>,
 }
 
-impl Seats {
-    /// So many places.
+impl ConnectionLimiter {
     pub(crate) fn new(count: usize) -> Arc<Self> {
         Arc::new(Self {
             free: Arc::new(Semaphore::new(count)),
-            turns: AtomicU64::default(),
-            resting: Mutex::default(),
+            next_sequence: AtomicU64::default(),
+            idle: Mutex::default(),
         })
     }
 
-    /// Finds a place; nothing where all are at work.
-    pub(crate) fn find(self: &Arc<Self>) -> Option<Offer> {
+    /// Reserves a free permit, or evicts the longest-idle connection. Returns `None` if all
+    /// connections are busy.
+    pub(crate) fn reserve(self: &Arc<Self>) -> Option<Reservation> {
         if let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() {
-            return Some(Offer::Free(Arc::clone(self).seat(permit)));
+            return Some(Reservation::Free(Arc::clone(self).grant(permit)));
         }
-        let mut resting = locked(&self.resting);
-        let mut by_age = std::iter::from_fn(|| resting.pop_first());
-        let (_, longest) = by_age.find(|(_, place)| locked(&place.heir).is_none())?;
-        let (heir, promise) = oneshot::channel();
-        *locked(&longest.heir) = Some(heir);
-        longest.leave.notify_one();
-        Some(Offer::Leaving(promise))
+        let mut idle = locked(&self.idle);
+        let mut by_age = std::iter::from_fn(|| idle.pop_first());
+        let (_, longest) = by_age.find(|(_, entry)| locked(&entry.successor).is_none())?;
+        let (successor, handover) = oneshot::channel();
+        *locked(&longest.successor) = Some(successor);
+        longest.evict.notify_one();
+        Some(Reservation::Evicting(handover))
     }
 
-    /// Takes what was offered; nothing if it did not become free in time.
-    pub(crate) async fn take(self: Arc<Self>, offer: Offer) -> Option<Arc<Seat>> {
-        match offer {
-            Offer::Free(seat) => Some(seat),
-            Offer::Leaving(promise) => {
-                Some(self.seat(timeout(LEAVE_TIME, promise).await.ok()?.ok()?))
+    /// Waits for the reserved permit. Returns `None` if it is not released in time.
+    pub(crate) async fn acquire(self: Arc<Self>, reservation: Reservation) -> Option<Arc<ConnectionPermit>> {
+        match reservation {
+            Reservation::Free(granted) => Some(granted),
+            Reservation::Evicting(handover) => {
+                Some(self.grant(timeout(EVICTION_TIMEOUT, handover).await.ok()?.ok()?))
             }
         }
     }
 
-    fn seat(self: Arc<Self>, permit: OwnedSemaphorePermit) -> Arc<Seat> {
-        let place = Place { permit: Some(permit), leave: Notify::new(), heir: Mutex::default() };
-        let seat = Seat { seats: self, place: Arc::new(place), rests: Mutex::default() };
-        seat.rest();
-        Arc::new(seat)
+    fn grant(self: Arc<Self>, permit: OwnedSemaphorePermit) -> Arc<ConnectionPermit> {
+        let entry = Entry { permit: Some(permit), evict: Notify::new(), successor: Mutex::default() };
+        let granted = ConnectionPermit { limiter: self, entry: Arc::new(entry), idle_since: Mutex::default() };
+        granted.mark_idle();
+        Arc::new(granted)
     }
 }
 
-impl Seat {
-    /// Returns once the place is wanted for somebody else.
-    pub(crate) async fn asked_to_leave(&self) {
-        self.place.leave.notified().await;
+impl ConnectionPermit {
+    /// Completes when this connection should close to make room for another.
+    pub(crate) async fn evicted(&self) {
+        self.entry.evict.notified().await;
     }
 
-    /// True while nothing is asked or answered here.
-    pub(crate) fn is_resting(&self) -> bool {
-        locked(&self.rests).is_some()
+    pub(crate) fn is_idle(&self) -> bool {
+        locked(&self.idle_since).is_some()
     }
 
-    /// Something is asked, until what is given here goes away.
-    pub(crate) fn work(self: &Arc<Self>) -> Work {
-        if let Some(turn) = locked(&self.rests).take() {
-            locked(&self.seats.resting).remove(&turn);
+    /// Marks the connection as busy until the returned guard is dropped.
+    pub(crate) fn start_request(self: &Arc<Self>) -> RequestGuard {
+        if let Some(sequence) = locked(&self.idle_since).take() {
+            locked(&self.limiter.idle).remove(&sequence);
         }
-        Work(Arc::clone(self))
+        RequestGuard(Arc::clone(self))
     }
 
-    fn rest(&self) {
-        let turn = self.seats.turns.fetch_add(1, Ordering::Relaxed);
-        *locked(&self.rests) = Some(turn);
-        locked(&self.seats.resting).insert(turn, Arc::clone(&self.place));
+    fn mark_idle(&self) {
+        let sequence = self.limiter.next_sequence.fetch_add(1, Ordering::Relaxed);
+        *locked(&self.idle_since) = Some(sequence);
+        locked(&self.limiter.idle).insert(sequence, Arc::clone(&self.entry));
     }
 }
 
-impl Drop for Seat {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        if let Some(turn) = locked(&self.rests).take() {
-            locked(&self.seats.resting).remove(&turn);
+        if let Some(sequence) = locked(&self.idle_since).take() {
+            locked(&self.limiter.idle).remove(&sequence);
         }
     }
 }
 
-/// A question, until the whole of its answer was sent.
-pub(crate) struct Work(Arc<Seat>);
+/// Keeps a connection busy until its response is fully sent.
+pub(crate) struct RequestGuard(Arc<ConnectionPermit>);
 
-impl Work {
-    /// The answer's body, which ends the work when it ends.
+impl RequestGuard {
+    /// Wraps a response body so that it holds this guard.
     pub(crate) fn until_sent(self, body: Body) -> Body {
-        Body::new(Sent { body, _work: self })
+        Body::new(GuardedBody { body, _guard: self })
     }
 }
 
-impl Drop for Work {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
-        self.0.rest();
+        self.0.mark_idle();
     }
 }
 
-/// A body that is work as long as it is sent.
-struct Sent {
+struct GuardedBody {
     body: Body,
-    _work: Work,
+    _guard: RequestGuard,
 }
 
-impl hyper::body::Body for Sent {
+impl hyper::body::Body for GuardedBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -183,26 +184,26 @@ impl hyper::body::Body for Sent {
 
 #[cfg(test)]
 mod tests {
-    use super::{Arc, Seats};
+    use super::{Arc, ConnectionLimiter};
 
     #[tokio::test]
-    async fn a_place_goes_to_the_one_who_asked_for_it() {
-        let seats = Seats::new(1);
-        let holder = seats.find().unwrap();
-        let heir = seats.find().expect("one rests from the moment that it has its place");
+    async fn an_evicted_permit_goes_to_the_evicting_connection() {
+        let limiter = ConnectionLimiter::new(1);
+        let holder = limiter.reserve().unwrap();
+        let successor = limiter.reserve().expect("a new connection starts out idle");
         drop(holder);
-        assert!(seats.find().is_none(), "it is not free in between");
-        assert!(seats.take(heir).await.is_some());
+        assert!(limiter.reserve().is_none(), "the permit is never free in between");
+        assert!(limiter.acquire(successor).await.is_some());
     }
 
     #[tokio::test]
-    async fn a_place_is_promised_once_and_is_free_where_the_heir_is_gone() {
-        let seats = Seats::new(1);
-        let holder = Arc::clone(&seats).take(seats.find().unwrap()).await.unwrap();
-        let heir = seats.find().unwrap();
-        drop(holder.work());
-        assert!(seats.find().is_none());
-        drop((heir, holder));
-        assert!(seats.find().is_some());
+    async fn a_permit_is_reserved_once_and_freed_if_unclaimed() {
+        let limiter = ConnectionLimiter::new(1);
+        let holder = Arc::clone(&limiter).acquire(limiter.reserve().unwrap()).await.unwrap();
+        let successor = limiter.reserve().unwrap();
+        drop(holder.start_request());
+        assert!(limiter.reserve().is_none());
+        drop((successor, holder));
+        assert!(limiter.reserve().is_some());
     }
 }

@@ -1,6 +1,7 @@
-//! What the API shows of the journal: events by cursor, operations and their steps.
+//! The API routes that read the journal: events, operations and steps.
 //!
-//! It is read beside the driver, with a connection of its own: what is shown is durable, and nobody waits for it.
+//! They use their own database connection, so they show only durable data and never block the
+//! driver.
 
 use axum::{
     Json,
@@ -22,7 +23,7 @@ use reconciler_core::id::{OperationId, Uuid};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
-    limits::{NEWS_WAIT, PAGE},
+    limits::{LONG_POLL_WAIT, PAGE},
     response::Refused,
     state::Api,
 };
@@ -32,9 +33,10 @@ use crate::{
     view::{EventsView, OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse},
 };
 
-/// Events and operations in an answer where no limit is given.
+/// The page size if the request has no `limit`.
 const LIMIT_DEFAULT: u32 = 100;
-/// An event is shown before it is durable; how long its row is waited for before it is looked for again.
+/// The polling interval while waiting for events. An event is published before its row is durable,
+/// so a notification is not enough.
 const SYNC_WAIT: std::time::Duration = std::time::Duration::from_millis(250);
 
 /// `GET /v1/events`.
@@ -44,9 +46,9 @@ pub(crate) async fn events(
 ) -> Result<Response, Refused> {
     let Query(query) = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
     let run = api.handle.published().borrow().shape().uuid;
-    let after = query.after.as_deref().map(|cursor| place(cursor, run)).transpose()?;
-    let limit = bound(query.limit)?;
-    let deadline = Instant::now() + if query.wait { NEWS_WAIT } else { std::time::Duration::ZERO };
+    let after = query.after.as_deref().map(|cursor| parse_cursor(cursor, run)).transpose()?;
+    let limit = page_size(query.limit)?;
+    let deadline = Instant::now() + if query.wait { LONG_POLL_WAIT } else { std::time::Duration::ZERO };
     let mut published = api.handle.published();
     loop {
         published.borrow_and_update();
@@ -66,7 +68,7 @@ pub(crate) async fn operations(
     query: Result<Query<OperationsQuery>, QueryRejection>,
 ) -> Result<Response, Refused> {
     let Query(query) = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
-    let limit = bound(query.limit)?;
+    let limit = page_size(query.limit)?;
     let rows = read(&api, move |reader| reader.operations(limit)).await?;
     let views: Vec<OperationView> = rows.iter().map(operation_view).collect();
     Ok(Json(views).into_response())
@@ -81,28 +83,28 @@ pub(crate) async fn operation(
     let id = OperationId::new(id);
     let found = read(&api, move |reader| reader.operation(id));
     let Some(OpenOperation { row, steps }) = found.await? else {
-        return Err(refuse(RefusalKind::Invalid, format!("there is no operation {id}")).into());
+        return Err(refuse(RefusalKind::Invalid, format!("operation {id} does not exist")).into());
     };
     let newest = steps.iter().rev().take(PAGE as usize);
     let steps = newest.map(step_view).collect();
     Ok(Json(OperationView { steps: Some(steps), ..operation_view(&row) }).into_response())
 }
 
-/// How many are asked for.
-fn bound(limit: Option<u32>) -> Result<u32, Refusal> {
+/// Validates the requested page size.
+fn page_size(limit: Option<u32>) -> Result<u32, Refusal> {
     match limit.unwrap_or(LIMIT_DEFAULT) {
         limit @ 1..=PAGE => Ok(limit),
-        limit => Err(refuse(RefusalKind::Invalid, format!("`limit` is 1 to {PAGE}, not {limit}"))),
+        limit => Err(refuse(RefusalKind::Invalid, format!("`limit` must be 1 to {PAGE}, not {limit}"))),
     }
 }
 
-/// Reads the journal on a thread that may wait for the disk.
+/// Runs a journal query on a blocking thread.
 async fn read<T: Send + 'static>(
     api: &Api,
-    look: impl FnOnce(&Reader) -> Result<T, OpenError> + Send + 'static,
+    query: impl FnOnce(&Reader) -> Result<T, OpenError> + Send + 'static,
 ) -> Result<T, Refusal> {
     let paths = api.paths.clone();
-    let read = tokio::task::spawn_blocking(move || look(&Reader::open(paths.dir())?)).await;
+    let read = tokio::task::spawn_blocking(move || query(&Reader::open(paths.dir())?)).await;
     match read {
         Ok(Ok(found)) => Ok(found),
         Ok(Err(error)) => Err(refuse(RefusalKind::Journal, error.to_string())),
@@ -116,7 +118,8 @@ fn page(
     limit: u32,
     run: Uuid,
 ) -> Result<EventsView, OpenError> {
-    // Read first: what comes between the two reads is on the page, or on the next one, and never counts as missing.
+    // Read this first, so that an event written between the two queries is never counted as
+    // missing.
     let present = reader.events(None, 1)?.last().map_or(0, |row| row.seq);
     let mut rows = reader.events(after, limit.saturating_add(1))?;
     let more = after.is_some() && rows.len() > size(limit);
@@ -127,41 +130,41 @@ fn page(
         rows.drain(..over);
     }
     let newest = rows.last().map_or(present, |row| row.seq);
-    // Numbers are given without holes: one that is not there was cleared away.
+    // Sequence numbers are contiguous, so a missing one was pruned.
     let missing = match after {
         Some(after) => newest.saturating_sub(after).saturating_sub(count(rows.len())),
-        // A page that is not full reaches back to the first event, unless that was removed.
+        // A partial page starts at the first event, unless that was pruned.
         None if rows.len() < size(limit) => newest.saturating_sub(count(rows.len())),
         None => 0,
     };
     let gap = match after {
         Some(after) if after > newest => {
-            Some("the journal is older than the cursor, as after a restore".to_owned())
+            Some("the cursor is ahead of the journal, which may have been restored".to_owned())
         }
-        _ if missing > 0 => Some(format!("{missing} older events are not kept any more")),
+        _ if missing > 0 => Some(format!("{missing} older events have been pruned")),
         _ => None,
     };
     let events = rows.iter().map(event_view).collect();
     Ok(EventsView { events, cursor: cursor(newest, run), more, gap })
 }
 
-/// The cursor of a page whose last event is `seq`.
+/// Encodes the cursor of a page whose last event is `seq`.
 fn cursor(seq: u64, run: Uuid) -> String {
-    format!("{seq:x}-{}", mark(run))
+    format!("{seq:x}-{}", run_tag(run))
 }
 
-/// The number that a cursor stands for.
-fn place(cursor: &str, run: Uuid) -> Result<u64, Refusal> {
-    let place = cursor.split_once('-').filter(|(_, of)| *of == mark(run));
-    let place = place.and_then(|(seq, _)| u64::from_str_radix(seq, 16).ok());
-    place.ok_or_else(|| Refusal {
-        hint: Some("give back `cursor` of an earlier answer as it is".to_owned()),
-        ..refuse(RefusalKind::Invalid, "the cursor is none of this run's")
+/// Decodes a cursor into a sequence number.
+fn parse_cursor(cursor: &str, run: Uuid) -> Result<u64, Refusal> {
+    let parsed = cursor.split_once('-').filter(|(_, of)| *of == run_tag(run));
+    let parsed = parsed.and_then(|(seq, _)| u64::from_str_radix(seq, 16).ok());
+    parsed.ok_or_else(|| Refusal {
+        hint: Some("pass the `cursor` of an earlier response unchanged".to_owned()),
+        ..refuse(RefusalKind::Invalid, "the cursor does not belong to this run")
     })
 }
 
-/// What tells cursors of one run from those of another.
-fn mark(run: Uuid) -> String {
+/// The part of a cursor that identifies the run.
+fn run_tag(run: Uuid) -> String {
     run.to_string().chars().take(8).collect()
 }
 
@@ -172,7 +175,7 @@ fn operation_view(row: &OperationRow) -> OperationView {
         plan: row.plan,
         fence: row.fence,
         status: row.status.as_str().to_owned(),
-        checkpoint: told(&row.checkpoint),
+        checkpoint: checkpoint_text(&row.checkpoint),
         superseded_by: row.superseded_by,
         opened_at: row.opened_at,
         updated_at: row.updated_at,
@@ -188,7 +191,7 @@ fn step_view(row: &StepRow) -> OperationStepView {
         attempt: row.attempt.ordinal.get(),
         provider: row.provider.clone(),
         action: row.command.as_str().to_owned(),
-        checkpoint: told(&row.checkpoint),
+        checkpoint: checkpoint_text(&row.checkpoint),
         failure: row.failure.as_deref().map(str::to_owned),
         retry: row.failed().map(|kind| kind.retry().as_str().to_owned()),
         recovery: row.failed().map(|kind| kind.remedy().as_str().to_owned()),
@@ -198,8 +201,8 @@ fn step_view(row: &StepRow) -> OperationStepView {
     }
 }
 
-/// A mark that is not known is shown as such: nobody acts on a guess.
-fn told<T: ToString, E: ToString>(checkpoint: &Result<T, E>) -> String {
+/// Formats a checkpoint. An unrecognized one is labelled as unknown instead of guessed.
+fn checkpoint_text<T: ToString, E: ToString>(checkpoint: &Result<T, E>) -> String {
     match checkpoint {
         Ok(mark) => mark.to_string(),
         Err(error) => format!("unknown: {}", error.to_string()),

@@ -28,7 +28,7 @@ pub(crate) const STALL_TIME: Duration = Duration::from_secs(30);
 /// How long a request may take from its head to the head of its answer: a body that never ends is cut.
 pub(crate) const REQUEST_TIME: Duration = Duration::from_mins(1);
 /// Longest wait for news in one call.
-pub(crate) const NEWS_WAIT: Duration = Duration::from_secs(10);
+pub(crate) const LONG_POLL_WAIT: Duration = Duration::from_secs(10);
 /// Events and operations in one answer.
 pub(crate) const PAGE: u32 = 1_000;
 

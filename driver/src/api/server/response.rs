@@ -1,4 +1,4 @@
-//! Refusals as HTTP answers, and bodies as they are taken.
+//! Converts refusals and invalid request bodies into HTTP responses.
 
 use axum::{
     Json,
@@ -10,10 +10,10 @@ use reconciler_core::redact::excerpt;
 
 use crate::view::{Refusal, RefusalKind, refusal::refuse};
 
-/// Seconds after which a busy driver may be asked again.
+/// The `Retry-After` value of a busy driver, in seconds.
 const RETRY_AFTER: &str = "1";
 
-/// A refusal as an answer; the body is the refusal itself.
+/// An error response, with the refusal as its JSON body.
 #[derive(Debug)]
 pub(crate) struct Refused {
     refusal: Refusal,
@@ -21,7 +21,7 @@ pub(crate) struct Refused {
 }
 
 impl Refused {
-    /// A refusal with a status that says more than its kind.
+    /// Uses `status` instead of the default status for the refusal's kind.
     pub(crate) fn with(status: StatusCode, refusal: Refusal) -> Self {
         Self { refusal, status }
     }
@@ -30,16 +30,16 @@ impl Refused {
 impl IntoResponse for Refused {
     fn into_response(mut self) -> Response {
         self.refusal.message = excerpt(&self.refusal.message).into_owned();
-        let mut answer = (self.status, Json(&self.refusal)).into_response();
+        let mut response = (self.status, Json(&self.refusal)).into_response();
         if self.refusal.kind == RefusalKind::Busy {
             let after = header::HeaderValue::from_static(RETRY_AFTER);
-            answer.headers_mut().insert(header::RETRY_AFTER, after);
+            response.headers_mut().insert(header::RETRY_AFTER, after);
         }
         if self.status == StatusCode::UNAUTHORIZED {
             let scheme = header::HeaderValue::from_static("Bearer");
-            answer.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
+            response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
         }
-        answer
+        response
     }
 }
 
@@ -57,10 +57,10 @@ impl From<Refusal> for Refused {
     }
 }
 
-/// A body as it comes.
+/// A JSON request body that may have failed to parse.
 pub(crate) type Body<T> = Result<Json<T>, JsonRejection>;
 
-/// The body itself, or why it is none; that it is too large has a status of its own.
+/// Unwraps a request body. The error status is 413 if it is too large, and 400 otherwise.
 pub(crate) fn body<T>(body: Body<T>) -> Result<T, Refused> {
     let Json(value) = body.map_err(|bad| {
         let status = match bad.status() {

@@ -1,4 +1,4 @@
-//! The calls of the API, and what each answers.
+//! The API's routes and their handlers.
 
 use std::{sync::Arc, time::Instant};
 
@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use super::{
     counters::ApiCounters,
     history,
-    limits::{BODY_BYTES, HEAD_BYTES, NEWS_WAIT, REQUEST_TIME, Rate, WORK_COST},
+    limits::{BODY_BYTES, HEAD_BYTES, LONG_POLL_WAIT, REQUEST_TIME, Rate, WORK_COST},
     metrics,
     response::{Body, Refused, body},
     state::Api,
@@ -29,18 +29,18 @@ use crate::{
     view::{HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse},
 };
 
-/// What one listener adds to each of its calls.
+/// The per-listener state of the request middleware.
 #[derive(Clone)]
-struct Door {
+struct Middleware {
     guard: Guard,
     rate: Arc<Rate>,
     counters: Arc<ApiCounters>,
 }
 
-/// The calls, for one listener and those whom it lets in.
+/// Builds the router for one listener.
 pub(crate) fn router(api: Api, guard: Guard) -> Router {
     let rate = Arc::new(Rate::new(Instant::now()));
-    let door = Door { guard, rate, counters: Arc::clone(&api.counters) };
+    let layer = Middleware { guard, rate, counters: Arc::clone(&api.counters) };
     Router::new()
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
@@ -55,38 +55,39 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/release", post(release))
         .route("/v1/snapshot", get(snapshot))
         .route("/v1/watch", get(handler::watch))
-        .fallback(unknown)
+        .fallback(not_found)
         .method_not_allowed_fallback(wrong_method)
         .layer(DefaultBodyLimit::max(BODY_BYTES))
-        .layer(middleware::from_fn_with_state(door, enter))
+        .layer(middleware::from_fn_with_state(layer, handle_request))
         .with_state(api)
 }
 
-/// Bounds each call by the listener's rate, by what its caller may do, and by time; and counts its answer.
-async fn enter(State(door): State<Door>, mut request: Request, next: Next) -> Response {
+/// Applies the rate limit, header size limit, authorization and timeout to a request, and counts
+/// the response.
+async fn handle_request(State(layer): State<Middleware>, mut request: Request, next: Next) -> Response {
     let cost = if request.method() == Method::POST { WORK_COST } else { 1 };
-    let answer = if door.rate.take(cost, Instant::now()).is_err() {
-        let text = "more is asked at once than a driver answers";
+    let response = if layer.rate.take(cost, Instant::now()).is_err() {
+        let text = "too many requests; retry shortly";
         Refused::from(refuse(RefusalKind::Busy, text)).into_response()
     } else if head_bytes(&request) > HEAD_BYTES {
-        let text = format!("a request's head has at most {HEAD_BYTES} bytes");
+        let text = format!("the request headers exceed {HEAD_BYTES} bytes");
         let refusal = refuse(RefusalKind::Invalid, text);
         Refused::with(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, refusal).into_response()
-    } else if let Err(refused) = door.guard.admit(&mut request) {
+    } else if let Err(refused) = layer.guard.admit(&mut request) {
         refused.into_response()
     } else {
         timeout(REQUEST_TIME, next.run(request)).await.unwrap_or_else(|_late| {
-            let text = "the call took too long; whether a change was made is not known";
+            let text = "the request timed out; a requested change may or may not have been applied";
             Refused::with(StatusCode::REQUEST_TIMEOUT, refuse(RefusalKind::Unavailable, text))
                 .into_response()
         })
     };
-    door.counters.record_response(answer.status());
-    answer
+    layer.counters.record_response(response.status());
+    response
 }
 
-/// The bytes of a head as it is written with the fewest: the server below bounds what it reads at once, and so lets one
-/// through that is up to twice as long.
+/// Returns the minimum size of the request line and headers. hyper's own limit applies per read, so
+/// it admits up to twice as much.
 fn head_bytes(request: &Request) -> usize {
     let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
     let line = request.method().as_str().len().saturating_add(target);
@@ -99,15 +100,15 @@ fn head_bytes(request: &Request) -> usize {
 
 async fn health(State(api): State<Api>) -> Response {
     let published = api.handle.published().borrow().clone();
-    let standing = published.standing();
+    let status = published.standing();
     Json(HealthView {
         state: published.state(),
         pass: published.pass(),
         generation: published.generation(),
-        want: standing.want,
-        ready: standing.ready,
-        held: standing.held,
-        gated: standing.gated,
+        want: status.want,
+        ready: status.ready,
+        held: status.held,
+        gated: status.gated,
     })
     .into_response()
 }
@@ -115,11 +116,11 @@ async fn health(State(api): State<Api>) -> Response {
 async fn ready(State(api): State<Api>) -> Response {
     let published = api.handle.published();
     let why = if published.has_changed().is_err() {
-        Some("the driver stops")
+        Some("the driver is shutting down")
     } else if published.borrow().observed {
         None
     } else {
-        Some("not every provider was looked at yet")
+        Some("not every provider has been listed yet")
     };
     let status = if why.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let view = ReadyView { ready: why.is_none(), why: why.map(str::to_owned) };
@@ -130,7 +131,7 @@ async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
     let published = api.handle.published().borrow().clone();
     let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
-    beside(move || (kind, metrics::render(published, counters, now)).into_response()).await
+    blocking(move || (kind, metrics::render(published, counters, now)).into_response()).await
 }
 
 async fn snapshot(
@@ -140,20 +141,20 @@ async fn snapshot(
     let query = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
     let mut published = api.handle.published();
     if let Some(after) = query.after {
-        // Without news in time the answer is the present state: the caller compares the pass.
-        let news = timeout(NEWS_WAIT, published.wait_for(|p| p.pass() != after)).await;
-        if let Ok(Err(_closed)) = news {
+        // On timeout, return the current state. The client compares pass numbers.
+        let changed = timeout(LONG_POLL_WAIT, published.wait_for(|p| p.pass() != after)).await;
+        if let Ok(Err(_closed)) = changed {
             return Err(refuse(RefusalKind::Unavailable, "the driver has stopped").into());
         }
     }
     let latest = published.borrow().clone();
-    beside(move || Json(latest.view()).into_response()).await
+    blocking(move || Json(latest.view()).into_response()).await
 }
 
-/// Makes an answer on a thread of its own: that of a large fleet takes longer than other tasks may wait.
-async fn beside(make: impl FnOnce() -> Response + Send + 'static) -> Result<Response, Refused> {
-    let answer = tokio::task::spawn_blocking(make).await;
-    answer.map_err(|_panic| refuse(RefusalKind::Unavailable, "the answer was not made").into())
+/// Builds a response on a blocking thread, because that is slow for a large fleet.
+async fn blocking(make: impl FnOnce() -> Response + Send + 'static) -> Result<Response, Refused> {
+    let response = tokio::task::spawn_blocking(make).await;
+    response.map_err(|_panic| refuse(RefusalKind::Unavailable, "cannot build the response").into())
 }
 
 async fn explain(
@@ -183,7 +184,7 @@ async fn apply(
 ) -> Result<Response, Refused> {
     let ApplyCall { edit, hash, since, mut source } = body(call)?;
     if let Some(Extension(Caller(caller))) = caller {
-        // What a caller says of itself is worth less than what it showed.
+        // The client chooses `who` freely, so prefix it with the authenticated identity.
         source.who = format!("{caller}: {}", source.who);
     }
     Ok(Json(api.handle.accept(edit, Consent { hash, since }, source).await?).into_response())
@@ -194,11 +195,11 @@ async fn release(State(api): State<Api>, call: Body<ReleaseCall>) -> Result<Resp
     Ok(Json(api.handle.release(subject, confirm).await?).into_response())
 }
 
-async fn unknown() -> Refused {
-    Refused::with(StatusCode::NOT_FOUND, refuse(RefusalKind::Invalid, "there is no such call"))
+async fn not_found() -> Refused {
+    Refused::with(StatusCode::NOT_FOUND, refuse(RefusalKind::Invalid, "no such API route"))
 }
 
 async fn wrong_method() -> Refused {
-    let text = "this call is made with another method";
+    let text = "method not allowed for this route";
     Refused::with(StatusCode::METHOD_NOT_ALLOWED, refuse(RefusalKind::Invalid, text))
 }

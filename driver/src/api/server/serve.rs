@@ -1,4 +1,5 @@
-//! Serves a driver's handle: the socket of its run, and what is made once for all who watch.
+//! Runs the API server of a driver: the Unix socket, the optional TLS listener, the agent listener
+//! and the watch feed.
 
 use std::{fs, io, path::PathBuf, sync::Arc};
 
@@ -14,7 +15,7 @@ use tokio::{
 };
 
 use super::{
-    accept, accept::Door, counters::ApiCounters, routes::router, state::Api, unix_socket,
+    accept, accept::Listener, counters::ApiCounters, routes::router, state::Api, unix_socket,
     watch::broadcast::Feed,
 };
 use crate::{
@@ -26,32 +27,30 @@ use crate::{
     util::{clock::Clock, watch_file::watch_file},
 };
 
-/// What is served.
+/// The inputs of [`serve`].
 pub(crate) struct Serving {
-    /// The driver.
     pub(crate) handle: Handle,
-    /// Where its run is.
     pub(crate) paths: StatePaths,
-    /// The time.
     pub(crate) clock: Clock,
-    /// The network, if it is served there too.
+    /// The TLS listener, if the API is also served on the network.
     pub(crate) listen: Option<Listen>,
-    /// The doors to agents that are to be opened.
+    /// Requests to open the agent listener.
     pub(crate) doors: mpsc::UnboundedReceiver<ListenRequest>,
-    /// Where what agents say goes.
+    /// The event loop's mailbox, for messages from agents.
     pub(crate) inbox: mpsc::UnboundedSender<Message>,
 }
 
-/// Serves until `closed` is told or its other end is gone; then what was asked before is answered still.
+/// Serves until `closed` fires or its sender is dropped, then finishes the requests in progress.
 ///
 /// # Errors
+///
 /// Fails if the socket cannot be bound.
 pub(crate) async fn serve(serving: Serving, closed: oneshot::Receiver<()>) -> io::Result<()> {
     let Serving { handle, paths, clock, listen, doors, inbox } = serving;
     let listener = unix_socket::listen(&paths.socket())?;
     let counters = Arc::new(ApiCounters::default());
     let feed = Feed::new(epoch(&handle));
-    let making = feed.clone().run(handle.clone());
+    let feeding = feed.clone().run(handle.clone());
     let api = Api { handle, paths, clock, feed, counters: Arc::clone(&counters) };
     let (close, closing) = watch::channel(false);
     let network = network(listen, &api, closing.clone())?;
@@ -59,15 +58,15 @@ pub(crate) async fn serve(serving: Serving, closed: oneshot::Receiver<()>) -> io
     let path = api.paths.socket();
     let served = on_socket(path, listener, router(api, Guard::Owner), counters, closing);
     let ended = async move {
-        // The sender tells by going away.
+        // A dropped sender also means shutdown.
         drop(closed.await);
         close.send_replace(true);
     };
-    tokio::join!(served, network, agents, making, ended);
+    tokio::join!(served, network, agents, feeding, ended);
     Ok(())
 }
 
-/// Serves the socket at `path`, and makes it anew where its file vanishes, as when somebody cleans up.
+/// Serves the Unix socket at `path`, and recreates it if its file is deleted.
 async fn on_socket(
     path: PathBuf,
     listener: UnixListener,
@@ -78,7 +77,7 @@ async fn on_socket(
     let (closed, mut serving) = (closing.clone(), JoinSet::new());
     let serve = |listener| {
         let (router, counters, closed) = (router.clone(), Arc::clone(&counters), closed.clone());
-        accept::serve(Door::Unix(listener), router, counters, closed)
+        accept::serve(Listener::Unix(listener), router, counters, closed)
     };
     serving.spawn(serve(listener));
     let (notice, mut noticed) = mpsc::channel(1);
@@ -86,20 +85,20 @@ async fn on_socket(
     watching.spawn(async move {
         let changed = || !matches!(notice.try_send(()), Err(TrySendError::Closed(())));
         if let Err(error) = watch_file(&watched, changed).await {
-            tracing::warn!(%error, "a control socket that vanishes will not be noticed");
+            tracing::warn!(%error, "cannot watch the control socket for deletion");
         }
     });
     loop {
         tokio::select! {
-            () = accept::told(&mut closing) => break,
-            // Another file in its place is a newer driver's, and left alone.
+            () = accept::shutdown_requested(&mut closing) => break,
+            // If the file was replaced instead, it belongs to a newer driver.
             Some(()) = noticed.recv() => if fs::symlink_metadata(&path).is_err() {
                 match unix_socket::listen(&path) {
-                    Ok(anew) => {
-                        tracing::info!(socket = %path.display(), "the control socket was gone; it is made anew");
-                        serving.spawn(serve(anew));
+                    Ok(recreated) => {
+                        tracing::info!(socket = %path.display(), "recreated the deleted control socket");
+                        serving.spawn(serve(recreated));
                     }
-                    Err(error) => tracing::error!(%error, "the control socket was gone, and cannot be made"),
+                    Err(error) => tracing::error!(%error, "cannot recreate the deleted control socket"),
                 }
             },
         }
@@ -108,7 +107,7 @@ async fn on_socket(
     while serving.join_next().await.is_some() {}
 }
 
-/// Serves the network, if it is to be served.
+/// Returns a future that serves the TLS listener, if there is one.
 fn network(
     listen: Option<Listen>,
     api: &Api,
@@ -117,9 +116,9 @@ fn network(
     let served = match listen {
         None => None,
         Some(Listen { listener, tls, tokens }) => {
-            let door = Door::Tls(TcpListener::from_std(listener)?, tls);
+            let listener = Listener::Tls(TcpListener::from_std(listener)?, tls);
             let router = router(api.clone(), Guard::Tokens(tokens));
-            Some(accept::serve(door, router, Arc::clone(&api.counters), closing))
+            Some(accept::serve(listener, router, Arc::clone(&api.counters), closing))
         }
     };
     Ok(async move {
@@ -129,7 +128,7 @@ fn network(
     })
 }
 
-/// What tells the cursors of one driver from those of another: its fence, and when it took the run.
+/// Returns the prefix that identifies this driver's watch cursors: its fence and start time.
 fn epoch(handle: &Handle) -> String {
     let published = handle.published().borrow().clone();
     published.driver.as_ref().map_or_else(String::new, |driver| {

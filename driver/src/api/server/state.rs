@@ -1,4 +1,4 @@
-//! What every call of the API works with.
+//! The state shared by all API handlers.
 
 use std::sync::Arc;
 
@@ -7,7 +7,6 @@ use checkpoint::local::paths::StatePaths;
 use super::{counters::ApiCounters, watch::broadcast::Feed};
 use crate::{mailbox::handle::Handle, util::clock::Clock};
 
-/// The driver behind the calls, and what is counted of them.
 #[derive(Clone)]
 pub(crate) struct Api {
     pub(crate) handle: Handle,

@@ -1,8 +1,8 @@
-//! What all watchers are told, made once: a view of the run, and the changes that led to it.
+//! Computes views and deltas once, for all watch clients.
 //!
-//! Nobody has a queue of his own. A watcher is a place in one bounded ring of changes; who falls out of it is told of
-//! a gap and begins anew with a snapshot. The driver publishes and goes on: whatever happens here costs it nothing.
-//! While nobody watches, nothing is made.
+//! Clients have no queues of their own. Each has a position in one bounded ring of deltas. A client
+//! that falls out of the ring gets a gap and then a new snapshot. The driver never waits for this
+//! module, and nothing is computed while there are no clients.
 
 use std::{
     collections::VecDeque,
@@ -23,18 +23,18 @@ use crate::{
     view::{Difference, RunView, WatchLine, diff},
 };
 
-/// Changes that are kept for who fell behind or comes back.
+/// The maximum number of deltas kept for slow or reconnecting clients.
 const RING_LINES: usize = 512;
-/// Bytes of the changes that are kept: about one snapshot of ten thousand nodes.
+/// The maximum size of those deltas: about one snapshot of ten thousand nodes.
 const RING_BYTES: usize = 8 * 1_024 * 1_024;
-/// Least time between two views: more often nobody looks.
+/// The minimum time between two views.
 const PERIOD_MIN: Duration = Duration::from_millis(30);
-/// A view takes at most one part in so many of the time.
-const SHARE: u32 = 4;
-/// How long what was made is kept when the last watcher left: one that reconnects goes on from where it was.
+/// After building a view, pause for this multiple of the time that it took.
+const PAUSE_FACTOR: u32 = 4;
+/// How long the ring is kept after the last client leaves, so that it can reconnect and resume.
 const KEPT_FOR: Duration = Duration::from_mins(1);
 
-/// What all watchers read.
+/// The shared source of all watch streams.
 #[derive(Clone, Debug)]
 pub(crate) struct Feed(Arc<Shared>);
 
@@ -42,101 +42,102 @@ pub(crate) struct Feed(Arc<Shared>);
 struct Shared {
     epoch: String,
     ring: Mutex<Ring>,
-    news: watch::Sender<()>,
+    changes: watch::Sender<()>,
     watchers: watch::Sender<usize>,
 }
 
 #[derive(Debug, Default)]
 struct Ring {
-    /// The number of the latest view.
+    /// The sequence number of the latest view.
     seq: u64,
-    /// The latest view; absent while a new one is made.
+    /// The latest view, or `None` while the next one is being built.
     latest: Option<Arc<RunView>>,
-    /// What the latest view shows, and since when it may be behind.
+    /// The snapshot that the latest view was built from, and when it was read.
     of: Option<(Weak<Snapshot>, Instant)>,
-    /// Changes up to the latest view; the last leads to it.
+    /// Serialized deltas, oldest first. The last one leads to the latest view.
     lines: VecDeque<Bytes>,
     bytes: usize,
-    is_over: bool,
+    is_closed: bool,
 }
 
-/// What a watcher is to do next.
+/// The next action of a watch stream.
 #[derive(Debug)]
 pub(crate) enum Next {
-    /// Send this change; then it is at that view.
+    /// Send this delta, which leads to the view with this sequence number.
     Line(u64, Bytes),
-    /// Send this view.
+    /// Send this full view.
     Snapshot(u64, Arc<RunView>),
-    /// Tell that changes are missing, and begin anew.
+    /// Report that deltas were missed, then start over with a snapshot.
     Gap,
-    /// Wait for news.
+    /// Wait for a change.
     Wait,
-    /// Tell that nothing follows.
-    Over,
+    /// End the stream.
+    End,
 }
 
-/// A watcher's place; given back when it is dropped.
+/// A client's subscription. It counts towards the limit until dropped.
 #[derive(Debug)]
-pub(crate) struct Seat {
+pub(crate) struct Subscription {
     feed: Feed,
-    /// What was published when it was taken, and when that was: nobody begins with less.
+    /// The snapshot that was current at subscription, and the time. The client's first view must be
+    /// at least this new.
     from: (Weak<Snapshot>, Instant),
 }
 
-impl Drop for Seat {
+impl Drop for Subscription {
     fn drop(&mut self) {
         self.feed.0.watchers.send_modify(|n| *n = n.saturating_sub(1));
     }
 }
 
 impl Feed {
-    /// A feed of the driver that `epoch` names.
+    /// Creates a feed whose cursors start with `epoch`.
     pub(crate) fn new(epoch: String) -> Self {
         Self(Arc::new(Shared {
             epoch,
             ring: Mutex::default(),
-            news: watch::Sender::new(()),
+            changes: watch::Sender::new(()),
             watchers: watch::Sender::new(0),
         }))
     }
 
-    /// Takes a place while `present` is published; nothing if there is none left.
-    pub(crate) fn join(&self, present: &Arc<Snapshot>) -> Option<Seat> {
+    /// Subscribes, given the current snapshot. Returns `None` at the limit of watchers.
+    pub(crate) fn subscribe(&self, present: &Arc<Snapshot>) -> Option<Subscription> {
         let from = (Arc::downgrade(present), Instant::now());
         let took = self.0.watchers.send_if_modified(|n| {
             let room = *n < WATCHERS;
             *n += usize::from(room);
             room
         });
-        took.then(|| Seat { feed: self.clone(), from })
+        took.then(|| Subscription { feed: self.clone(), from })
     }
 
-    /// Tells of every change.
-    pub(crate) fn news(&self) -> watch::Receiver<()> {
-        self.0.news.subscribe()
+    /// Returns a receiver that is notified of every change.
+    pub(crate) fn changes(&self) -> watch::Receiver<()> {
+        self.0.changes.subscribe()
     }
 
-    /// From where a watch goes on that has seen the view `seq`.
+    /// Encodes the cursor that resumes after the view `seq`.
     pub(crate) fn cursor(&self, seq: u64) -> String {
         format!("{}.{seq}", self.0.epoch)
     }
 
-    /// The view that `cursor` has seen; nothing if it is of another driver or none of ours.
-    pub(crate) fn place(&self, cursor: &str) -> Option<u64> {
+    /// Decodes a cursor. Returns `None` if it is invalid or comes from another driver.
+    pub(crate) fn parse_cursor(&self, cursor: &str) -> Option<u64> {
         let (epoch, seq) = cursor.rsplit_once('.')?;
         let seq = seq.parse().ok()?;
         (epoch == self.0.epoch && seq <= self.lock().seq).then_some(seq)
     }
 
-    /// What the watcher on `seat` does next that has seen the view `seen`.
-    pub(crate) fn next(&self, seat: &Seat, seen: Option<u64>) -> Next {
+    /// Returns the next action for a client whose last view was `seen`.
+    pub(crate) fn next(&self, subscription: &Subscription, seen: Option<u64>) -> Next {
         let ring = self.lock();
         let Some(latest) = &ring.latest else {
-            return if ring.is_over { Next::Over } else { Next::Wait };
+            return if ring.is_closed { Next::End } else { Next::Wait };
         };
         let Some(seen) = seen else {
-            // The latest view may be from before the last change, or from when somebody last watched.
-            return if ring.shows(&seat.from) || ring.is_over {
+            // The latest view may predate the last change, or be left over from an earlier client.
+            return if ring.shows(&subscription.from) || ring.is_closed {
                 Next::Snapshot(ring.seq, Arc::clone(latest))
             } else {
                 Next::Wait
@@ -144,7 +145,7 @@ impl Feed {
         };
         let behind = usize::try_from(ring.seq.saturating_sub(seen)).unwrap_or(usize::MAX);
         if behind == 0 {
-            return if ring.is_over { Next::Over } else { Next::Wait };
+            return if ring.is_closed { Next::End } else { Next::Wait };
         }
         let at = ring.lines.len().checked_sub(behind);
         match at.and_then(|at| ring.lines.get(at)) {
@@ -153,16 +154,16 @@ impl Feed {
         }
     }
 
-    /// Makes views while anybody watches, until the driver is gone.
+    /// Builds views while there are clients, until the driver stops.
     pub(crate) async fn run(self, handle: Handle) {
         let mut published = handle.published();
         drop(handle);
         let mut watched = self.0.watchers.subscribe();
-        while somebody(&mut watched, &mut published).await {
+        while wait_for_clients(&mut watched, &mut published).await {
             let begun = Instant::now();
             let latest = published.borrow_and_update().clone();
             self.advance(latest, begun).await;
-            let pause = (begun.elapsed() * SHARE).max(PERIOD_MIN);
+            let pause = (begun.elapsed() * PAUSE_FACTOR).max(PERIOD_MIN);
             tokio::select! {
                 changed = published.changed() => {
                     if changed.is_err() {
@@ -170,22 +171,22 @@ impl Feed {
                     }
                     sleep(pause).await;
                 }
-                () = left_alone(&mut watched) => self.forget(),
+                () = wait_until_unused(&mut watched) => self.forget(),
             }
         }
-        self.lock().is_over = true;
-        self.0.news.send_replace(());
+        self.lock().is_closed = true;
+        self.0.changes.send_replace(());
     }
 
     async fn advance(&self, published: Arc<Snapshot>, begun: Instant) {
         let feed = self.clone();
-        // The text of a large fleet takes longer than other tasks may wait.
+        // This is slow for a large fleet, so keep it off the async threads.
         let made = tokio::task::spawn_blocking(move || feed.make(&published, begun)).await;
         if let Err(error) = made {
-            tracing::error!(%error, "a view was not made; watchers begin anew");
+            tracing::error!(%error, "cannot build a view; watch clients will resynchronize");
             self.forget();
         }
-        self.0.news.send_replace(());
+        self.0.changes.send_replace(());
     }
 
     fn make(&self, published: &Arc<Snapshot>, begun: Instant) {
@@ -215,7 +216,7 @@ impl Feed {
         (ring.latest, ring.of) = (Some(Arc::new(new)), of);
     }
 
-    /// Forgets what was made; who comes back with a cursor is told of a gap.
+    /// Drops the view and the deltas. A client that resumes from a cursor gets a gap.
     fn forget(&self) {
         let mut ring = self.lock();
         ring.latest = None;
@@ -228,7 +229,7 @@ impl Feed {
 }
 
 impl Ring {
-    /// True if the latest view shows what was published at `from`, or something newer.
+    /// Returns true if the latest view is at least as new as the given snapshot.
     fn shows(&self, (present, at): &(Weak<Snapshot>, Instant)) -> bool {
         self.of.as_ref().is_some_and(|(of, begun)| of.ptr_eq(present) || begun >= at)
     }
@@ -248,17 +249,17 @@ impl Ring {
     }
 }
 
-/// A line as it is sent.
+/// Serializes one line of a watch stream.
 pub(crate) fn text(line: &WatchLine) -> Option<Bytes> {
     let text = serde_json::to_vec(line).map(|mut text| {
         text.push(b'\n');
         Bytes::from(text)
     });
-    text.inspect_err(|error| tracing::error!(%error, "a line of a watch cannot be written")).ok()
+    text.inspect_err(|error| tracing::error!(%error, "cannot serialize a watch line")).ok()
 }
 
-/// Waits until somebody watches; false if the driver is gone before.
-async fn somebody(
+/// Waits until there is a client. Returns false if the driver stops first.
+async fn wait_for_clients(
     watched: &mut watch::Receiver<usize>,
     published: &mut watch::Receiver<Arc<Snapshot>>,
 ) -> bool {
@@ -276,10 +277,10 @@ async fn somebody(
     }
 }
 
-/// Waits until nobody watches for a while.
-async fn left_alone(watched: &mut watch::Receiver<usize>) {
+/// Waits until there have been no clients for `KEPT_FOR`.
+async fn wait_until_unused(watched: &mut watch::Receiver<usize>) {
     loop {
-        // The sender lives in the feed, and the feed in who waits here.
+        // This cannot fail: the caller holds the feed, which owns the sender.
         drop(watched.wait_for(|n| *n == 0).await);
         if timeout(KEPT_FOR, watched.wait_for(|n| *n > 0)).await.is_err() {
             return;
@@ -294,7 +295,7 @@ mod tests {
     use axum::body::Bytes;
     use tokio::time::Instant;
 
-    use super::{Feed, Next, PERIOD_MIN, RING_BYTES, RING_LINES, Seat};
+    use super::{Feed, Next, PERIOD_MIN, RING_BYTES, RING_LINES, Subscription};
     use crate::view::RunView;
 
     fn view() -> Arc<RunView> {
@@ -307,13 +308,13 @@ mod tests {
         Arc::new(serde_json::from_value(view).unwrap())
     }
 
-    /// A place that begins with whatever there is.
-    fn seat(feed: &Feed) -> Seat {
-        Seat { feed: feed.clone(), from: (Weak::new(), Instant::now() - PERIOD_MIN) }
+    /// A subscription that accepts any view as its first.
+    fn subscription(feed: &Feed) -> Subscription {
+        Subscription { feed: feed.clone(), from: (Weak::new(), Instant::now() - PERIOD_MIN) }
     }
 
-    /// A feed with `n` changes of `size` bytes, one after the other.
-    fn fed(n: usize, size: usize) -> Feed {
+    /// A feed with `n` deltas of `size` bytes each.
+    fn filled_feed(n: usize, size: usize) -> Feed {
         let feed = Feed::new("1".to_owned());
         let mut ring = feed.lock();
         ring.latest = Some(view());
@@ -326,45 +327,43 @@ mod tests {
         feed
     }
 
-    /// Who is in the ring gets the next change; who fell out of it is told so, and so is who comes from nowhere.
     #[test]
-    fn who_falls_behind_is_told_of_a_gap() {
+    fn a_client_that_falls_behind_gets_a_gap() {
         let (more, kept) = (RING_LINES + 88, u64::try_from(RING_LINES).unwrap());
-        let feed = fed(more, 10);
+        let feed = filled_feed(more, 10);
         let newest = u64::try_from(more).unwrap();
-        assert!(matches!(feed.next(&seat(&feed), Some(newest)), Next::Wait));
+        assert!(matches!(feed.next(&subscription(&feed), Some(newest)), Next::Wait));
         assert!(
-            matches!(feed.next(&seat(&feed), Some(newest - 1)), Next::Line(at, _) if at == newest)
+            matches!(feed.next(&subscription(&feed), Some(newest - 1)), Next::Line(at, _) if at == newest)
         );
         let oldest = newest - kept;
         assert!(
-            matches!(feed.next(&seat(&feed), Some(oldest)), Next::Line(at, _) if at == oldest + 1)
+            matches!(feed.next(&subscription(&feed), Some(oldest)), Next::Line(at, _) if at == oldest + 1)
         );
-        assert!(matches!(feed.next(&seat(&feed), Some(oldest - 1)), Next::Gap));
-        assert!(matches!(feed.next(&seat(&feed), None), Next::Snapshot(at, _) if at == newest));
-        assert_eq!(feed.place(&feed.cursor(oldest)), Some(oldest));
-        assert_eq!(feed.place(&feed.cursor(newest + 1)), None);
-        assert_eq!(feed.place("2.1"), None);
+        assert!(matches!(feed.next(&subscription(&feed), Some(oldest - 1)), Next::Gap));
+        assert!(matches!(feed.next(&subscription(&feed), None), Next::Snapshot(at, _) if at == newest));
+        assert_eq!(feed.parse_cursor(&feed.cursor(oldest)), Some(oldest));
+        assert_eq!(feed.parse_cursor(&feed.cursor(newest + 1)), None);
+        assert_eq!(feed.parse_cursor("2.1"), None);
     }
 
-    /// What is kept is bounded in bytes as well, whatever the size of a change.
     #[test]
     fn a_ring_is_bounded_in_bytes() {
-        let feed = fed(20, RING_BYTES / 4);
+        let feed = filled_feed(20, RING_BYTES / 4);
         assert!(feed.lock().bytes <= RING_BYTES && feed.lock().lines.len() == 4);
-        assert!(matches!(feed.next(&seat(&feed), Some(15)), Next::Gap));
-        let feed = fed(3, RING_BYTES + 1);
-        assert!(matches!(feed.next(&seat(&feed), Some(2)), Next::Gap), "a snapshot is no larger");
+        assert!(matches!(feed.next(&subscription(&feed), Some(15)), Next::Gap));
+        let feed = filled_feed(3, RING_BYTES + 1);
+        assert!(matches!(feed.next(&subscription(&feed), Some(2)), Next::Gap), "a snapshot is no larger");
         assert_eq!(feed.lock().bytes, 0);
     }
 
-    /// Who comes anew never begins with less than what was published before: `wait` would end too soon.
+    /// A stale first view would make `levelhead wait` return too early.
     #[test]
-    fn nobody_begins_with_a_view_from_before() {
-        let feed = fed(3, 10);
+    fn a_new_client_never_starts_with_a_stale_view() {
+        let feed = filled_feed(3, 10);
         feed.lock().of = None;
-        assert!(matches!(feed.next(&seat(&feed), None), Next::Wait));
+        assert!(matches!(feed.next(&subscription(&feed), None), Next::Wait));
         feed.lock().of = Some((Weak::new(), Instant::now()));
-        assert!(matches!(feed.next(&seat(&feed), None), Next::Snapshot(3, _)));
+        assert!(matches!(feed.next(&subscription(&feed), None), Next::Snapshot(3, _)));
     }
 }

@@ -1,4 +1,4 @@
-//! `GET /v1/watch`: one snapshot, then changes, for as long as the client takes them.
+//! `GET /v1/watch`: streams one snapshot and then deltas, until the client disconnects.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
@@ -11,7 +11,7 @@ use axum::{
 use http_body_util::channel::{Channel, Sender};
 use tokio::time::timeout;
 
-use super::broadcast::{Feed, Next, Seat, text};
+use super::broadcast::{Feed, Next, Subscription, text};
 use crate::{
     api::{
         server::{counters::ApiCounters, response::Refused, state::Api},
@@ -21,79 +21,78 @@ use crate::{
     view::{RefusalKind, WatchLine, refusal::refuse},
 };
 
-/// How long a watch says nothing: a link that broke is noticed within it.
+/// The heartbeat interval, which lets both sides notice a broken connection.
 const ALIVE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Why a watch that gave a cursor does not go on from there.
+/// The gap reason for a cursor that cannot be resumed.
 const UNKNOWN_CURSOR: &str =
-    "the cursor is of another driver, or too old: what came since is not known";
-/// Why a watch lacks changes.
-const FELL_BEHIND: &str = "the changes were not taken in time, and are not kept any longer";
+    "the cursor is too old or comes from another driver, so changes were missed";
+/// The gap reason for a client that reads too slowly.
+const FELL_BEHIND: &str = "the client fell behind, so changes were missed";
 
-/// Begins a watch.
 pub(crate) async fn watch(
     State(api): State<Api>,
     query: Result<Query<WatchQuery>, QueryRejection>,
 ) -> Result<Response, Refused> {
     let Query(query) = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
     let present = api.handle.published().borrow().clone();
-    let Some(seat) = api.feed.join(&present) else {
-        return Err(refuse(RefusalKind::Busy, "too many watches are under way").into());
+    let Some(subscription) = api.feed.subscribe(&present) else {
+        return Err(refuse(RefusalKind::Busy, "too many open watches").into());
     };
     let (sender, body) = Channel::<Bytes>::new(1);
-    let begins = match query.cursor.as_deref().map(|cursor| api.feed.place(cursor)) {
-        None => Begins::Anew,
-        Some(Some(seen)) => Begins::After(seen),
-        Some(None) => Begins::Nowhere,
+    let start = match query.cursor.as_deref().map(|cursor| api.feed.parse_cursor(cursor)) {
+        None => Start::Snapshot,
+        Some(Some(seen)) => Start::After(seen),
+        Some(None) => Start::UnknownCursor,
     };
     let watcher =
-        Watcher { sender, feed: api.feed, counters: api.counters, clock: api.clock, seat };
-    #[expect(clippy::disallowed_methods, reason = "it ends with its connection, or with the feed")]
-    tokio::spawn(watcher.tell(begins));
+        WatchStream { sender, feed: api.feed, counters: api.counters, clock: api.clock, subscription };
+    #[expect(clippy::disallowed_methods, reason = "the task ends with its connection or the feed")]
+    tokio::spawn(watcher.run(start));
     let kind = [(header::CONTENT_TYPE, "application/x-ndjson")];
     Ok((kind, Body::new(body)).into_response())
 }
 
-/// From where a watch begins.
+/// The starting point of a watch.
 #[derive(Clone, Copy, Debug)]
-enum Begins {
-    /// With a snapshot.
-    Anew,
-    /// After the view that its cursor had seen.
+enum Start {
+    /// No cursor: start with a snapshot.
+    Snapshot,
+    /// Resume after the view with this sequence number.
     After(u64),
-    /// With a cursor that is not known: with a gap, then with a snapshot.
-    Nowhere,
+    /// An unknown cursor: report a gap, then send a snapshot.
+    UnknownCursor,
 }
 
-struct Watcher {
+struct WatchStream {
     sender: Sender<Bytes, Infallible>,
     feed: Feed,
     counters: Arc<ApiCounters>,
     clock: Clock,
-    seat: Seat,
+    subscription: Subscription,
 }
 
-impl Watcher {
-    /// Tells until the client is gone or the driver is.
-    async fn tell(mut self, begins: Begins) {
+impl WatchStream {
+    /// Streams until the client disconnects or the driver is shutting down.
+    async fn run(mut self, start: Start) {
         self.counters.watchers.inc();
-        // That the client went away is how most watches end.
-        let (None | Some(())) = self.told(begins).await;
+        // `None` means that the client disconnected, which is how most watches end.
+        let (None | Some(())) = self.stream(start).await;
         self.counters.watchers.dec();
-        drop(self.seat);
+        drop(self.subscription);
     }
 
-    async fn told(&mut self, begins: Begins) -> Option<()> {
-        let mut news = self.feed.news();
+    async fn stream(&mut self, start: Start) -> Option<()> {
+        let mut changes = self.feed.changes();
         let mut seen = None;
-        match begins {
-            Begins::Anew => {}
-            Begins::After(view) => seen = Some(view),
-            Begins::Nowhere => self.gap(UNKNOWN_CURSOR).await?,
+        match start {
+            Start::Snapshot => {}
+            Start::After(view) => seen = Some(view),
+            Start::UnknownCursor => self.gap(UNKNOWN_CURSOR).await?,
         }
         loop {
-            news.mark_unchanged();
-            match self.feed.next(&self.seat, seen) {
+            changes.mark_unchanged();
+            match self.feed.next(&self.subscription, seen) {
                 Next::Line(seq, line) => {
                     self.sender.send_data(line).await.ok()?;
                     seen = Some(seq);
@@ -112,12 +111,12 @@ impl Watcher {
                     seen = None;
                 }
                 Next::Wait => {
-                    if timeout(ALIVE_PERIOD, news.changed()).await.is_err() {
+                    if timeout(ALIVE_PERIOD, changes.changed()).await.is_err() {
                         self.line(&WatchLine::Alive { at: (self.clock)() }).await?;
                     }
                 }
-                Next::Over => {
-                    let why = "the driver stops".to_owned();
+                Next::End => {
+                    let why = "the driver is shutting down".to_owned();
                     return self.line(&WatchLine::End { why }).await;
                 }
             }

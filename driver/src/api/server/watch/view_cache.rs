@@ -1,40 +1,39 @@
-//! The newest view of a run, and the one before it to make the next of.
+//! Applies deltas to a shared view without copying it each time.
 //!
-//! Who looks holds the newest, so a change cannot be made in it; a copy of a fleet's view costs more than everything
-//! else that a change costs. By the time of the next change nobody holds the one before any more: it is brought up by
-//! the changes that it lacks.
+//! Readers hold the newest view, so it cannot be changed in place, and copying a large fleet's view
+//! is expensive. By the next delta, readers have usually released the previous view. The cache then
+//! reuses that one and applies the deltas that it missed.
 
 use std::sync::Arc;
 
 use crate::view::{RunDelta, RunView};
 
-/// Changes that an older view may lack before it is dropped: making up for more costs as much as a copy.
+/// The number of deltas that the previous view may miss before a copy is cheaper than catching up.
 const MISSED_MAX: usize = 8;
 
-/// Views of a run, the newest first.
+/// The newest view and the one before it.
 #[derive(Debug, Default)]
-pub(crate) struct Copies {
+pub(crate) struct ViewCache {
     newest: Option<Arc<RunView>>,
-    /// The one before, and what it lacks.
+    /// The previous view and the deltas that it has missed.
     before: Option<(Arc<RunView>, Vec<RunDelta>)>,
 }
 
-impl Copies {
-    /// Begins anew with a whole view.
-    pub(crate) fn begin(&mut self, view: RunView) {
+impl ViewCache {
+    /// Starts over from a full view.
+    pub(crate) fn reset(&mut self, view: RunView) {
         (self.newest, self.before) = (Some(Arc::new(view)), None);
     }
 
-    /// The newest view.
     pub(crate) const fn newest(&self) -> Option<&Arc<RunView>> {
         self.newest.as_ref()
     }
 
-    /// Makes the next view; false where there is none to make it of.
-    pub(crate) fn follow(&mut self, delta: RunDelta) -> bool {
+    /// Applies a delta. Returns false if there is no view yet.
+    pub(crate) fn apply(&mut self, delta: RunDelta) -> bool {
         let Some(mut newest) = self.newest.take() else { return false };
         if let Some(own) = Arc::get_mut(&mut newest) {
-            // Nobody has seen it yet.
+            // No reader holds it, so change it in place.
             if let Some((_, missed)) = &mut self.before {
                 missed.push(delta.clone());
             }
@@ -107,24 +106,23 @@ mod tests {
         }
     }
 
-    /// Whoever holds whichever views for however long sees each as it was, and the newest is what the changes lead to.
     #[test]
-    fn views_that_are_held_stand_and_the_newest_follows() {
-        let mut copies = Copies::default();
-        assert!(!copies.follow(to(1)), "there is nothing to change yet");
-        copies.begin(view(0));
+    fn held_views_never_change_and_the_newest_is_current() {
+        let mut cache = ViewCache::default();
+        assert!(!cache.apply(to(1)), "there is nothing to change yet");
+        cache.reset(view(0));
         let mut held: Vec<(u64, Arc<RunView>)> = Vec::new();
         for pass in 1..60_u64 {
             if pass % 3 != 0 {
-                held.push((pass - 1, Arc::clone(copies.newest().unwrap())));
+                held.push((pass - 1, Arc::clone(cache.newest().unwrap())));
             }
-            // Some are let go at once, some after a while, and some runs of passes are seen by nobody.
+            // Readers release views early or late, and some views have no reader.
             held.retain(|(of, _)| of % 5 == 0 && of + 20 > pass || of + 2 > pass);
             if (30..45).contains(&pass) {
                 held.clear();
             }
-            assert!(copies.follow(to(pass)));
-            assert_eq!(**copies.newest().unwrap(), view(pass));
+            assert!(cache.apply(to(pass)));
+            assert_eq!(**cache.newest().unwrap(), view(pass));
             for (of, seen) in &held {
                 assert_eq!(**seen, view(*of));
             }
