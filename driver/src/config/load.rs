@@ -157,7 +157,8 @@ fn run(root: &Section<'_>, out: &mut Report) -> Option<RunName> {
         Ok(run) => Some(run),
         Err(error) => {
             let error: reconciler_core::id::IdError = error;
-            let hint = "use up to 63 lower-case letters, digits and hyphens, starting with a letter";
+            let hint =
+                "use up to 63 lower-case letters, digits and hyphens, starting with a letter";
             out.push(Diagnostic::new(text.span, error.to_string()).hint(hint));
             None
         }
@@ -189,7 +190,8 @@ fn confirm(root: &Section<'_>, out: &mut Report) -> Confirm {
         "manual" => Confirm::Manual,
         other => {
             let message = format!("unknown value `{other}` for `confirm`");
-            let hint = "use \"auto\" to apply file changes immediately, or \"manual\" to confirm each";
+            let hint =
+                "use \"auto\" to apply file changes immediately, or \"manual\" to confirm each";
             out.push(Diagnostic::new(text.span, message).hint(hint));
             Confirm::default()
         }

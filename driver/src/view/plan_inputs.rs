@@ -58,10 +58,7 @@ impl Basis {
         number("fence", &self.fence, &now.fence);
         number("parallelism", &self.parallelism, &now.parallelism);
         if self.capability != now.capability {
-            lines.push(
-                "provider capabilities, options or images have changed"
-                    .to_owned(),
-            );
+            lines.push("provider capabilities, options or images have changed".to_owned());
         }
         let mut single = self.desired_changes(now);
         if self.spec != now.spec && single.is_empty() {
@@ -90,7 +87,9 @@ impl Basis {
         let names: BTreeSet<&Key> = was.keys().chain(is.keys()).collect();
         let line = |key: &Key| match (was.get(key), is.get(key)) {
             (Some(was), Some(is)) if was == is => None,
-            (Some(was), Some(is)) => Some(format!("{}: {}", subject_name(key), differences(was, is))),
+            (Some(was), Some(is)) => {
+                Some(format!("{}: {}", subject_name(key), differences(was, is)))
+            }
             (Some(was), None) => Some(format!("{}: {} -> gone", subject_name(key), brief(was))),
             (None, Some(is)) => Some(format!("{}: new, {}", subject_name(key), brief(is))),
             (None, None) => None,
@@ -128,7 +127,8 @@ fn rows(observed: &str) -> BTreeMap<Key, Map<String, Value>> {
 /// Lists each field that differs, with its old and new value.
 fn differences(was: &Map<String, Value>, is: &Map<String, Value>) -> String {
     let names: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
-    let member = |of: &Map<String, Value>, name: &String| of.get(name).map_or("none".into(), abbreviate);
+    let member =
+        |of: &Map<String, Value>, name: &String| of.get(name).map_or("none".into(), abbreviate);
     let pairs = names.into_iter().map(|name| (name, member(was, name), member(is, name)));
     let differ = pairs.filter(|(_, was, is)| was != is);
     differ.map(|(name, was, is)| format!("{name} {was} -> {is}")).collect::<Vec<_>>().join(", ")

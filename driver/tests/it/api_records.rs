@@ -134,7 +134,7 @@ fn readiness_waits_for_the_first_look() {
     run.client();
     let early = get(&socket, "/v1/ready");
     assert_eq!((early.status, early.json()["ready"].clone()), (503, false.into()));
-    assert!(early.json()["why"].as_str().unwrap().contains("looked at"), "{early:?}");
+    assert!(early.json()["why"].as_str().unwrap().contains("been listed"), "{early:?}");
     stand.world.heal();
     eventually("it is ready", || get(&socket, "/v1/ready").status == 200);
     run.stop();

@@ -152,7 +152,7 @@ fn certificates_are_checked_on_both_sides() {
     let wary = shown(&stand.beside("others.pem"), None);
     let unchecked = run.block(wary.snapshot(None)).unwrap_err();
     let CallError::Untrusted { why, .. } = &unchecked else { panic!("{unchecked:?}") };
-    assert!(why.contains("none of the authorities"), "{why}");
+    assert!(why.contains("not signed by any CA"), "{why}");
     run.stop();
     stand.world.lawful();
 }
@@ -161,7 +161,7 @@ fn certificates_are_checked_on_both_sides() {
 #[test]
 fn a_certificate_that_does_not_fit_is_told() {
     for (name, cert_of, why) in [
-        ("authority", "ca", "that of an authority"),
+        ("authority", "ca", "presented a CA certificate"),
         ("elsewhere", "other.example", "not valid for name"),
     ] {
         let stand = Stand::new(2);

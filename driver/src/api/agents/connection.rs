@@ -86,7 +86,8 @@ async fn request_join(
     let (answer, reply) = oneshot::channel();
     let seal = hello.seal();
     let Hello { slot, attempt, session, .. } = hello;
-    let request = JoinRequest { slot, attempt, seal, session, connection, probe_options, to, answer };
+    let request =
+        JoinRequest { slot, attempt, seal, session, connection, probe_options, to, answer };
     let stopping = || JoinRejection { why: "the driver is shutting down", again: true };
     inbox.send(Message::Agent(AgentEvent::Join(request))).map_err(|_gone| stopping())?;
     reply.await.unwrap_or_else(|_gone| Err(stopping()))

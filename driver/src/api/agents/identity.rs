@@ -54,7 +54,9 @@ impl Identity {
             .map_err(io::Error::other)?;
         let mut secret = [0; 32];
         let random: &dyn SecureRandom = provider().secure_random;
-        random.fill(&mut secret).map_err(|_none| io::Error::other("cannot generate random bytes"))?;
+        random
+            .fill(&mut secret)
+            .map_err(|_none| io::Error::other("cannot generate random bytes"))?;
         let identity = Self {
             form: FORMAT_VERSION,
             secret,

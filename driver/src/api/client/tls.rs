@@ -105,7 +105,8 @@ impl Remote {
         let stream = timeout(CONNECT_TIME, TcpStream::connect(self.authority())).await;
         let stream = stream.map_err(|_late| late())??;
         stream.set_nodelay(true)?;
-        let handshake = timeout(CONNECT_TIME, self.connector.connect(self.name.clone(), stream)).await;
+        let handshake =
+            timeout(CONNECT_TIME, self.connector.connect(self.name.clone(), stream)).await;
         handshake.map_err(|_late| late())?
     }
 }

@@ -53,7 +53,9 @@ impl Guard {
         };
         let secret = credentials.to_str().ok().and_then(|text| bearer(text));
         let token = secret.and_then(|secret| tokens.find(secret));
-        let Some(token) = token else { return Err(unauthorized("the token is unknown or has been revoked")) };
+        let Some(token) = token else {
+            return Err(unauthorized("the token is unknown or has been revoked"));
+        };
         let changes = request.method() != Method::GET && request.method() != Method::HEAD;
         if token.read_only && changes && !READ_ONLY_POSTS.contains(&request.uri().path()) {
             let text = format!("the token `{}` is read-only", token.name);

@@ -93,7 +93,9 @@ impl Tokens {
             return Err(TokenError::Refused(format!("a token named `{name}` already exists")));
         }
         if all.len() >= TOKENS_MAX {
-            return Err(TokenError::Refused(format!("the limit of {TOKENS_MAX} tokens is reached")));
+            return Err(TokenError::Refused(format!(
+                "the limit of {TOKENS_MAX} tokens is reached"
+            )));
         }
         let (name, hash) = (name.to_owned(), hash(secret));
         all.push(Token { name, hash, read_only, created_at: now });

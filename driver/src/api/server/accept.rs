@@ -22,7 +22,7 @@ use tokio_io_timeout::TimeoutStream;
 use tokio_rustls::TlsAcceptor;
 
 use super::{
-    connection_limit::{ConnectionPermit, ConnectionLimiter},
+    connection_limit::{ConnectionLimiter, ConnectionPermit},
     counters::ApiCounters,
     limits::{CONNECTIONS, HANDSHAKE_TIME, HEAD_BYTES, HEAD_TIME, HEADERS, STALL_TIME},
 };
@@ -50,7 +50,9 @@ impl Listener {
     async fn accept(&self) -> std::io::Result<Incoming> {
         match self {
             Self::Unix(listener) => Ok(Incoming::Unix(listener.accept().await?.0)),
-            Self::Tls(listener, tls) => Ok(Incoming::Tls(listener.accept().await?.0, tls.acceptor())),
+            Self::Tls(listener, tls) => {
+                Ok(Incoming::Tls(listener.accept().await?.0, tls.acceptor()))
+            }
         }
     }
 }
@@ -64,7 +66,12 @@ impl Incoming {
     }
 
     /// Serves the connection until it closes.
-    async fn serve(self, router: Router, permit: Arc<ConnectionPermit>, closed: watch::Receiver<bool>) {
+    async fn serve(
+        self,
+        router: Router,
+        permit: Arc<ConnectionPermit>,
+        closed: watch::Receiver<bool>,
+    ) {
         match self {
             Self::Unix(stream) => connection(stream, router, permit, closed).await,
             Self::Tls(stream, tls) => {

@@ -91,7 +91,10 @@ impl ConnectionLimiter {
     }
 
     /// Waits for the reserved permit. Returns `None` if it is not released in time.
-    pub(crate) async fn acquire(self: Arc<Self>, reservation: Reservation) -> Option<Arc<ConnectionPermit>> {
+    pub(crate) async fn acquire(
+        self: Arc<Self>,
+        reservation: Reservation,
+    ) -> Option<Arc<ConnectionPermit>> {
         match reservation {
             Reservation::Free(granted) => Some(granted),
             Reservation::Evicting(handover) => {
@@ -101,8 +104,13 @@ impl ConnectionLimiter {
     }
 
     fn grant(self: Arc<Self>, permit: OwnedSemaphorePermit) -> Arc<ConnectionPermit> {
-        let entry = Entry { permit: Some(permit), evict: Notify::new(), successor: Mutex::default() };
-        let granted = ConnectionPermit { limiter: self, entry: Arc::new(entry), idle_since: Mutex::default() };
+        let entry =
+            Entry { permit: Some(permit), evict: Notify::new(), successor: Mutex::default() };
+        let granted = ConnectionPermit {
+            limiter: self,
+            entry: Arc::new(entry),
+            idle_since: Mutex::default(),
+        };
         granted.mark_idle();
         Arc::new(granted)
     }

@@ -48,7 +48,8 @@ pub(crate) async fn events(
     let run = api.handle.published().borrow().shape().uuid;
     let after = query.after.as_deref().map(|cursor| parse_cursor(cursor, run)).transpose()?;
     let limit = page_size(query.limit)?;
-    let deadline = Instant::now() + if query.wait { LONG_POLL_WAIT } else { std::time::Duration::ZERO };
+    let deadline =
+        Instant::now() + if query.wait { LONG_POLL_WAIT } else { std::time::Duration::ZERO };
     let mut published = api.handle.published();
     loop {
         published.borrow_and_update();
@@ -94,7 +95,9 @@ pub(crate) async fn operation(
 fn page_size(limit: Option<u32>) -> Result<u32, Refusal> {
     match limit.unwrap_or(LIMIT_DEFAULT) {
         limit @ 1..=PAGE => Ok(limit),
-        limit => Err(refuse(RefusalKind::Invalid, format!("`limit` must be 1 to {PAGE}, not {limit}"))),
+        limit => {
+            Err(refuse(RefusalKind::Invalid, format!("`limit` must be 1 to {PAGE}, not {limit}")))
+        }
     }
 }
 

@@ -64,7 +64,11 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
 
 /// Applies the rate limit, header size limit, authorization and timeout to a request, and counts
 /// the response.
-async fn handle_request(State(layer): State<Middleware>, mut request: Request, next: Next) -> Response {
+async fn handle_request(
+    State(layer): State<Middleware>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let cost = if request.method() == Method::POST { WORK_COST } else { 1 };
     let response = if layer.rate.take(cost, Instant::now()).is_err() {
         let text = "too many requests; retry shortly";

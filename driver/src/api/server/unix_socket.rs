@@ -24,7 +24,10 @@ struct ShortPath {
 
 fn short_path(path: &Path) -> io::Result<ShortPath> {
     let (Some(dir), Some(name)) = (path.parent(), path.file_name()) else {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "the socket path has no directory"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "the socket path has no directory",
+        ));
     };
     if path.as_os_str().len() <= PATH_LEN_MAX {
         return Ok(ShortPath { path: path.to_owned(), _dir: None });

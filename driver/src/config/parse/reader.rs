@@ -35,7 +35,11 @@ pub(crate) struct Section<'d> {
 
 impl<'d> Section<'d> {
     /// Opens `value` as a table and reports keys that `schema` does not allow.
-    pub(crate) fn open(value: &'d Spanned<DeValue<'d>>, schema: &TableSchema, out: &mut Report) -> Self {
+    pub(crate) fn open(
+        value: &'d Spanned<DeValue<'d>>,
+        schema: &TableSchema,
+        out: &mut Report,
+    ) -> Self {
         let section = Self::free(value, &format!("for {}", schema.what), out);
         section.check_keys(schema, out);
         section
@@ -154,7 +158,8 @@ impl<'d> Section<'d> {
             let mut wrong = wrong_type(value, "an array of strings");
             if let DeValue::String(one) = value.get_ref() {
                 let words: Vec<_> = one.split_whitespace().map(|w| format!("\"{w}\"")).collect();
-                wrong = wrong.hint(format!("use an array with one string per item: [{}]", words.join(", ")));
+                wrong = wrong
+                    .hint(format!("use an array with one string per item: [{}]", words.join(", ")));
             }
             out.push(wrong);
             return None;

@@ -34,8 +34,9 @@ pub(crate) fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
         traced += 1;
         if let Some(location) = &first {
             // Do not report the keys inside a table that is itself a duplicate.
-            let within =
-                |path: &Vec<String>| location.path.len() > path.len() && location.path.starts_with(path);
+            let within = |path: &Vec<String>| {
+                location.path.len() > path.len() && location.path.starts_with(path)
+            };
             if twice.iter().any(within) {
                 continue;
             }

@@ -39,7 +39,11 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> AgentListenConfig {
         if is_host_and_port(address.value) {
             config.address = Some(address.value.to_owned());
         } else {
-            report_invalid(address, "use HOST:PORT, such as `address = \"driver.example:7443\"`", out);
+            report_invalid(
+                address,
+                "use HOST:PORT, such as `address = \"driver.example:7443\"`",
+                out,
+            );
         }
     }
     let wildcard = listen.filter(|_| config.listen.ip().is_unspecified() && address.is_none());

@@ -172,7 +172,9 @@ fn verify_commands<'d>(boot: &Section<'d>, out: &mut Report) -> Vec<Verify<'d>> 
         let timeout = entry.duration("timeout", out);
         if let Some(zero) = timeout.as_ref().filter(|timeout| timeout.value == Millis::ZERO) {
             let message = "`timeout` must not be zero";
-            out.push(Diagnostic::new(zero.span.clone(), message).hint("use a duration such as \"5s\""));
+            out.push(
+                Diagnostic::new(zero.span.clone(), message).hint("use a duration such as \"5s\""),
+            );
         }
         commands.push((argv, timeout));
     }

@@ -50,8 +50,7 @@ pub(crate) fn check(
             },
         );
         let resource = short.resource.as_str();
-        let hint =
-            format!("request less, or raise `{resource}` in [provider.{provider}.capacity]");
+        let hint = format!("request less, or raise `{resource}` in [provider.{provider}.capacity]");
         out.push(Diagnostic::new(span, format!("group `{}`: {short}", spec.group)).hint(hint));
     }
 }

@@ -116,7 +116,12 @@ pub(crate) fn check(all: &[Declared], out: &mut Report) {
     check_cycles(all, out);
 }
 
-fn check_gate(group: &Declared, gate: &Gate, by_name: &BTreeMap<&str, &Declared>, out: &mut Report) {
+fn check_gate(
+    group: &Declared,
+    gate: &Gate,
+    by_name: &BTreeMap<&str, &Declared>,
+    out: &mut Report,
+) {
     let name = &group.name;
     if gate.on == *name {
         let message = format!("group `{name}` depends on itself");
@@ -138,8 +143,7 @@ fn check_gate(group: &Declared, gate: &Gate, by_name: &BTreeMap<&str, &Declared>
         && on.kind != GroupKind::Job
     {
         let message = format!("`{}` is not a job, so it never completes", gate.on);
-        let hint =
-            format!("use \"ready\", or set `kind = \"job\"` in [group.{}]", gate.on);
+        let hint = format!("use \"ready\", or set `kind = \"job\"` in [group.{}]", gate.on);
         let diagnostic = Diagnostic::new(span.clone(), message).hint(hint);
         out.push(diagnostic.related(on.span.clone(), "declared here").doubtful());
     }

@@ -44,11 +44,10 @@ pub(crate) fn read_secrets(
     if let (Some(value), Some(gap)) =
         (boot.raw("secret_env"), capabilities.filter(|capabilities| !capabilities.secrets))
     {
-        let message = format!("capability gap: this `{}` provider does not support secrets", gap.kind);
+        let message =
+            format!("capability gap: this `{}` provider does not support secrets", gap.kind);
         let hint = match gap.kind {
-            "exec" => {
-                "if the provider's program handles them, set its option `secrets` to true"
-            }
+            "exec" => "if the provider's program handles them, set its option `secrets` to true",
             _ => "remove `secret_env`, or choose a provider that supports secrets",
         };
         out.push(Diagnostic::new(value.span(), message).hint(hint));
@@ -64,8 +63,7 @@ pub(crate) fn read_secrets(
             Ok(reference) => drop(secrets.insert(name.value.to_owned(), reference)),
             Err(error) => {
                 // The value may be the secret itself, so mask it.
-                let hint =
-                    "use a reference, \"env:NAME\" or \"file:PATH\", instead of the value";
+                let hint = "use a reference, \"env:NAME\" or \"file:PATH\", instead of the value";
                 let wrong = Diagnostic::new(value.span.clone(), error.to_string());
                 out.push(wrong.label("value hidden").hint(hint).secret());
             }
@@ -81,8 +79,7 @@ fn check_name(name: &At<&str>, out: &mut Report) {
         out.push(Diagnostic::new(name.span.clone(), message).hint(hint));
     } else if name.value.starts_with(RESERVED) {
         let message = format!("`{}` is reserved", name.value);
-        let hint =
-            format!("Levelhead sets the {RESERVED}* variables; choose another name");
+        let hint = format!("Levelhead sets the {RESERVED}* variables; choose another name");
         out.push(Diagnostic::new(name.span.clone(), message).hint(hint));
     }
 }
@@ -97,5 +94,7 @@ fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
         "move it to `secret_env` and use a reference: \"env:{}\" or \"file:PATH\"",
         name.value
     );
-    out.push(Diagnostic::new(value.span.clone(), message).label("value hidden").hint(hint).secret());
+    out.push(
+        Diagnostic::new(value.span.clone(), message).label("value hidden").hint(hint).secret(),
+    );
 }

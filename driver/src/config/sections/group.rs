@@ -39,8 +39,9 @@ pub(crate) fn read(
     check_collisions(&names, out);
     let read = declared.entries().take(limits::GROUPS_MAX);
     let mut gates = Vec::new();
-    let groups =
-        read.filter_map(|(name, value)| read_group(&name, value, providers, &mut gates, out)).collect();
+    let groups = read
+        .filter_map(|(name, value)| read_group(&name, value, providers, &mut gates, out))
+        .collect();
     dependencies::check(&gates, out);
     groups
 }
@@ -58,7 +59,12 @@ fn check_collisions(names: &[At<&str>], out: &mut Report) {
                 "choose a name that does not end in a hyphen and a number, such as `{}{}`",
                 group, slot.index
             ));
-            out.push(collision.related(Range::clone(owner), "this group's nodes are named NAME-0, NAME-1, ..."));
+            out.push(
+                collision.related(
+                    Range::clone(owner),
+                    "this group's nodes are named NAME-0, NAME-1, ...",
+                ),
+            );
         }
     }
 }

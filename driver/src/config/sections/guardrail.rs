@@ -34,7 +34,11 @@ pub(crate) fn read(
         let hint = format!("at most {} are allowed", limits::GUARDRAILS_MAX);
         out.push(Diagnostic::new(value.span(), message).hint(hint));
     }
-    items.iter().take(limits::GUARDRAILS_MAX).filter_map(|item| read_guardrail(item, groups, out)).collect()
+    items
+        .iter()
+        .take(limits::GUARDRAILS_MAX)
+        .filter_map(|item| read_guardrail(item, groups, out))
+        .collect()
 }
 
 fn read_guardrail(
@@ -53,9 +57,7 @@ fn read_guardrail(
     let rules = ["deny", "confirm", "max_destroy"];
     if out.len() == before && rules.iter().all(|key| section.raw(key).is_none()) {
         let hint = "add `deny`, `confirm` or `max_destroy`";
-        out.push(
-            Diagnostic::new(section.span.clone(), "the guardrail has no rule").hint(hint),
-        );
+        out.push(Diagnostic::new(section.span.clone(), "the guardrail has no rule").hint(hint));
     }
     let max_destroy = max_destroy.map(|at| at.value);
     (out.len() == before).then_some(Guardrail {
@@ -109,13 +111,16 @@ fn deny(section: &Section<'_>, out: &mut Report) -> BTreeSet<GuardedAction> {
         out.push(Diagnostic::new(list.span.clone(), "`deny` is empty").hint(hint));
     }
     for text in list.value {
-        if let Some(action) = GuardedAction::ALL.into_iter().find(|action| action.as_str() == text.value)
+        if let Some(action) =
+            GuardedAction::ALL.into_iter().find(|action| action.as_str() == text.value)
         {
             denied.insert(action);
         } else {
             let message = format!("unknown action `{}`", text.value);
-            let hint =
-                format!("expected one of {}", listed(GuardedAction::ALL.map(GuardedAction::as_str)));
+            let hint = format!(
+                "expected one of {}",
+                listed(GuardedAction::ALL.map(GuardedAction::as_str))
+            );
             out.push(Diagnostic::new(text.span, message).hint(hint));
         }
     }
@@ -129,7 +134,8 @@ fn confirm(section: &Section<'_>, out: &mut Report) -> Option<Demand> {
         "name" => Some(Demand::Name),
         other => {
             let message = format!("unknown value `{other}` for `confirm`");
-            let hint = "use \"yes\" (require an explicit yes) or \"name\" (require the group's name)";
+            let hint =
+                "use \"yes\" (require an explicit yes) or \"name\" (require the group's name)";
             out.push(Diagnostic::new(text.span, message).hint(hint));
             None
         }

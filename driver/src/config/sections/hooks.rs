@@ -28,7 +28,8 @@ pub(crate) fn read(
         let key = key(point);
         let value = section.raw(key)?;
         if let Some(gap) = capabilities.filter(|capabilities| !capabilities.hooks) {
-            let message = format!("capability gap: this `{}` provider does not support hooks", gap.kind);
+            let message =
+                format!("capability gap: this `{}` provider does not support hooks", gap.kind);
             let hint = match gap.kind {
                 "exec" => "if the provider's program handles `run-hook`, set `hooks = true`".into(),
                 _ => format!("remove `{key}`, or choose a provider that supports hooks"),

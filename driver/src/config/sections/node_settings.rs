@@ -33,9 +33,7 @@ fn stop_signal(boot: &Section<'_>, out: &mut Report) -> Option<StopSignal> {
     let signal = StopSignal::parse(&text.value);
     if signal.is_none() {
         let hint = "use a signal such as \"TERM\", \"INT\" or \"SIGQUIT\"";
-        out.push(
-            Diagnostic::new(text.span, "invalid stop signal").hint(hint),
-        );
+        out.push(Diagnostic::new(text.span, "invalid stop signal").hint(hint));
     }
     signal
 }

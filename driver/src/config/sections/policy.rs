@@ -69,7 +69,12 @@ fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report)
     let cap = Setting::new("cap", restart.duration("cap", out).as_ref(), default.cap);
     initial.reject_zero("a failing node would restart without a delay", out);
     if cap.value < initial.value {
-        report_conflict(&initial, &cap, "the maximum restart delay is shorter than the initial delay", out);
+        report_conflict(
+            &initial,
+            &cap,
+            "the maximum restart delay is shorter than the initial delay",
+            out,
+        );
     }
     let attempts = restart.whole("attempts", 1..=1_000, out);
     // Any other value is a limit by itself. Leaving the flag unset for it keeps plan hashes

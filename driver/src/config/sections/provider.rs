@@ -67,11 +67,7 @@ impl Providers {
     }
 }
 
-pub(crate) fn read(
-    root: &Section<'_>,
-    registry: &ProviderRegistry,
-    out: &mut Report,
-) -> Providers {
+pub(crate) fn read(root: &Section<'_>, registry: &ProviderRegistry, out: &mut Report) -> Providers {
     let mut providers = Providers::default();
     let declared = root.sub_free("provider", "of providers", out);
     let count = declared.entries().count();
@@ -224,7 +220,8 @@ fn located(problem: OptionProblem, spans: &Spans, section: &Range<usize>) -> Dia
         format!("option `{}`: {}", problem.key, problem.message)
     };
     let diagnostic = Diagnostic::new(span, message);
-    diagnostic.hint(problem.hint.as_deref().unwrap_or("see the documentation of this provider kind"))
+    diagnostic
+        .hint(problem.hint.as_deref().unwrap_or("see the documentation of this provider kind"))
 }
 
 /// Reads the `provider` key of a group, which defaults to the built-in provider.

@@ -120,7 +120,8 @@ fn labels(shape: &Section<'_>, out: &mut Report) -> BTreeMap<String, String> {
             out.push(Diagnostic::new(name.span, message).hint(hint));
         } else if name.value.starts_with(RESERVED_LABEL) {
             let message = format!("`{}` is reserved", name.value);
-            let hint = format!("Levelhead sets the `{RESERVED_LABEL}*` labels; choose another name");
+            let hint =
+                format!("Levelhead sets the `{RESERVED_LABEL}*` labels; choose another name");
             out.push(Diagnostic::new(name.span, message).hint(hint));
         } else {
             labels.insert(name.value.to_owned(), value.value.to_owned());

@@ -15,8 +15,7 @@ use crate::config::{
     },
 };
 
-const AMOUNT_HINT: &str =
-    "use a number of nodes, such as 1, or a percentage, such as \"25%\"";
+const AMOUNT_HINT: &str = "use a number of nodes, such as 1, or a percentage, such as \"25%\"";
 
 /// Returns the update policy, and `progress_deadline` with its location. `settle` is `None` if it
 /// was already reported as too long.
@@ -46,8 +45,7 @@ pub(crate) fn read(
         && max_surge.is_zero()
         && max_unavailable.is_zero()
     {
-        let message =
-            "`max_surge` and `max_unavailable` are both zero, so no node can be replaced";
+        let message = "`max_surge` and `max_unavailable` are both zero, so no node can be replaced";
         let problem = Diagnostic::new(given.span.clone(), message)
             .hint("set `max_unavailable = 1` or `max_surge = 1`");
         out.push(match surge {

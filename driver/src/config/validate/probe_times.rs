@@ -44,8 +44,7 @@ impl Times {
                 self.within(&bounds.bootstrap, message, out);
             }
             ProbeKind::Readiness | ProbeKind::Liveness => {
-                let message =
-                    "the probe cannot pass within the update's `progress_deadline`";
+                let message = "the probe cannot pass within the update's `progress_deadline`";
                 self.within(&bounds.progress, message, out);
             }
         }
@@ -72,7 +71,11 @@ impl Times {
         let longer = if delay >= probing { &self.initial_delay } else { &self.interval };
         let span = longer.span.clone().unwrap_or_else(|| self.at.clone());
         let label = format!("the probe needs at least {}", quantity::show(least));
-        let hint = format!("{}; raise `{}` or lower `initial_delay` and `interval`", bound.label(), bound.key);
+        let hint = format!(
+            "{}; raise `{}` or lower `initial_delay` and `interval`",
+            bound.label(),
+            bound.key
+        );
         let diagnostic = Diagnostic::new(span, message).label(label).hint(hint);
         out.push(match &bound.span {
             Some(span) => diagnostic.related(span.clone(), bound.label()),

@@ -165,7 +165,12 @@ fn a_probe_that_cannot_be_asked_is_refused_at_its_place() {
         ("startup = { tcp = \"http\", successes = 101 }\n", "successes", 10, 39),
         ("startup = { tcp = \"http\", shell = true }\n", "shell", 10, 27),
         ("liveness_restarts = 1\n", "no liveness probe", 10, 21),
-        ("liveness = { tcp = \"http\" }\nliveness_window = \"0s\"\n", "no restart would count", 11, 19),
+        (
+            "liveness = { tcp = \"http\" }\nliveness_window = \"0s\"\n",
+            "no restart would count",
+            11,
+            19,
+        ),
     ];
     for (lines, message, line, column) in rows {
         refused(lines, message, (line, column));

@@ -191,12 +191,7 @@ fn commands_are_lists_and_their_placeholders_are_known() {
             8,
             9,
         ),
-        (
-            boot("command = [\"a\"]\nenv = { A = 1 }"),
-            "expected a string, found an integer",
-            8,
-            13,
-        ),
+        (boot("command = [\"a\"]\nenv = { A = 1 }"), "expected a string, found an integer", 8, 13),
         ("[group.a]\ncount = 1\n".to_owned(), "`boot` is missing", 4, 1),
     ]);
 }
@@ -220,7 +215,12 @@ fn a_credential_in_the_environment_is_refused_and_never_shown() {
 fn contradictions_are_refused_at_the_setting_that_makes_them() {
     each_behind_web(&[
         ("[group.web.policy.restart]\ncap = \"500ms\"\n", "shorter than the initial delay", 10, 7),
-        ("[group.web.policy.restart]\ninitial = \"2m\"\n", "shorter than the initial delay", 10, 11),
+        (
+            "[group.web.policy.restart]\ninitial = \"2m\"\n",
+            "shorter than the initial delay",
+            10,
+            11,
+        ),
         (
             "[group.web.policy.restart]\ninitial = \"5s\"\ncap = \"2s\"\n",
             "shorter than the initial delay",
@@ -232,12 +232,7 @@ fn contradictions_are_refused_at_the_setting_that_makes_them() {
         ("[group.web.policy.restart]\njitter = 51\n", "`jitter` is too large", 10, 10),
         ("[group.web.policy]\nmax_lost_per_pass = 0\n", "`max_lost_per_pass` is too small", 10, 21),
         ("[group.web.policy.timeouts]\ncreate = \"0s\"\n", "`create` must not be zero", 10, 10),
-        (
-            "[group.web.policy.timeouts]\ncancel = \"10s\"\n",
-            "longer than `stop_grace`",
-            10,
-            10,
-        ),
+        ("[group.web.policy.timeouts]\ncancel = \"10s\"\n", "longer than `stop_grace`", 10, 10),
         ("stop_grace = \"2m\"\n", "longer than `stop_grace`", 9, 14),
         ("settle = \"5m\"\n", "longer than `settle`", 9, 10),
         ("settle = \"0s\"\n[group.web.policy]\nstable = \"0s\"\n", "both be zero", 11, 10),

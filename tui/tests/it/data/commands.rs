@@ -65,7 +65,7 @@ fn validate_rejects_a_placeholder_that_cannot_work() {
     let mut cases = vec![
         ("'listen({port: 80})'", String::new(), "write `{{port: 80}}`"),
         ("'{port:a.b}'", String::new(), "names a port that is not declared"),
-        ("'x'", "boot.workdir = '/srv/{data}'".to_owned(), "placeholders are not filled in here"),
+        ("'x'", "boot.workdir = '/srv/{data}'".to_owned(), "does not support this placeholder"),
         ("'{data}'", exec.to_owned(), "not available with an `exec` provider"),
     ];
     if cfg!(feature = "docker") {

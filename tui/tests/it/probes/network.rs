@@ -113,7 +113,7 @@ fn bad_options_are_refused_with_their_place() {
     let world = world();
     for (probe, message) in [
         (r#"http = "/", statuses = ["399-200"]"#, "invalid status code or range"),
-        (r#"http = "/", statuses = []"#, "no status would pass"),
+        (r#"http = "/", statuses = []"#, "`statuses` is empty"),
         (r#"http = "/", scheme = "ftp""#, "unknown scheme"),
         (r#"http = "/", host = "http://web:80""#, "not an IP address or a host name"),
         (r#"http = "/", port = 70000"#, "too large"),
@@ -122,9 +122,9 @@ fn bad_options_are_refused_with_their_place() {
         (r#"http = "/", headers = { A = "{secret:OTHER}" }"#, "does not have"),
         (
             r#"http = "/", headers = { Authorization = "Bearer hunter2" }"#,
-            "looks like a credential",
+            "looks like a plaintext credential",
         ),
-        (r#"http = "/", headers = { X-Api-Key = "hunter2" }"#, "looks like a credential"),
+        (r#"http = "/", headers = { X-Api-Key = "hunter2" }"#, "looks like a plaintext credential"),
         (r"tcp = 80, statuses = [200]", "no effect on this kind of probe"),
     ] {
         world.write(&server("web", "", probe));

@@ -341,7 +341,9 @@ mod tests {
             matches!(feed.next(&subscription(&feed), Some(oldest)), Next::Line(at, _) if at == oldest + 1)
         );
         assert!(matches!(feed.next(&subscription(&feed), Some(oldest - 1)), Next::Gap));
-        assert!(matches!(feed.next(&subscription(&feed), None), Next::Snapshot(at, _) if at == newest));
+        assert!(
+            matches!(feed.next(&subscription(&feed), None), Next::Snapshot(at, _) if at == newest)
+        );
         assert_eq!(feed.parse_cursor(&feed.cursor(oldest)), Some(oldest));
         assert_eq!(feed.parse_cursor(&feed.cursor(newest + 1)), None);
         assert_eq!(feed.parse_cursor("2.1"), None);
@@ -353,7 +355,10 @@ mod tests {
         assert!(feed.lock().bytes <= RING_BYTES && feed.lock().lines.len() == 4);
         assert!(matches!(feed.next(&subscription(&feed), Some(15)), Next::Gap));
         let feed = filled_feed(3, RING_BYTES + 1);
-        assert!(matches!(feed.next(&subscription(&feed), Some(2)), Next::Gap), "a snapshot is no larger");
+        assert!(
+            matches!(feed.next(&subscription(&feed), Some(2)), Next::Gap),
+            "a snapshot is no larger"
+        );
         assert_eq!(feed.lock().bytes, 0);
     }
 

@@ -45,8 +45,13 @@ pub(crate) async fn watch(
         Some(Some(seen)) => Start::After(seen),
         Some(None) => Start::UnknownCursor,
     };
-    let watcher =
-        WatchStream { sender, feed: api.feed, counters: api.counters, clock: api.clock, subscription };
+    let watcher = WatchStream {
+        sender,
+        feed: api.feed,
+        counters: api.counters,
+        clock: api.clock,
+        subscription,
+    };
     #[expect(clippy::disallowed_methods, reason = "the task ends with its connection or the feed")]
     tokio::spawn(watcher.run(start));
     let kind = [(header::CONTENT_TYPE, "application/x-ndjson")];

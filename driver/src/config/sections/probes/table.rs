@@ -198,7 +198,8 @@ fn exec(
 ) -> Option<ProbeCheck> {
     let written = section.raw("exec")?;
     if let Some(gap) = capabilities.filter(|capabilities| !capabilities.probes) {
-        let message = format!("capability gap: this `{}` provider cannot run exec probes", gap.kind);
+        let message =
+            format!("capability gap: this `{}` provider cannot run exec probes", gap.kind);
         let hint = "use a network probe: `http = \"/path\"` or `tcp = \"PORT\"`";
         out.push(Diagnostic::new(written.span(), message).hint(hint));
     }
