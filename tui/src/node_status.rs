@@ -37,6 +37,18 @@ pub(crate) enum NodeStatus {
 }
 
 impl NodeStatus {
+    pub(crate) const ALL: [Self; 9] = [
+        Self::Pending,
+        Self::Starting,
+        Self::Running,
+        Self::NotReady,
+        Self::Completed,
+        Self::Stopped,
+        Self::Backoff,
+        Self::Held,
+        Self::Terminating,
+    ];
+
     /// Derives the status of `node`.
     pub(crate) fn of(node: &NodeView) -> Self {
         match node.hold {

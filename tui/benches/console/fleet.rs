@@ -1,4 +1,4 @@
-//! A made-up fleet: groups of a thousand nodes, and what a pass makes of it.
+//! A synthetic fleet, in groups of 1,000 nodes.
 
 use std::{collections::BTreeMap, io};
 
@@ -11,11 +11,11 @@ use reconciler_core::{
 
 const GROUP: usize = 1_000;
 const RIBBON: usize = 32;
-/// Noon of a day.
+/// An arbitrary fixed time.
 const AT: u64 = 1_795_953_600_000;
 
 fn named<T: std::str::FromStr>(name: &str) -> io::Result<T> {
-    name.parse().map_err(|_bad| io::Error::other(format!("{name} is no name")))
+    name.parse().map_err(|_bad| io::Error::other(format!("invalid name {name}")))
 }
 
 /// A run of `n` steady nodes.
@@ -119,7 +119,7 @@ fn node(at: usize) -> io::Result<NodeView> {
     })
 }
 
-/// The run after one more pass that moved every `every`th node, beginning with the `first`.
+/// Advances the run by one pass that changes every `every`th node, starting at `first`.
 pub(crate) fn moved(view: &RunView, first: usize, every: usize) -> RunView {
     let mut next = view.clone();
     next.pass = view.pass.next();

@@ -1,4 +1,4 @@
-//! The console's own work, in this process: a snapshot folded, a frame drawn and coded, a filter typed.
+//! In-process benchmarks: applying a snapshot, rendering a frame and typing a filter.
 
 use std::{
     io::{self, Write},
@@ -23,7 +23,7 @@ use tui::{
 
 use crate::{
     fleet::{moved, steady},
-    tell::{figure, ms, share, tell},
+    report::{figure, ms, percentile, report},
 };
 
 const WIDTH: u16 = 120;
@@ -31,7 +31,7 @@ const HEIGHT: u16 = 36;
 const SNAPSHOTS: usize = 30;
 const FRAMES: usize = 400;
 
-/// What was written to a terminal that is none.
+/// A fake terminal that counts the bytes written.
 #[derive(Clone, Default)]
 struct Sink(Arc<Mutex<usize>>);
 
@@ -101,7 +101,7 @@ impl Bench {
     }
 }
 
-/// Snapshots in which every node moved, frames between them, and frames while a list is walked.
+/// Measures snapshots in which every node changed, and frames while scrolling and filtering.
 pub(crate) fn measure(nodes: usize) -> io::Result<()> {
     let mut bench = Bench::new()?;
     let mut view = steady(nodes)?;
@@ -133,21 +133,31 @@ pub(crate) fn measure(nodes: usize) -> io::Result<()> {
     let huge = nodes > 10_000;
     let case = |what: &str| format!("{what}, {nodes} nodes");
     scrolls.append(&mut frames);
-    tell(&case("frame at 120x36, p50"), share(&mut scrolls, 50), "ms", None)?;
-    tell(&case("frame at 120x36, p99"), share(&mut scrolls, 99), "ms", Some(2.0))?;
+    report(&case("frame at 120x36, p50"), percentile(&mut scrolls, 50), "ms", None)?;
+    report(&case("frame at 120x36, p99"), percentile(&mut scrolls, 99), "ms", Some(2.0))?;
     let gate = if huge { 40.0 } else { 5.0 };
-    tell(&case("snapshot folded, all changed, p99"), share(&mut folds, 99), "ms", Some(gate))?;
+    report(
+        &case("snapshot folded, all changed, p99"),
+        percentile(&mut folds, 99),
+        "ms",
+        Some(gate),
+    )?;
     let gate = if huge { 60.0 } else { 16.0 };
-    tell(&case("filter keystroke to frame, p99"), share(&mut typed, 99), "ms", Some(gate))?;
+    report(&case("filter keystroke to frame, p99"), percentile(&mut typed, 99), "ms", Some(gate))?;
     if !huge {
-        tell("bytes of a whole frame", figure(full), "B", Some(8_192.0))?;
-        tell("bytes of a frame after a pass, all rows moved", share(&mut bytes, 50), "B", None)?;
-        tell("bytes of a frame in which nothing changed", figure(still), "B", Some(64.0))?;
+        report("bytes of a whole frame", figure(full), "B", Some(8_192.0))?;
+        report(
+            "bytes of a frame after a pass, all rows moved",
+            percentile(&mut bytes, 50),
+            "B",
+            None,
+        )?;
+        report("bytes of a frame in which nothing changed", figure(still), "B", Some(64.0))?;
     }
     Ok(())
 }
 
-/// What goes to each watcher when one node of many moves.
+/// Measures the delta sent to each watcher when one node changes.
 pub(crate) fn one_changed_node() -> io::Result<()> {
     let before = steady(10_000)?;
     let after = moved(&before, 5_000, 10_000);
@@ -156,5 +166,5 @@ pub(crate) fn one_changed_node() -> io::Result<()> {
     };
     let line = WatchLine::Delta { cursor: "1f-18c2a.12345".to_owned(), delta };
     let text = serde_json::to_string(&line).map_err(io::Error::other)?;
-    tell("bytes of a delta, one node of 10000 moved", figure(text.len()), "B", Some(1_024.0))
+    report("bytes of a delta, one node of 10000 moved", figure(text.len()), "B", Some(1_024.0))
 }

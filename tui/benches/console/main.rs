@@ -1,16 +1,18 @@
-//! What the console costs: a frame, a snapshot, a key, idleness, and a fleet that moves (SU1, SU2; `ui.md` section 5).
+//! Benchmarks of the console: frame time, input latency, and CPU use when idle and busy.
 //!
-//! Frames and snapshots are measured in this process; the rest with the real binary on a pseudo-terminal, attached to a
-//! socket behind which a made-up fleet of 10,000 nodes moves. What consoles cost a driver stands in the bench `loop`.
-//! A line of JSON per figure goes to standard output, the table to standard error. Run with
-//! `cargo bench -p tui --bench console`.
+//! Frames and snapshots are measured in process. The rest runs the real binary on a
+//! pseudo-terminal, attached to a fake driver with 10,000 nodes. The driver's `loop` benchmark
+//! measures the load that consoles put on a driver.
+//!
+//! Run with `cargo bench -p tui --bench console`. Results go to stdout as JSON lines and to stderr
+//! as a table.
 
+mod fake_driver;
 mod fleet;
 mod frames;
 mod pty;
+mod report;
 mod screen;
-mod served;
-mod tell;
 
 use std::io;
 

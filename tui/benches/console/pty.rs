@@ -1,4 +1,4 @@
-//! A program on a pseudo-terminal: keys in, bytes out, and what stands on its screen.
+//! Runs a program on a pseudo-terminal, sends it keys and reads its screen.
 
 use std::{
     fs::{self, File},
@@ -16,8 +16,8 @@ use rustix::{
     termios::{Winsize, tcsetwinsize},
 };
 
-/// How long anything that is waited for may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The timeout for every wait.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The program and its terminal.
 pub(crate) struct Pty {
@@ -56,7 +56,7 @@ impl Pty {
             }
         });
         let (rows, columns) = (NonZero::new(height), NonZero::new(width));
-        let none = || io::Error::other("a screen of no size");
+        let none = || io::Error::other("the screen size is zero");
         let parser = vt100::Parser::new(rows.ok_or_else(none)?, columns.ok_or_else(none)?, 0);
         Ok(Self { child, keys: File::from(master), bytes, parser })
     }
@@ -71,31 +71,34 @@ impl Pty {
         self.keys.write_all(key.as_bytes())
     }
 
-    /// What stands on the screen.
+    /// The current screen contents.
     pub(crate) fn screen(&self) -> String {
         self.parser.screen().contents()
     }
 
-    /// Waits until the screen is as asked; says when the bytes came that made it so.
-    pub(crate) fn until(&mut self, asked: impl Fn(&str) -> bool) -> io::Result<Instant> {
-        let deadline = Instant::now() + PATIENCE;
+    /// Waits until the screen satisfies `predicate`, and returns when the matching output arrived.
+    pub(crate) fn until(&mut self, predicate: impl Fn(&str) -> bool) -> io::Result<Instant> {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             match self.bytes.recv_timeout(left) {
                 Ok((at, bytes)) => {
                     self.parser.process(&bytes);
-                    if asked(&self.screen()) {
+                    if predicate(&self.screen()) {
                         return Ok(at);
                     }
                 }
                 Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
-                    return Err(io::Error::other(format!("in vain waited on\n{}", self.screen())));
+                    return Err(io::Error::other(format!(
+                        "timed out; the screen shows\n{}",
+                        self.screen()
+                    )));
                 }
             }
         }
     }
 
-    /// The bytes and the number of writes that come within a time.
+    /// Counts the bytes and writes received during `time`.
     pub(crate) fn within(&mut self, time: Duration) -> (usize, usize) {
         let deadline = Instant::now() + time;
         let (mut sum, mut writes) = (0, 0);
@@ -109,7 +112,7 @@ impl Pty {
         (sum, writes)
     }
 
-    /// Leaves the program, which must end by itself.
+    /// Quits the program and waits for it to exit.
     pub(crate) fn leave(mut self) -> io::Result<()> {
         self.press("q")?;
         self.child.wait().map(drop)
@@ -118,13 +121,13 @@ impl Pty {
 
 impl Drop for Pty {
     fn drop(&mut self) {
-        // One that ended by itself is as dead.
+        // It may have exited already.
         drop(self.child.kill());
         drop(self.child.wait());
     }
 }
 
-/// Seconds of processor time that a process has used.
+/// The CPU time of a process, in seconds.
 pub(crate) fn processor(pid: u32) -> io::Result<f64> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let rest = text.rsplit(')').next().unwrap_or_default();
@@ -133,8 +136,8 @@ pub(crate) fn processor(pid: u32) -> io::Result<f64> {
     Ok(ticks / 100.0)
 }
 
-/// How often the threads of a process were woken.
-pub(crate) fn wakings(pid: u32) -> io::Result<u64> {
+/// The number of times a process's threads were woken.
+pub(crate) fn wakeups(pid: u32) -> io::Result<u64> {
     let mut sum = 0;
     for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
         let status = fs::read_to_string(thread?.path().join("status"))?;
@@ -144,7 +147,7 @@ pub(crate) fn wakings(pid: u32) -> io::Result<u64> {
     Ok(sum)
 }
 
-/// MiB of memory that a process has in use.
+/// The resident memory of a process, in MiB.
 pub(crate) fn resident(pid: u32) -> io::Result<f64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

@@ -1,4 +1,4 @@
-//! The console as a program: its first frame, keys while a fleet moves, and what it costs while nothing happens.
+//! End-to-end benchmarks: time to first frame, key latency under load, and idle cost.
 
 use std::{
     io,
@@ -7,10 +7,10 @@ use std::{
 };
 
 use crate::{
+    fake_driver::FakeDriver,
     fleet::steady,
-    pty::{Pty, processor, resident, wakings},
-    served::Served,
-    tell::{figure, ms, share, tell},
+    pty::{Pty, processor, resident, wakeups},
+    report::{figure, ms, percentile, report},
 };
 
 const WIDTH: u16 = 120;
@@ -18,56 +18,67 @@ const HEIGHT: u16 = 36;
 const KEYS: usize = 200;
 const SPAN: Duration = Duration::from_secs(5);
 
-/// The row that is selected, as the screen shows it.
+/// The selected row on the screen.
 fn selected(screen: &str) -> Option<&str> {
     screen.lines().find(|line| line.contains("||> ") || line.contains("||>v"))
 }
 
-/// Measures a console that is attached to `nodes` made-up nodes.
+/// Measures a console attached to a synthetic fleet of `nodes` nodes.
 pub(crate) fn measure(nodes: usize) -> io::Result<()> {
     let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let served = Served::begin(home.path(), steady(nodes)?)?;
+    let fake_driver = FakeDriver::begin(home.path(), steady(nodes)?)?;
     let mut command = Command::new(env!("CARGO_BIN_EXE_levelhead"));
-    command.args(["console", "--ascii", "--attach"]).arg(&served.socket);
+    command.args(["console", "--ascii", "--attach"]).arg(&fake_driver.socket);
     command.current_dir(home.path()).env("LC_ALL", "C.UTF-8").env_remove("NO_COLOR");
     let begun = Instant::now();
     let mut pty = Pty::start(command, WIDTH, HEIGHT)?;
     let first = pty.until(|screen| screen.contains("levelhead"))?;
-    tell("start to the first frame, attached", ms(first - begun), "ms", Some(100.0))?;
+    report("start to the first frame, attached", ms(first - begun), "ms", Some(100.0))?;
     pty.until(|screen| screen.contains("CONVERGED"))?;
     let case = |what: &str| format!("{what}, {nodes} nodes");
-    tell(&case("resident memory"), resident(pty.pid())?, "MiB", Some(64.0))?;
+    report(&case("resident memory"), resident(pty.pid())?, "MiB", Some(64.0))?;
     idle(&mut pty)?;
-    served.moves(100);
+    fake_driver.moves(100);
     pty.within(Duration::from_secs(1));
     let mut waits = keys(&mut pty)?;
-    tell(&case("key to bytes at 10 passes/s, p50"), share(&mut waits, 50), "ms", Some(5.0))?;
-    tell(&case("key to bytes at 10 passes/s, p99"), share(&mut waits, 99), "ms", Some(33.0))?;
+    report(&case("key to bytes at 10 passes/s, p50"), percentile(&mut waits, 50), "ms", Some(5.0))?;
+    report(
+        &case("key to bytes at 10 passes/s, p99"),
+        percentile(&mut waits, 99),
+        "ms",
+        Some(33.0),
+    )?;
     let spent = processor(pty.pid())?;
     let (bytes, writes) = pty.within(SPAN);
     let used = (processor(pty.pid())? - spent) / SPAN.as_secs_f64() * 100.0;
-    tell(&case("SU1 of a core, 10 passes/s of 1 % of the rows"), used, "%", Some(5.0))?;
-    tell("bytes a second at that", figure(bytes) / SPAN.as_secs_f64(), "B", None)?;
-    tell("frames a second at that", figure(writes) / SPAN.as_secs_f64(), "", Some(60.0))?;
+    report(&case("CPU at 10 passes/s, each changing 1% of rows"), used, "%", Some(5.0))?;
+    report("bytes per second under that load", figure(bytes) / SPAN.as_secs_f64(), "B", None)?;
+    report(
+        "frames per second under that load",
+        figure(writes) / SPAN.as_secs_f64(),
+        "",
+        Some(60.0),
+    )?;
     pty.leave()
 }
 
-/// SU2: nothing happens, and so nothing is done. Ages change once a minute; the list is scrolled to where none is due.
+/// Measures an idle console. Ages change once a minute, so the list is scrolled to where none is
+/// due.
 fn idle(pty: &mut Pty) -> io::Result<()> {
     pty.press("5")?;
     pty.within(Duration::from_secs(2));
-    let (spent, woken) = (processor(pty.pid())?, wakings(pty.pid())?);
+    let (spent, woken) = (processor(pty.pid())?, wakeups(pty.pid())?);
     let (bytes, _) = pty.within(SPAN);
     let used = (processor(pty.pid())? - spent) / SPAN.as_secs_f64() * 100.0;
     #[expect(clippy::cast_precision_loss, reason = "a handful")]
-    let woken = (wakings(pty.pid())? - woken) as f64;
-    tell("SU2 processor time while idle, of a core", used, "%", Some(0.1))?;
-    tell("SU2 wake-ups in 5 s while idle", woken, "", Some(3.0))?;
-    tell("SU2 bytes in 5 s while idle", figure(bytes), "B", Some(0.0))?;
+    let woken = (wakeups(pty.pid())? - woken) as f64;
+    report("CPU while idle", used, "%", Some(0.1))?;
+    report("wake-ups in 5 s while idle", woken, "", Some(3.0))?;
+    report("bytes in 5 s while idle", figure(bytes), "B", Some(0.0))?;
     pty.press("2")
 }
 
-/// From a key to the bytes that show what it did.
+/// Measures the latency from a key press to the output that reflects it.
 fn keys(pty: &mut Pty) -> io::Result<Vec<f64>> {
     let mut waits = Vec::with_capacity(KEYS);
     for n in 0..KEYS {

@@ -1,21 +1,20 @@
-//! What nodes on a Docker Engine cost beside the engine's own time (SK1) and beside what else brings containers about
-//! (SK2): up and down for 10, 50 and 100, a tenth more, one killed container replaced, and what the driver takes while
-//! 100 idle.
+//! Benchmarks of the Docker provider against direct API calls, Compose and swarm mode.
 //!
-//! The floor is the same number of containers of the same image, made, started, stopped and removed with as many
-//! calls at once and nobody who reconciles. Each floor, each peer and the figure are taken in turns. Medians of five.
-//! Run with `cargo bench -p tui --bench containers`. Behind `--` stand the sizes if not all three are wanted, and the
-//! peers, `compose` and `swarm`, if not both are. Without an engine it says so and measures nothing; a peer that is not
-//! there is left out, and that is said.
+//! It measures starting, scaling by 10% and removing 10, 50 and 100 containers, replacing a killed
+//! container, and the driver's idle cost. The contenders take turns, and each result is the median
+//! of five rounds.
+//!
+//! Run with `cargo bench -p tui --bench containers`. Arguments after `--` select sizes and peers
+//! (`compose`, `swarm`). A missing engine or peer is reported and skipped.
 
+mod baseline;
 #[path = "../../../executor/tests/it/docker/engine.rs"]
 #[expect(
     dead_code,
     clippy::unwrap_used,
-    reason = "it is a part of tests: they use the rest of it, and fail by panics"
+    reason = "shared with the tests, which use the rest of it and fail by panicking"
 )]
 mod engine;
-mod floor;
 mod peers;
 #[path = "../processes/report.rs"]
 mod report;
@@ -26,20 +25,20 @@ mod skip;
 
 use std::{io, path::Path, time::Instant};
 
-use floor::Floor;
+use baseline::Baseline;
 use peers::{Compose, Peer, Swarm};
 use report::{Report, median};
 use rig::Rig;
 
-/// How often each case is measured; its median counts.
+/// The number of rounds per case. The median is reported.
 const ROUNDS: usize = 5;
 /// The largest size.
 const MANY: usize = 100;
-/// Our time over the engine's own, at most (SK1).
-const SK1: f64 = 1.15;
-/// Our time over that of a peer, at most, and over swarm mode's for many at once (SK2).
-const SK2: (f64, f64) = (1.0, 0.5);
-/// Most share of a core, in percent, and most memory, in MiB, while 100 containers idle.
+/// The maximum ratio of our time to the baseline.
+const BASELINE_RATIO_MAX: f64 = 1.15;
+/// The maximum ratio of our time to a peer's: in general, and to swarm mode's for many containers.
+const PEER_RATIO_MAX: (f64, f64) = (1.0, 0.5);
+/// The maximum CPU (percent of a core) and memory (MiB) with 100 idle containers.
 const IDLE: (f64, f64) = (0.2, 30.0);
 
 fn main() -> io::Result<()> {
@@ -48,7 +47,7 @@ fn main() -> io::Result<()> {
         return Ok(());
     };
     let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let floor = Floor { docker: &docker, runtime: &runtime };
+    let baseline = Baseline { docker: &docker, runtime: &runtime };
     let mut rig = Rig::new(home.path())?;
     let mut report = Report::default();
     rig.drive()?;
@@ -62,17 +61,17 @@ fn main() -> io::Result<()> {
     for names in CASES.iter().filter(|names| is_wanted(&names.n)) {
         let mut times = Times::of(&peers);
         for _ in 0..ROUNDS {
-            times.round(names.n, &rig, &floor, &peers)?;
+            times.round(names.n, &rig, &baseline, &peers)?;
         }
-        times.tell(names, &mut report);
+        times.add_to(names, &mut report);
     }
     if is_wanted(&MANY) {
-        idle_and_lost(&mut report, &rig, &floor, &peers)?;
+        idle_and_lost(&mut report, &rig, &baseline, &peers)?;
     }
     report.write(&mut io::stdout().lock(), &mut io::stderr().lock())
 }
 
-/// How the figures of one size are called.
+/// The case names for one size.
 struct Names {
     n: usize,
     up: &'static str,
@@ -101,7 +100,7 @@ const CASES: [Names; 3] = [
     },
 ];
 
-/// The peers that are wanted and are there.
+/// Returns the selected peers that are available.
 fn peers(wanted: &[String], home: &Path, report: &mut Report) -> io::Result<Vec<Box<dyn Peer>>> {
     let all = !wanted.iter().any(|word| ["none", "compose", "swarm"].contains(&word.as_str()));
     let is_wanted = |name: &str| all || wanted.iter().any(|word| word == name);
@@ -109,25 +108,25 @@ fn peers(wanted: &[String], home: &Path, report: &mut Report) -> io::Result<Vec<
     if is_wanted("compose") {
         match Compose::new(home)? {
             Some(compose) => peers.push(Box::new(compose)),
-            None => report.note("Compose is left out: there is no `docker-compose`".to_owned()),
+            None => report.note("skipped Compose: `docker-compose` is not installed".to_owned()),
         }
     }
     if is_wanted("swarm") {
         match Swarm::new() {
             Some(swarm) => peers.push(Box::new(swarm)),
-            None => report.note("swarm mode is left out: no swarm could be made".to_owned()),
+            None => report.note("skipped swarm mode: cannot create a swarm".to_owned()),
         }
     }
     Ok(peers)
 }
 
-/// Times of going up, of a tenth more, and of going down.
+/// The times for starting, scaling up and removing.
 type Three = [Vec<f64>; 3];
 
-/// All times of one size.
+/// All measurements for one size.
 struct Times {
     ours: Three,
-    floor: Three,
+    baseline: Three,
     peers: Vec<(&'static str, Three)>,
 }
 
@@ -135,28 +134,28 @@ impl Times {
     fn of(peers: &[Box<dyn Peer>]) -> Self {
         let none = || [const { Vec::new() }; 3];
         let peers = peers.iter().map(|peer| (peer.name(), none())).collect();
-        Self { ours: none(), floor: none(), peers }
+        Self { ours: none(), baseline: none(), peers }
     }
 
     fn round(
         &mut self,
         n: usize,
         rig: &Rig,
-        floor: &Floor<'_>,
+        baseline: &Baseline<'_>,
         peers: &[Box<dyn Peer>],
     ) -> io::Result<()> {
         let more = (n / 10).max(1);
-        let [up, tenth, down] = &mut self.floor;
-        let ids = floor.up(n, up)?;
-        let beside = floor.up(more, tenth)?;
-        floor.down(&beside, &mut Vec::new())?;
-        floor.down(&ids, down)?;
+        let [up, tenth, down] = &mut self.baseline;
+        let ids = baseline.up(n, up)?;
+        let beside = baseline.up(more, tenth)?;
+        baseline.down(&beside, &mut Vec::new())?;
+        baseline.down(&ids, down)?;
         let [up, tenth, down] = &mut self.ours;
         up.push(rig.scale(n)?);
         tenth.push(rig.scale(n + more)?);
         rig.scale(n)?;
         down.push(rig.scale(0)?);
-        let engine = (floor.docker, floor.runtime);
+        let engine = (baseline.docker, baseline.runtime);
         for (peer, (_, times)) in peers.iter().zip(&mut self.peers) {
             let [up, tenth, down] = times;
             up.push(peers::timed(&**peer, engine, n)?);
@@ -166,50 +165,50 @@ impl Times {
         Ok(())
     }
 
-    fn tell(self, names: &Names, report: &mut Report) {
+    fn add_to(self, names: &Names, report: &mut Report) {
         let cases = [names.up, names.more, names.down];
         let ours = self.ours.map(median);
-        for ((case, ours), floor) in cases.iter().zip(&ours).zip(self.floor) {
-            report.against(case, *ours, median(floor), SK1);
+        for ((case, ours), baseline) in cases.iter().zip(&ours).zip(self.baseline) {
+            report.against(case, *ours, median(baseline), BASELINE_RATIO_MAX);
         }
         for (name, times) in self.peers {
             for ((case, ours), peer) in cases.iter().zip(&ours).zip(times) {
                 let many = name == "swarm" && *case == names.up && names.n == MANY;
-                let must = if many { SK2.1 } else { SK2.0 };
+                let must = if many { PEER_RATIO_MAX.1 } else { PEER_RATIO_MAX.0 };
                 report.against(&format!("{case}; {name}"), *ours, median(peer), must);
             }
         }
     }
 }
 
-/// The case of one that is lost.
+/// The name of the case that replaces a killed container.
 const LOST: &str = "one of 100 killed, replaced and running";
 
-/// What the driver takes over many containers that idle, and how soon one that is killed is replaced.
+/// Measures the driver's idle cost, and the time to replace a killed container.
 fn idle_and_lost(
     report: &mut Report,
     rig: &Rig,
-    floor: &Floor<'_>,
+    baseline: &Baseline<'_>,
     peers: &[Box<dyn Peer>],
 ) -> io::Result<()> {
-    let Floor { docker, runtime } = floor;
+    let Baseline { docker, runtime } = baseline;
     rig.scale(MANY)?;
     let (share, memory) = rig.idle()?;
     report.plain("driver over 100 idle containers, processor", share, "%", IDLE.0);
     report.plain("driver over 100 idle containers, memory", memory, "MiB", IDLE.1);
     let [mut replaced, mut floor_one] = [const { Vec::new() }; 2];
     for _ in 0..ROUNDS {
-        let ids = floor.up(1, &mut floor_one)?;
-        floor.down(&ids, &mut Vec::new())?;
+        let ids = baseline.up(1, &mut floor_one)?;
+        baseline.down(&ids, &mut Vec::new())?;
         let begun = Instant::now();
-        let old = runtime.block_on(floor::kill_one(docker, &rig.run))?;
-        runtime.block_on(floor::until_replaced(docker, &rig.run, &old, MANY))?;
+        let old = runtime.block_on(baseline::kill_one(docker, &rig.run))?;
+        runtime.block_on(baseline::until_replaced(docker, &rig.run, &old, MANY))?;
         replaced.push(millis(begun));
     }
     let ours = median(replaced);
     report.against(LOST, ours, median(floor_one), None);
     rig.scale(0)?;
-    // Compose replaces nobody.
+    // Compose does not replace containers.
     for peer in peers.iter().filter(|peer| peer.name() == "swarm") {
         let engine = (*docker, *runtime);
         peers::timed(&**peer, engine, MANY)?;
@@ -218,7 +217,7 @@ fn idle_and_lost(
             times.push(peers::replaced(&**peer, engine, MANY)?);
         }
         peers::timed(&**peer, engine, 0)?;
-        report.against(&format!("{LOST}; {}", peer.name()), ours, median(times), SK2.0);
+        report.against(&format!("{LOST}; {}", peer.name()), ours, median(times), PEER_RATIO_MAX.0);
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What people would use instead, on the same engine with the same image: Compose, and swarm mode.
+//! The tools to compare with, on the same engine and image: Compose and swarm mode.
 
 use std::{
     fs, io,
@@ -16,26 +16,26 @@ use tokio::runtime::Runtime;
 
 use crate::{engine::IMAGE, millis, rig::PARALLELISM};
 
-/// How long anything may take.
-const PATIENCE: u64 = 120;
-/// The network by which a swarm's machines are reached.
+/// The timeout for every wait, in seconds.
+const TIMEOUT: u64 = 120;
+/// The bridge network that swarm mode creates.
 const BRIDGE: &str = "docker_gwbridge";
 /// The only service of a project.
 const SERVICE: &str = "levelhead-bench";
 
-/// Another who brings a number of containers about.
+/// Another tool that runs a given number of containers.
 pub(crate) trait Peer {
-    /// What it is called.
     fn name(&self) -> &'static str;
-    /// Has it bring about `n`; it may come back before they run.
+    /// Scales to `n` containers. May return before they are running.
     fn scale(&self, n: usize) -> io::Result<()>;
-    /// Has it take all away; it may come back before they are gone.
+    /// Removes all containers. May return before they are gone.
     fn down(&self) -> io::Result<()>;
-    /// The label and its value by which its containers are found.
+    /// The `key=value` label that identifies its containers.
     fn label(&self) -> String;
 }
 
-/// Asks a peer, and waits until so many of its containers run and no other one is there; gives the milliseconds.
+/// Measures the milliseconds until a peer has exactly the requested number of containers, all
+/// running.
 pub(crate) fn timed(
     peer: &dyn Peer,
     (docker, runtime): (&Docker, &Runtime),
@@ -54,7 +54,7 @@ pub(crate) fn timed(
     Ok(millis(begun))
 }
 
-/// Has one of `n` containers of a peer killed, and waits until another one runs; gives the milliseconds.
+/// Kills one of a peer's `n` containers, and measures the milliseconds until it is replaced.
 pub(crate) fn replaced(
     peer: &dyn Peer,
     (docker, runtime): (&Docker, &Runtime),
@@ -86,14 +86,14 @@ async fn until(
     so: impl Fn(&[ContainerSummary]) -> bool,
 ) -> io::Result<()> {
     let begun = Instant::now();
-    while begun.elapsed().as_secs() < PATIENCE {
+    while begun.elapsed().as_secs() < TIMEOUT {
         if so(&labelled(docker, label).await?) {
             return Ok(());
         }
-        // A look is not free for who is measured.
+        // Polling loads the engine, which would slow the peer down.
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     }
-    Err(io::Error::other(format!("the containers with {label} did not come to what was asked for")))
+    Err(io::Error::other(format!("the containers with {label} did not reach the requested state")))
 }
 
 fn run(command: &mut Command) -> io::Result<()> {
@@ -108,12 +108,12 @@ fn run(command: &mut Command) -> io::Result<()> {
 /// `docker-compose up --scale`.
 pub(crate) struct Compose {
     file: PathBuf,
-    /// Its name, which its containers carry.
+    /// The project name, which its containers are labelled with.
     project: String,
 }
 
 impl Compose {
-    /// One in `home`; nothing, with its reason, where there is no Compose.
+    /// Creates a project in `home`. Returns `None` if Compose is not installed.
     pub(crate) fn new(home: &Path) -> io::Result<Option<Self>> {
         let found = Command::new("docker-compose").arg("version").output();
         if !found.is_ok_and(|output| output.status.success()) {
@@ -156,15 +156,15 @@ impl Peer for Compose {
     }
 }
 
-/// `docker service create`, in a swarm of one machine that is made for it and left afterwards.
+/// `docker service create`, in a temporary single-node swarm.
 pub(crate) struct Swarm {
     name: String,
-    /// True if the network that a swarm makes, and leaves behind, was there before.
+    /// True if the bridge network already existed. Leaving a swarm does not remove it.
     had_bridge: bool,
 }
 
 impl Swarm {
-    /// One; nothing where there is no `docker` command, or the machine is of a swarm already.
+    /// Creates a swarm. Returns `None` if `docker` is missing or the machine is already in one.
     pub(crate) fn new() -> Option<Self> {
         let bridge = ["network", "inspect", BRIDGE];
         let had_bridge = run(Command::new("docker").args(bridge)).is_ok();
@@ -192,7 +192,7 @@ impl Peer for Swarm {
         let mut command = Command::new("docker");
         command.args(["service", "create", "-d", "--init", "--no-resolve-image"]);
         command.args(["--name", &self.name, "--replicas", &n.to_string()]);
-        // A service cannot be without a network, so that all others have the machine's own as well.
+        // A service must have a network, so every contender uses the host's.
         command.args(["--network", "host", "--stop-grace-period", "2s", "--restart-delay", "0s"]);
         run(command.args([IMAGE, "sleep", "3600"]))
     }
@@ -208,7 +208,7 @@ impl Peer for Swarm {
 
 impl Drop for Swarm {
     fn drop(&mut self) {
-        // What is left of the service goes with the swarm.
+        // Leaving the swarm also removes the service.
         drop(run(Command::new("docker").args(["swarm", "leave", "--force"])));
         if !self.had_bridge {
             drop(run(Command::new("docker").args(["network", "rm", BRIDGE])));

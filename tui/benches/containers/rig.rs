@@ -1,4 +1,4 @@
-//! The real binary with a driver over one group of containers.
+//! Runs the real binary as a driver for one group of containers.
 
 use std::{
     fs, io,
@@ -10,9 +10,9 @@ use std::{
 
 use crate::{engine::IMAGE, millis};
 
-/// Effects and calls at once, on both sides.
+/// The concurrency of both the driver and the baseline.
 pub(crate) const PARALLELISM: usize = 32;
-/// How long the driver is watched while nothing happens.
+/// The duration of the idle measurement.
 const IDLE: Duration = Duration::from_secs(20);
 
 /// One run.
@@ -23,7 +23,7 @@ pub(crate) struct Rig {
 }
 
 impl Rig {
-    /// Writes the file; nothing runs yet.
+    /// Writes the cluster file without starting anything.
     pub(crate) fn new(home: &Path) -> io::Result<Self> {
         let run = uuid::Uuid::new_v4().to_string();
         let text = format!(
@@ -59,7 +59,7 @@ impl Rig {
         Err(io::Error::other("the driver does not answer"))
     }
 
-    /// Scales and waits until it is so; gives the milliseconds.
+    /// Scales to `n`, and returns the milliseconds until the run has converged.
     pub(crate) fn scale(&self, n: usize) -> io::Result<f64> {
         let begun = Instant::now();
         let wanted = format!("n={n}");
@@ -73,10 +73,11 @@ impl Rig {
         }
     }
 
-    /// The driver's share of a processor in percent and its memory in MiB, while nothing happens.
+    /// Measures the idle driver's CPU (percent of a core) and memory (MiB).
     pub(crate) fn idle(&self) -> io::Result<(f64, f64)> {
-        let driver = self.driver.as_ref().ok_or_else(|| io::Error::other("no driver runs"))?;
-        // The nodes become stable first, which is the last thing that happens.
+        let driver =
+            self.driver.as_ref().ok_or_else(|| io::Error::other("no driver is running"))?;
+        // Wait for the nodes to become stable, after which the driver is idle.
         thread::sleep(Duration::from_secs(3));
         let before = ticks(driver.id())?;
         thread::sleep(IDLE);
@@ -90,7 +91,7 @@ impl Rig {
     }
 }
 
-/// Hundredths of a second that a process has run.
+/// The CPU time of a process, in hundredths of a second.
 fn ticks(pid: u32) -> io::Result<f64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let rest = stat.rsplit_once(')').map(|(_, rest)| rest).unwrap_or_default();
@@ -102,7 +103,7 @@ impl Drop for Rig {
     fn drop(&mut self) {
         let down = self.command(&["down", "cluster.toml", "--yes"]).status();
         if let Some(mut driver) = self.driver.take() {
-            // It may have ended by itself; either way it is gone afterwards.
+            // It may have exited already.
             drop(driver.kill());
             drop(driver.wait());
         }

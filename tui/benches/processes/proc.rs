@@ -1,4 +1,4 @@
-//! What the system says of processes: memory, processor time, life, and the clock that stamps use.
+//! Process statistics from `/proc`, and the clock used for start stamps.
 
 use std::{fs, io, time::Duration};
 
@@ -7,7 +7,7 @@ use rustix::{
     time::{ClockId, clock_gettime},
 };
 
-/// Clock ticks per second of the processor times in `/proc`.
+/// The unit of the CPU times in `/proc`.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Monotonic nanoseconds.
@@ -21,12 +21,12 @@ pub(crate) fn ms_between(from: u64, to: u64) -> f64 {
     Duration::from_nanos(to.saturating_sub(from)).as_secs_f64() * 1e3
 }
 
-/// The load of the machine.
+/// The load average.
 pub(crate) fn load() -> io::Result<String> {
     Ok(fs::read_to_string("/proc/loadavg")?.trim().to_owned())
 }
 
-/// The proportional memory of a process, in MiB.
+/// The proportional set size of a process, in MiB.
 pub(crate) fn pss_mib(pid: u32) -> io::Result<f64> {
     let text = fs::read_to_string(format!("/proc/{pid}/smaps_rollup"))?;
     let line = text.lines().find_map(|line| line.strip_prefix("Pss:"));
@@ -34,7 +34,7 @@ pub(crate) fn pss_mib(pid: u32) -> io::Result<f64> {
     kib.map(|kib| kib / 1_024.0).ok_or_else(|| io::Error::other("no Pss in smaps_rollup"))
 }
 
-/// The processor time that a process has used, in seconds.
+/// The CPU time of a process, in seconds.
 pub(crate) fn cpu_seconds(pid: u32) -> io::Result<f64> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let rest = text.rsplit(')').next().unwrap_or_default();
@@ -43,17 +43,17 @@ pub(crate) fn cpu_seconds(pid: u32) -> io::Result<f64> {
     Ok(ticks / TICKS_PER_SECOND)
 }
 
-/// True if the process runs; one that ended and was not reaped does not.
+/// True if the process is running. A zombie is not.
 pub(crate) fn runs(pid: i32) -> bool {
     let Ok(text) = fs::read_to_string(format!("/proc/{pid}/stat")) else { return false };
     let state = text.rsplit(')').next().and_then(|rest| rest.split_ascii_whitespace().next());
     !matches!(state, None | Some("Z" | "X"))
 }
 
-/// Kills a process that this bench made.
+/// Kills a process that this benchmark started.
 pub(crate) fn kill(pid: i32) {
     if let Some(pid) = Pid::from_raw(pid) {
-        // One that ended by itself is as dead.
+        // It may have exited already.
         kill_process(pid, Signal::KILL).unwrap_or_default();
     }
 }

@@ -1,22 +1,19 @@
-//! Figures with their floors and bars, as a table and as lines of JSON.
+//! Collects results with their baselines and limits, and prints them as a table and JSON lines.
 
 use std::io::{self, Write};
 
-/// One figure and what it is held against.
+/// One result.
 pub(crate) struct Figure {
-    /// The case.
     pub(crate) case: String,
-    /// What was measured.
     pub(crate) value: f64,
-    /// Its unit.
     pub(crate) unit: &'static str,
-    /// The floor in the same unit.
-    pub(crate) floor: Option<f64>,
-    /// What the ratio to the floor, or the figure itself, must not exceed.
+    /// The baseline, in the same unit.
+    pub(crate) baseline: Option<f64>,
+    /// The limit for the ratio to the baseline, or for the value if there is no baseline.
     pub(crate) must: Option<f64>,
 }
 
-/// All figures of a run.
+/// All results of a benchmark run.
 #[derive(Default)]
 pub(crate) struct Report {
     figures: Vec<Figure>,
@@ -24,25 +21,25 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Takes a figure, and shows at once that there is one.
+    /// Adds a result and prints progress.
     pub(crate) fn take(&mut self, figure: Figure) {
         self.figures.push(figure);
     }
 
-    /// A time beside its floor; the ratio must not exceed `must`.
+    /// Adds a time with its baseline. `must` limits their ratio.
     pub(crate) fn against(
         &mut self,
         case: &str,
         value: f64,
-        floor: f64,
+        baseline: f64,
         must: impl Into<Option<f64>>,
     ) {
         let must = must.into();
         let case = case.to_owned();
-        self.take(Figure { case, value, unit: "ms", floor: Some(floor), must });
+        self.take(Figure { case, value, unit: "ms", baseline: Some(baseline), must });
     }
 
-    /// A figure that is its own measure.
+    /// Adds a result without a baseline.
     pub(crate) fn plain(
         &mut self,
         case: &str,
@@ -51,19 +48,19 @@ impl Report {
         must: impl Into<Option<f64>>,
     ) {
         let case = case.to_owned();
-        self.take(Figure { case, value, unit, floor: None, must: must.into() });
+        self.take(Figure { case, value, unit, baseline: None, must: must.into() });
     }
 
-    /// Takes a line that stands below the table.
+    /// Adds a note below the table.
     pub(crate) fn note(&mut self, text: String) {
         self.notes.push(text);
     }
 
-    /// Writes the lines of JSON and the table.
+    /// Writes the JSON lines and the table.
     pub(crate) fn write(&self, json: &mut dyn Write, table: &mut dyn Write) -> io::Result<()> {
-        let head = ["case", "figure", "floor", "ratio", "gate"];
-        let [case, figure, floor, ratio, gate] = head;
-        writeln!(table, "{case:<52}{figure:>14}{floor:>12}{ratio:>8}{gate:>10}")?;
+        let head = ["case", "result", "baseline", "ratio", "limit"];
+        let [case, figure, baseline, ratio, gate] = head;
+        writeln!(table, "{case:<52}{figure:>14}{baseline:>12}{ratio:>8}{gate:>10}")?;
         for figure in &self.figures {
             figure.write_row(table)?;
             figure.write_json(json)?;
@@ -74,12 +71,12 @@ impl Report {
 
 impl Figure {
     fn ratio(&self) -> Option<f64> {
-        self.floor.map(|floor| self.value / floor)
+        self.baseline.map(|baseline| self.value / baseline)
     }
 
     fn write_row(&self, out: &mut dyn Write) -> io::Result<()> {
         let value = format!("{:.2} {}", self.value, self.unit);
-        let floor = self.floor.map(|floor| format!("{floor:.2}")).unwrap_or_default();
+        let baseline = self.baseline.map(|baseline| format!("{baseline:.2}")).unwrap_or_default();
         let ratio = self.ratio().map(|ratio| format!("{ratio:.2}")).unwrap_or_default();
         let must = self.must.map(|must| format!("<= {must}")).unwrap_or_default();
         let mark = match self.must {
@@ -87,7 +84,7 @@ impl Figure {
             Some(_) => "  ok",
             None => "",
         };
-        writeln!(out, "{:<52}{value:>14}{floor:>12}{ratio:>8}{must:>10}{mark}", self.case)
+        writeln!(out, "{:<52}{value:>14}{baseline:>12}{ratio:>8}{must:>10}{mark}", self.case)
     }
 
     fn write_json(&self, out: &mut dyn Write) -> io::Result<()> {
@@ -98,14 +95,13 @@ impl Figure {
             self.case,
             self.unit,
             self.value,
-            number(self.floor),
+            number(self.baseline),
             number(self.ratio()),
             number(self.must),
         )
     }
 }
 
-/// The middle of these.
 pub(crate) fn median(mut all: Vec<f64>) -> f64 {
     all.sort_by(f64::total_cmp);
     all.get(all.len() / 2).copied().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! One run of the binary: its file, its state, its driver, and the certainty that nothing is left of it.
+//! Runs the real binary with a scratch cluster file and state, and cleans up its processes.
 
 use std::{
     fs::{self, File},
@@ -17,13 +17,13 @@ use crate::{
 /// How long a node must run before it counts as joined.
 #[derive(Clone, Copy)]
 pub(crate) enum Settle {
-    /// Not at all: what is measured is the work alone.
+    /// Zero, so that only Levelhead's own work is measured.
     None,
-    /// As long as the file's default says.
+    /// The default settle time.
     Default,
 }
 
-/// What `levelhead status --json` says, as far as it matters here.
+/// The relevant fields of `levelhead status --json`.
 #[derive(Deserialize)]
 pub(crate) struct View {
     pub(crate) state: String,
@@ -32,7 +32,7 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// True if the fleet is as it should be and counts `n` nodes.
+    /// True if the run has converged with `n` nodes.
     pub(crate) fn is_up(&self, n: usize) -> bool {
         self.state == "converged" && self.ready == n
     }
@@ -47,7 +47,7 @@ pub(crate) struct Rig {
 }
 
 impl Rig {
-    /// Writes the file of a run with `count` nodes; nothing runs yet.
+    /// Writes a cluster file with `count` nodes, without starting anything.
     pub(crate) fn new(
         home: &Path,
         name: &str,
@@ -62,7 +62,7 @@ impl Rig {
             Settle::None => "settle = \"0ms\"",
             Settle::Default => "",
         };
-        // A node has proved itself after a second, so that the bench need not wait longer for a healthy history.
+        // Nodes become stable after one second, to keep the benchmark short.
         let text = format!(
             "version = 1\nrun = \"bench\"\nuuid = \"5b8f2b0e-64a7-4f0c-9a55-0f7c1f0e2d11\"\n\
              confirm = \"auto\"\nparallelism = 32\n\
@@ -81,30 +81,30 @@ impl Rig {
         self.dir.join("state")
     }
 
-    /// The binary with `words`, quiet, in a clean environment.
+    /// Builds a quiet `levelhead` command with a clean environment.
     pub(crate) fn command(&self, words: &[&str]) -> io::Result<Command> {
         let mut command = Command::new(&self.program);
-        let told = File::options().create(true).append(true).open(self.dir.join("told"))?;
+        let nodes = File::options().create(true).append(true).open(self.dir.join("told"))?;
         command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", &self.dir);
         command.arg("--state-dir").arg(self.state()).args(words);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(told).current_dir(&self.dir);
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(nodes).current_dir(&self.dir);
         Ok(command)
     }
 
-    /// Starts a driver; gives the moment before.
+    /// Starts a driver, and returns the time just before.
     pub(crate) fn drive(&mut self) -> io::Result<u64> {
         let begun = proc::now();
         self.driver = Some(self.command(&["driver", "cluster.toml"])?.spawn()?);
         Ok(begun)
     }
 
-    /// The driver's process.
+    /// The driver's pid.
     pub(crate) fn driver_pid(&self) -> io::Result<u32> {
         let driver = self.driver.as_ref().map(Child::id);
-        driver.ok_or_else(|| io::Error::other("no driver runs"))
+        driver.ok_or_else(|| io::Error::other("no driver is running"))
     }
 
-    /// Kills the driver without a warning.
+    /// Kills the driver with SIGKILL.
     pub(crate) fn kill_driver(&mut self) -> io::Result<()> {
         if let Some(mut driver) = self.driver.take() {
             driver.kill()?;
@@ -113,7 +113,7 @@ impl Rig {
         Ok(())
     }
 
-    /// What the driver shows now; nothing while none answers.
+    /// The driver's current view, or `None` if no driver responds.
     pub(crate) fn view(&self) -> io::Result<Option<View>> {
         let mut command = self.command(&["status", "--json", "cluster.toml"])?;
         let said = command.stdout(Stdio::piped()).output()?.stdout;
@@ -121,23 +121,23 @@ impl Rig {
         Ok(view.filter(|view| view.state != "unattended"))
     }
 
-    /// Waits until the driver shows `n` nodes up and nothing else.
+    /// Waits until the run has converged with `n` nodes.
     pub(crate) fn wait_up(&self, n: usize) -> io::Result<View> {
         let mut found = None;
         wait_until("the fleet to be up", || {
             found = self.view()?.filter(|view| view.is_up(n));
             Ok(found.is_some())
         })?;
-        found.ok_or_else(|| io::Error::other("the view went away"))
+        found.ok_or_else(|| io::Error::other("the driver stopped responding"))
     }
 
-    /// The nodes that run.
+    /// The pids of the running nodes.
     pub(crate) fn alive(&self) -> io::Result<Vec<i32>> {
         let all = self.stamps.read(0)?;
         Ok(all.iter().map(|stamp| stamp.pid).filter(|pid| self.is_ours(*pid)).collect())
     }
 
-    /// True if the process runs and is a node of this bench: ids come again.
+    /// True if `pid` is a running node of this benchmark. Guards against pid reuse.
     fn is_ours(&self, pid: i32) -> bool {
         let program = fs::read_link(format!("/proc/{pid}/exe"));
         program.is_ok_and(|program| self.dir.parent().is_some_and(|home| program.starts_with(home)))
@@ -147,10 +147,10 @@ impl Rig {
 
 impl Drop for Rig {
     fn drop(&mut self) {
-        // A driver first, so that nothing is started again.
-        let told = self.kill_driver().and_then(|()| self.alive());
-        told.unwrap_or_default().into_iter().for_each(proc::kill);
-        // Its files go with the home of the bench, at the very end: making files right after others were removed
-        // is slow on some file systems, and would be charged to the next case.
+        // Kill the driver first, so that it cannot restart the nodes.
+        let nodes = self.kill_driver().and_then(|()| self.alive());
+        nodes.unwrap_or_default().into_iter().for_each(proc::kill);
+        // The files are removed only when the whole benchmark ends. On some file systems, creating
+        // files right after deleting others is slow, which would distort the next case.
     }
 }

@@ -1,7 +1,7 @@
-//! The node of these benches: a static program that stamps its own start into a file and waits to be killed.
+//! The benchmark workload: a program that appends its start time to a file and waits to be killed.
 //!
-//! Built from source with the C compiler of the machine: a static program of a few pages costs the system so little
-//! to start that what is measured is the work around it. Without a compiler there is nothing to measure with.
+//! It is a tiny static C program, so that its own startup cost is negligible. Building it requires
+//! a C compiler.
 
 use std::{
     fs, io,
@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Each stamp is one line: monotonic nanoseconds and a process id, both of fixed width.
+/// A stamp is one line with two fixed-width fields: monotonic nanoseconds and the pid.
 const SOURCE: &str = r#"
 #include <fcntl.h>
 #include <stdio.h>
@@ -39,11 +39,11 @@ int main(void)
 "#;
 const LINE_LEN: usize = 31;
 
-/// How long anything here may take before the bench gives up.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+/// The timeout for every wait.
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL: Duration = Duration::from_millis(2);
 
-/// The program of the nodes.
+/// The compiled workload.
 pub(crate) struct Stub {
     pub(crate) program: PathBuf,
     pub(crate) what: String,
@@ -71,16 +71,15 @@ impl Stub {
 pub(crate) struct Stamp {
     /// Monotonic nanoseconds.
     pub(crate) at: u64,
-    /// Its process.
     pub(crate) pid: i32,
 }
 
-/// The file that the nodes of one case stamp.
+/// The file in which the nodes of one case record their starts.
 #[derive(Clone, Debug)]
 pub(crate) struct Stamps(pub(crate) PathBuf);
 
 impl Stamps {
-    /// How many starts there were.
+    /// The number of starts recorded.
     pub(crate) fn count(&self) -> io::Result<usize> {
         match fs::metadata(&self.0) {
             Ok(facts) => Ok(usize::try_from(facts.len()).map_err(io::Error::other)? / LINE_LEN),
@@ -89,7 +88,7 @@ impl Stamps {
         }
     }
 
-    /// The starts from the `since`th on.
+    /// Reads the starts from index `since` on.
     pub(crate) fn read(&self, since: usize) -> io::Result<Vec<Stamp>> {
         let text = match fs::read_to_string(&self.0) {
             Ok(text) => text,
@@ -99,7 +98,7 @@ impl Stamps {
         text.lines().skip(since).map(parse).collect()
     }
 
-    /// Waits until there were `n` starts.
+    /// Waits until `n` starts are recorded.
     pub(crate) fn wait_for(&self, n: usize) -> io::Result<()> {
         wait_until("nodes to start", || Ok(self.count()? >= n))
     }
@@ -114,12 +113,12 @@ fn parse(line: &str) -> io::Result<Stamp> {
     })
 }
 
-/// Waits until `done`, but not for ever.
+/// Polls until `done` returns true, or times out.
 pub(crate) fn wait_until(what: &str, mut done: impl FnMut() -> io::Result<bool>) -> io::Result<()> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !done()? {
         if Instant::now() > deadline {
-            return Err(io::Error::other(format!("waited in vain for {what}")));
+            return Err(io::Error::other(format!("timed out waiting for {what}")));
         }
         thread::sleep(POLL);
     }

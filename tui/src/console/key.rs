@@ -1,4 +1,4 @@
-//! A key as the console knows it, and as it is written in help and in the file that binds others.
+//! Keys, and their names in the help screen and the key binding settings.
 
 use std::{fmt, str::FromStr};
 
@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::style::text::clean;
 
-/// A key as the console knows it; what is not listed is not used.
+/// A key press. Keys that are not listed here are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Key {
-    /// A printed character.
+    /// A printable character.
     Char(char),
-    /// A letter with Control.
+    /// Ctrl and a letter.
     Ctrl(char),
     /// Enter.
     Enter,
@@ -19,29 +19,29 @@ pub enum Key {
     Esc,
     /// Tab.
     Tab,
-    /// Shift and Tab.
+    /// Shift-Tab.
     BackTab,
-    /// Backspace; never a verb.
+    /// Backspace. It can only be bound to erasing.
     Backspace,
-    /// Up.
+    /// Up arrow.
     Up,
-    /// Down.
+    /// Down arrow.
     Down,
-    /// Left.
+    /// Left arrow.
     Left,
-    /// Right.
+    /// Right arrow.
     Right,
     /// Home.
     Home,
     /// End.
     End,
-    /// A page up.
+    /// Page Up.
     PageUp,
-    /// A page down.
+    /// Page Down.
     PageDown,
 }
 
-/// The keys that are no characters, by their names.
+/// Keys that are written by name.
 const NAMED: [(&str, Key); 15] = [
     ("space", Key::Char(' ')),
     ("Enter", Key::Enter),
@@ -60,13 +60,13 @@ const NAMED: [(&str, Key); 15] = [
     ("shift-tab", Key::BackTab),
 ];
 
-/// Letters that with Control are other keys, or belong to terminals and to what multiplexes them.
-const NOT_OURS: [char; 10] = ['a', 'b', 's', 'q', '\\', 'h', 'i', 'j', 'm', '['];
+/// Ctrl combinations that are aliases of other keys, or are used by terminals and multiplexers.
+const RESERVED_CTRL: [char; 10] = ['a', 'b', 's', 'q', '\\', 'h', 'i', 'j', 'm', '['];
 
 impl Key {
-    /// True for what a terminal, or what runs between it and the console, keeps for itself.
+    /// True if the terminal or a multiplexer intercepts this key.
     pub(crate) fn is_reserved(self) -> bool {
-        matches!(self, Self::Ctrl(letter) if NOT_OURS.contains(&letter))
+        matches!(self, Self::Ctrl(letter) if RESERVED_CTRL.contains(&letter))
     }
 }
 
@@ -94,10 +94,10 @@ impl fmt::Display for Key {
     }
 }
 
-/// A text that names no key.
+/// The error returned when a string is not a key name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no key is called so; write one character, Ctrl- and a letter, space, Enter, Esc, Tab, S-Tab, Backspace, Up, Down, Left, Right, Home, End, PgUp or PgDn"
+    "unknown key; expected a single character, Ctrl- and a letter, space, Enter, Esc, Tab, S-Tab, Backspace, Up, Down, Left, Right, Home, End, PgUp or PgDn"
 )]
 pub struct UnknownKey;
 
@@ -107,17 +107,17 @@ impl FromStr for Key {
     fn from_str(text: &str) -> Result<Self, UnknownKey> {
         let mut chars = text.chars();
         if let (Some(c), None) = (chars.next(), chars.next()) {
-            // What a terminal could not show as it is would be told by no help.
+            // Reject characters that the help screen could not display.
             return if clean(text, false) == text { Ok(Self::Char(c)) } else { Err(UnknownKey) };
         }
         if let Some((_, key)) = NAMED.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)) {
             return Ok(*key);
         }
-        let (held, letter) = text.split_once('-').ok_or(UnknownKey)?;
+        let (modifier, letter) = text.split_once('-').ok_or(UnknownKey)?;
         let mut letters = letter.chars();
         match (letters.next(), letters.next()) {
             (Some(letter), None)
-                if held.eq_ignore_ascii_case("ctrl") && letter.is_ascii_graphic() =>
+                if modifier.eq_ignore_ascii_case("ctrl") && letter.is_ascii_graphic() =>
             {
                 Ok(Self::Ctrl(letter.to_ascii_lowercase()))
             }
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_read_as_it_is_written() {
+    fn key_names_round_trip() {
         let others = ['x', 'X', '-', '[', '?'].map(Key::Char);
         for key in NAMED.iter().map(|(_, key)| *key).chain(others).chain([Key::Ctrl('r')]) {
             assert_eq!(key.to_string().parse(), Ok(key));

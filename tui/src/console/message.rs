@@ -1,4 +1,4 @@
-//! Everything that can reach the console, and everything that it can order, as two closed lists.
+//! The console's inputs ([`Msg`]) and outputs ([`Cmd`]).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -15,132 +15,132 @@ use super::{
     runtime::connection::{Lost, Reply},
 };
 
-/// Everything that can happen to the console.
+/// An input to the console.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Msg {
-    /// A key, and when it was read.
+    /// A key press, and the time it was read.
     Key(Key, Moment),
-    /// A click on a cell, counted from the upper left.
+    /// A mouse click, counted from the top left cell.
     Click {
         /// The column.
         column: u16,
         /// The row.
         row: u16,
     },
-    /// What became of writing what was shown: the files, or why not.
+    /// The result of [`Cmd::Save`]: the file names, or an error message.
     Saved(Result<String, String>),
-    /// The screen has another size.
+    /// The terminal was resized.
     Resize {
         /// Columns.
         width: u16,
         /// Rows.
         height: u16,
     },
-    /// The link is being made.
+    /// A connection to the driver is being established.
     Connecting,
-    /// A newer snapshot.
+    /// A new snapshot of the run.
     Snapshot(Arc<RunView>),
-    /// The link stands, and nothing was heard over it since then.
+    /// The connection is open, but the driver has sent nothing since this time.
     Lagging(Timestamp),
     /// The driver cannot be reached.
     LinkLost(Lost),
-    /// An answer to a request.
+    /// A reply to a request.
     Reply(Reply),
-    /// Time went on.
+    /// The current time.
     Tick(Moment),
-    /// A frame with everything so far is on the screen.
+    /// A frame that reflects all earlier messages has been drawn.
     Painted(Moment),
-    /// What the last frame cost; comes only while that is shown.
+    /// Statistics of the last frame. Sent only while they are displayed.
     Perf(Perf),
-    /// The terminal is gone.
+    /// The terminal was closed.
     Hangup,
-    /// A signal asks the process to end.
+    /// A termination signal was received.
     Terminate(i32),
-    /// A signal asks the process to stop for now.
+    /// SIGTSTP was received.
     Stop,
-    /// The process goes on after a stop.
+    /// The process was resumed after a suspension.
     Resumed,
 }
 
-/// What a frame cost, and what waits.
+/// Frame statistics, shown by the `:perf` command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Perf {
-    /// Microseconds that it took to make and send it.
+    /// The time taken to render and write the frame, in microseconds.
     pub micros: u64,
-    /// Bytes that were sent for it.
+    /// The bytes written for the frame.
     pub bytes: u64,
-    /// Keys that wait.
+    /// The number of queued key presses.
     pub keys: usize,
-    /// Answers that wait.
+    /// The number of queued replies.
     pub replies: usize,
 }
 
-/// What the console orders.
+/// A side effect for the event loop to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cmd {
-    /// Ask for a plan; changes nothing.
+    /// Requests a plan. Changes nothing.
     Plan {
-        /// The request's number.
+        /// The request id.
         id: u64,
-        /// What to plan.
+        /// The edit to plan.
         edit: Edit,
     },
-    /// Apply what was shown and confirmed.
+    /// Applies a confirmed plan.
     Apply(Confirmed),
-    /// Look anew at what is held; changes nothing.
+    /// Inspects a held node or group. Changes nothing.
     Survey {
-        /// The request's number.
+        /// The request id.
         id: u64,
         /// The slot or group.
         subject: String,
     },
-    /// End the holds that were shown and confirmed.
+    /// Releases the holds that the user confirmed.
     Release(ConfirmedRelease),
-    /// Ask for the open operations; changes nothing.
+    /// Requests the open operations. Changes nothing.
     Operations {
-        /// The request's number.
+        /// The request id.
         id: u64,
     },
-    /// Ask what the driver says of a node; changes nothing.
+    /// Requests the driver's explanation of a node. Changes nothing.
     Explain {
-        /// The request's number.
+        /// The request id.
         id: u64,
-        /// Which.
+        /// The node to explain.
         subject: LogicalNodeId,
     },
-    /// Write counts into the desired-state file.
+    /// Writes counts to the cluster file.
     WriteBack {
-        /// The request's number.
+        /// The request id.
         id: u64,
-        /// The counts, only of groups that stand in the file.
+        /// The new counts. Includes only groups that the file declares.
         counts: BTreeMap<GroupId, u32>,
     },
-    /// Put a text on the clipboard of who looks.
+    /// Copies text to the user's clipboard.
     Copy(String),
-    /// Write texts into new files whose names begin so, each with its ending.
+    /// Writes texts to new files.
     Save {
-        /// How the names begin.
+        /// The file name without its extension.
         stem: String,
-        /// Endings and texts.
+        /// The extension and contents of each file.
         parts: Vec<(&'static str, String)>,
     },
-    /// Come to the driver anew, now.
+    /// Reconnects to the driver immediately.
     Reconnect,
-    /// Paint everything anew.
+    /// Redraws the whole screen.
     Redraw,
-    /// Give the terminal back and stop until continued.
+    /// Restores the terminal and suspends the process.
     Suspend,
-    /// End.
+    /// Exits the console.
     Quit(Farewell),
 }
 
-/// Why the console ends.
+/// The reason the console exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Farewell {
-    /// Its user said so.
+    /// The user quit.
     Asked,
-    /// The terminal went away.
+    /// The terminal was closed.
     HungUp,
-    /// This signal came.
+    /// This signal was received.
     Signal(i32),
 }

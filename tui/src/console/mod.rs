@@ -1,8 +1,9 @@
-//! The console: a full-screen view of one run, in which counts are drafted, planned, confirmed and applied.
+//! The full-screen console, for watching a run and for planning and applying changes to it.
 //!
-//! Messages go in ([`message::Msg`]), [`update::update`] folds them into a [`model::Model`] and answers with
-//! commands, [`view::draw`] paints the model. Those three are pure; `run` and `terminal` are all that touches
-//! the outside. Not here: the driver behind [`link::ConsoleLink`].
+//! It follows the Elm architecture. [`update::update`] applies a [`message::Msg`] to the
+//! [`model::Model`] and returns commands, and [`view::draw`] renders the model. These are pure; all
+//! I/O is in [`runtime`] and the `terminal` module. The driver is reached through a
+//! [`runtime::connection::ConsoleLink`].
 
 pub mod key;
 pub mod keymap;
@@ -15,7 +16,7 @@ mod terminal;
 pub mod update;
 pub mod view;
 
-pub(crate) use model::confirm::Ladder;
+pub(crate) use model::confirm::Confirmation;
 pub use model::{confirm::Confirmed, release::ConfirmedRelease};
 pub(crate) use runtime::backoff::Backoff;
 pub use runtime::{

@@ -1,45 +1,45 @@
-//! What the console is told once, at its start, and how the environment decides colours and glyphs.
+//! Startup options, and detection of colour and Unicode support from the environment.
 
 use super::keymap::Keymap;
 use crate::command_hint::CommandHints;
 
-/// How the console was started.
+/// Startup options of the console.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a switch of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Options {
-    /// Draw with ASCII alone.
+    /// Draw with ASCII characters only.
     pub ascii: bool,
-    /// Which palette.
+    /// The colour palette.
     pub color: Color,
-    /// Refuse every edit.
+    /// Disable all changes.
     pub read_only: bool,
-    /// True if the driver lives in this process and ends with it.
+    /// True if the driver runs in this process and exits with it.
     pub embedded: bool,
-    /// How many seconds east of Greenwich times of day are told.
+    /// The offset of local time from UTC, in seconds.
     pub offset: i32,
-    /// Who acts, such as `op:alice`.
+    /// The user's identity, such as `op:alice`.
     pub who: String,
-    /// Where the run is, for the commands that are shown.
+    /// The location of the run, used to complete suggested commands.
     pub place: CommandHints,
-    /// Which key means what.
+    /// The key bindings.
     pub keys: Keymap,
-    /// Wrap frames so that a terminal shows each at once.
+    /// Use synchronized output, so that the terminal shows each frame atomically.
     pub sync: bool,
 }
 
-/// A palette.
+/// A colour palette.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Color {
     /// Bold, reverse and underline only.
     Mono,
-    /// The terminal's own sixteen colours on its own background.
+    /// The terminal's 16 ANSI colours on its default background.
     Sixteen,
-    /// The same without red and green: blue is as wanted, yellow is not.
+    /// A palette for red-green colour blindness: blue is healthy and yellow is failing.
     Blind,
 }
 
 impl Color {
-    /// Chooses by the values of `NO_COLOR`, then `CLICOLOR_FORCE`, then `TERM`.
+    /// Chooses a palette from `NO_COLOR`, `CLICOLOR_FORCE` and `TERM`, in that order of precedence.
     pub fn from_env(no_color: Option<&str>, forced: Option<&str>, term: Option<&str>) -> Self {
         if no_color.is_some_and(|value| !value.is_empty()) {
             return Self::Mono;
@@ -50,8 +50,10 @@ impl Color {
     }
 }
 
-/// True if ASCII glyphs are due: the locale (the first of `LC_ALL`, `LC_CTYPE`, `LANG` that is set) is not
-/// UTF-8, or is one in which box lines and circles may be two columns wide.
+/// True if the locale calls for ASCII glyphs.
+///
+/// `values` holds `LC_ALL`, `LC_CTYPE` and `LANG`; the first that is set counts. ASCII is used if
+/// it is not UTF-8, or is a CJK locale, where box lines and circles may be two columns wide.
 pub fn ascii_from_locale(values: [Option<&str>; 3]) -> bool {
     let Some(locale) = values.into_iter().flatten().find(|value| !value.is_empty()) else {
         return true;
@@ -73,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn colours_that_are_forced_give_way_to_a_refusal_alone() {
+    fn only_no_color_overrides_forced_colours() {
         assert_eq!(Color::from_env(None, Some("1"), Some("vt220-m")), Color::Sixteen);
         assert_eq!(Color::from_env(None, Some("0"), Some("vt220-m")), Color::Mono);
         assert_eq!(Color::from_env(Some("1"), Some("1"), Some("xterm")), Color::Mono);

@@ -116,7 +116,12 @@ fn nodes() -> Vec<NodeView> {
             reached: StageName::LeaseCreated,
             failures: 5,
             last_error: Some("exit status 1".to_owned()),
-            ..at_stage("db-replica-0", StageName::Failed, "NL????????????", "held: crash loop")
+            ..at_stage(
+                "db-replica-0",
+                StageName::Failed,
+                "NL????????????",
+                "held, restart.crash-loop: failed 5 times in a row",
+            )
         },
         at_stage("db-replica-1", StageName::HandedOff, "NLEBBBBBBBHHHH", "settling"),
         NodeView {

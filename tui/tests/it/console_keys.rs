@@ -54,14 +54,14 @@ fn a_count_beyond_the_bound_is_refused_and_told() {
         digits.chars().for_each(|digit| drop(console.key(Key::Char(digit))));
         console.key(Key::Enter);
         let told = shown(&console);
-        assert!(told.contains("a group has at most 100000 nodes"), "{told}");
+        assert!(told.contains("a group can have at most 100000 nodes"), "{told}");
         console.key(Key::Esc);
         assert!(shown(&console).contains("no draft"), "{}", shown(&console));
 
         console.key(Key::Char(':'));
         format!("scale cpu-batch {digits}").chars().for_each(|c| drop(console.key(Key::Char(c))));
         console.key(Key::Enter);
-        assert!(shown(&console).contains("a group has at most 100000 nodes"), "{digits}");
+        assert!(shown(&console).contains("a group can have at most 100000 nodes"), "{digits}");
         assert!(shown(&console).contains("no draft"), "{}", shown(&console));
     }
 }
@@ -72,10 +72,10 @@ fn footer_help_and_boxes_tell_the_keys_as_they_are_bound() {
     let footer = shown(&console);
     assert!(footer.contains("Ctrl-P plan") && footer.contains("z problems"), "{footer}");
     console.key(Key::Char('+'));
-    assert!(shown(&console).contains("until you plan (Ctrl-P)"), "{}", shown(&console));
+    assert!(shown(&console).contains("Press Ctrl-P to preview"), "{}", shown(&console));
     console.key(Key::Char('?'));
     let help = shown(&console);
-    assert!(help.contains("z             only what is wrong"), "{help}");
+    assert!(help.contains("z              show only problems"), "{help}");
     assert!(help.contains(". close"), "the foot of the box as well: {help}");
     console.key(Key::Esc);
     assert!(console.model.has_popup(), "Esc closes it no more");
@@ -143,14 +143,14 @@ fn a_filter_is_told_as_wrong_where_it_is_typed() {
     let mut console = Console::new(120, 36);
     console.type_in("/re:(");
     let text = shown(&console);
-    assert!(text.contains("re:( is no pattern: unclosed group"), "{text}");
+    assert!(text.contains("re:( is not a valid regex: unclosed group"), "{text}");
     assert!(text.contains("Fleet 9"), "nothing is hidden: {text}");
     console.key(Key::Enter);
     assert!(shown(&console).contains("/re:(_"), "it stays to be mended");
     console.key(Key::Esc);
     console.type_in(":filter stag:boot");
     console.key(Key::Enter);
-    assert!(shown(&console).contains("there is no stag: here"), "{}", shown(&console));
+    assert!(shown(&console).contains("unknown filter stag:"), "{}", shown(&console));
 }
 
 /// What a frame cost is shown with the next one: it never asks for a frame of its own.
@@ -163,12 +163,12 @@ fn what_a_frame_cost_is_shown_and_asks_for_no_frame() {
     console.msg(Msg::Perf(Perf { micros: 1_234, bytes: 567, keys: 1, replies: 2 }));
     assert!(!console.model.take_dirty());
     let text = shown(&console);
-    assert!(text.contains("frame 1.234 ms  567 bytes  0 passes unseen"), "{text}");
+    assert!(text.contains("frame 1.234 ms  567 bytes  0 passes skipped"), "{text}");
     let mut later = run_view();
     later.pass = reconciler_core::id::PassNumber::new(later.pass.get() + 4);
     console.msg(Msg::Snapshot(std::sync::Arc::new(later)));
-    assert!(shown(&console).contains("3 passes unseen"), "{}", shown(&console));
+    assert!(shown(&console).contains("3 passes skipped"), "{}", shown(&console));
     console.type_in(":perf");
     console.key(Key::Enter);
-    assert!(!shown(&console).contains("passes unseen"));
+    assert!(!shown(&console).contains("passes skipped"));
 }

@@ -106,7 +106,11 @@ fn kept(filter: &str) -> Vec<String> {
     let filter = Filter::new(filter);
     let nodes = run_view().nodes;
     let now = ago(0);
-    nodes.iter().filter(|node| filter.lets(node, now)).map(|node| node.slot.to_string()).collect()
+    nodes
+        .iter()
+        .filter(|node| filter.matches(node, now))
+        .map(|node| node.slot.to_string())
+        .collect()
 }
 
 #[test]
@@ -116,6 +120,12 @@ fn a_filter_takes_words_and_keys_together() {
     assert_eq!(kept("gpu stage:boot"), ["gpu-workers-9"]);
     assert_eq!(kept("group:db hold:yes"), ["db-replica-0"]);
     assert_eq!(kept("group:db hold:no"), ["db-replica-1"]);
+    assert_eq!(kept("status:backoff"), ["gpu-workers-11"]);
+    assert_eq!(kept("status:Held"), ["db-replica-0"]);
+    assert_eq!(kept("status:start"), ["gpu-workers-9", "gpu-workers-10"]);
+    assert_eq!(kept("!status:running").len(), 5);
+    assert_eq!(kept("terminating"), ["edge-proxy-4"]);
+    assert!(Filter::new("status:ready").problem().is_some());
     assert_eq!(kept("QUOTA"), ["gpu-workers-11"]);
     assert_eq!(kept("stage:f"), ["gpu-workers-11"]);
     assert_eq!(kept("stage:x"), ["edge-proxy-4"]);

@@ -64,8 +64,9 @@ fn the_overview_shows_every_node_and_the_worst_where_there_is_no_room() {
     let mut console = Console::with(options(), 120, 36, view);
     console.type_in("oj");
     let shown = text(&console);
-    assert!(shown.contains("10000 nodes; a letter is the worst of"), "{shown}");
-    let map = shown.lines().skip_while(|line| !line.contains("10000 nodes")).collect::<String>();
+    assert!(shown.contains("10000 nodes; each cell shows the worst of"), "{shown}");
+    let map =
+        shown.lines().skip_while(|line| !line.contains("10000 nodes")).skip(2).collect::<String>();
     assert_eq!(map.split("[4] Events").next().unwrap().matches('?').count(), 1, "{shown}");
     console.key(Key::Enter);
     assert!(text(&console).contains("web-0"), "Enter goes into the group");
@@ -85,7 +86,7 @@ fn every_verb_is_known_behind_the_colon() {
     for verb in verbs {
         let mut console = Console::new(120, 36);
         drop(command(&mut console, verb));
-        assert!(!text(&console).contains("there is no command"), "{verb}");
+        assert!(!text(&console).contains("unknown command"), "{verb}");
     }
 }
 
@@ -112,7 +113,7 @@ fn a_verb_leads_to_a_plan_and_leaves_the_draft() {
     console.msg(Msg::Reply(Reply::Plan(*id, Ok(stops.into()))));
     let shown = text(&console);
     assert!(shown.contains("Apply plan?  stop cpu-batch-0"), "{shown}");
-    assert!(shown.contains("Stops 1; leases stay."), "{shown}");
+    assert!(shown.contains("Stops 1; leases are kept."), "{shown}");
     assert!(console.key(Key::Enter).is_empty(), "what serves is stopped by its name alone");
     let again = console.key(Key::Ctrl('r'));
     assert!(
@@ -151,13 +152,13 @@ fn a_command_does_what_its_key_does() {
     command(&mut console, "go cpu-batch-1");
     assert_eq!(console.model.selected(), Some(&RowId::Node("cpu-batch-1".parse().unwrap())));
     command(&mut console, "nonsense");
-    assert!(text(&console).contains("there is no command nonsense"));
+    assert!(text(&console).contains("unknown command nonsense"));
     command(&mut console, "scale nowhere 3");
-    assert!(text(&console).contains("there is no group nowhere"));
+    assert!(text(&console).contains("unknown group nowhere"));
     console.key(Key::Char(':'));
     console.type_in("go");
     assert!(text(&console).contains(":go_"), "what is typed is seen, whatever was told before");
-    assert!(!text(&console).contains("there is no group"));
+    assert!(!text(&console).contains("unknown group"));
     console.key(Key::Esc);
     assert!(matches!(command(&mut console, "q").as_slice(), [Cmd::Quit(_)]));
 }
@@ -220,12 +221,14 @@ fn live_counts_are_written_back_once_they_were_shown() {
     let [Cmd::WriteBack { id, counts }] = ordered.as_slice() else { panic!("{ordered:?}") };
     assert_eq!(counts, &[("cpu-batch".parse().unwrap(), 2)].into_iter().collect());
     console.msg(Msg::Reply(Reply::Written(*id, Ok("cluster.toml".to_owned()))));
-    assert!(text(&console).contains("wrote the live counts into cluster.toml"));
+    assert!(text(&console).contains("saved the live counts to cluster.toml"));
     console.type_in("W");
     assert!(console.key(Key::Esc).is_empty() && !console.model.has_popup());
 
     let mut console = Console::new(120, 36);
-    assert!(console.type_in("W").is_empty() && text(&console).contains("no file is followed"));
+    assert!(
+        console.type_in("W").is_empty() && text(&console).contains("not watching a cluster file")
+    );
     let read_only = Options { read_only: true, ..options() };
     let mut console = Console::with(read_only, 120, 36, followed());
     assert!(console.type_in("Wy").is_empty() && !console.model.has_popup());

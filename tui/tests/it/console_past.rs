@@ -22,7 +22,7 @@ fn row(console: &Console, slot: &str) -> Option<String> {
 #[test]
 fn a_step_back_shows_where_every_node_stood_then() {
     let mut console = Console::new(120, 36);
-    assert!(row(&console, "gpu-workers-10").unwrap().contains("endpoint"));
+    assert!(row(&console, "gpu-workers-10").unwrap().contains("Starting"));
     console.key(Key::Char('['));
     let shown = text(&console);
     assert!(shown.contains("HISTORY pass 417, 1 back"), "{shown}");
@@ -32,7 +32,7 @@ fn a_step_back_shows_where_every_node_stood_then() {
     console.key(Key::Char('['));
     assert!(text(&console).contains("HISTORY pass 416"));
     console.key(Key::Char('['));
-    assert!(text(&console).contains("ribbons reach no further back"));
+    assert!(text(&console).contains("no earlier history is available"));
     console.type_in("]]");
     let shown = text(&console);
     assert!(shown.contains("LIVE") && !shown.contains("HISTORY"), "{shown}");
@@ -45,7 +45,7 @@ fn a_node_that_was_not_there_yet_is_not_shown() {
     node.ribbon = "............NN".to_owned();
     let mut console = Console::with(crate::console_fixture::options(), 120, 36, view);
     console.type_in("[");
-    assert!(row(&console, "gpu-workers-10").unwrap().contains("not there -> new"));
+    assert!(row(&console, "gpu-workers-10").unwrap().contains("absent -> new"));
     console.type_in("[");
     assert!(row(&console, "gpu-workers-10").is_none());
 }
@@ -59,7 +59,7 @@ fn nothing_changes_from_the_past() {
         let ordered = console.type_in(keys);
         assert!(ordered.is_empty(), "{keys} ordered {ordered:?}");
         assert!(!console.model.has_popup(), "{keys} opened a view");
-        assert!(text(&console).contains("this is the past"), "{keys}");
+        assert!(text(&console).contains("while viewing history"), "{keys}");
     }
     console.key(Key::Esc);
     assert!(text(&console).contains("LIVE"));
@@ -95,7 +95,7 @@ fn a_pass_tells_what_it_moved() {
     console.key(Key::Enter);
     let shown = text(&console);
     for told in
-        ["Pass 418", "woken by observation", "gpu-workers-10  lease-created -> endpoint-known"]
+        ["Pass 418", "trigger: observation", "gpu-workers-10  lease-created -> endpoint-known"]
     {
         assert!(shown.contains(told), "{told} in {shown}");
     }
@@ -116,7 +116,7 @@ fn a_command_leads_to_a_pass_and_says_if_it_is_not_kept() {
     assert!(text(&console).contains("HISTORY pass 416"));
     console.type_in(":pass 7");
     console.key(Key::Enter);
-    assert!(text(&console).contains("pass 7 is not kept"));
+    assert!(text(&console).contains("pass 7 is not in the history"));
     console.type_in(":present");
     console.key(Key::Enter);
     assert!(text(&console).contains("LIVE"));

@@ -200,7 +200,7 @@ fn a_plan_made_on_an_older_shape_must_be_made_again() {
     let moved = RunView { generation: Generation::new(43), ..run_view() };
     console.msg(Msg::Snapshot(Arc::new(moved)));
     assert!(applied(&console.key(Key::Char('a'))).is_none());
-    assert!(has(&console, "the shape moved from gen 42 to 43"));
+    assert!(has(&console, "the run changed from gen 42 to 43"));
     assert!(matches!(console.key(Key::Char('r')).as_slice(), [Cmd::Plan { .. }]));
 }
 
@@ -229,7 +229,7 @@ fn each_outcome_has_its_own_face() {
     let cmds = console.key(Key::Char('a'));
     let id = applied(&cmds).expect("a applies").id();
     console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
-    assert!(has(&console, "generation 43 is wanted now"));
+    assert!(has(&console, "accepted as generation 43"));
     console.key(Key::Esc);
     assert!(!has(&console, "2>3*"), "an applied draft is no draft");
 }
@@ -243,7 +243,7 @@ fn a_link_that_breaks_during_an_apply_leaves_it_unknown_until_an_answer_comes() 
     console.msg(lost);
     assert!(has(&console, "outcome unknown: connection reset"));
     console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
-    assert!(has(&console, "generation 43 is wanted now"));
+    assert!(has(&console, "accepted as generation 43"));
 }
 
 #[test]
@@ -316,7 +316,7 @@ fn a_read_only_console_says_so_and_hides_its_verbs() {
     let options = Options { read_only: true, ..options() };
     let mut console = Console::with(options, 120, 36, run_view());
     assert!(has(&console, "[RO]"));
-    assert!(!has(&console, "+ - want"));
+    assert!(!has(&console, "+ - scale"));
     for key in ['+', '=', 'u', 'p'] {
         assert!(console.key(Key::Char(key)).is_empty());
         assert!(has(&console, "read-only"));

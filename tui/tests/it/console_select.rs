@@ -78,7 +78,7 @@ fn a_filter_lives_while_it_is_typed_and_escape_brings_the_old_one_back() {
     console.type_in("/hold:yes");
     console.key(Key::Enter);
     assert!(screen(&console).contains("filter:hold:yes  1/9"));
-    assert!(screen(&console).contains("HOLD 1 (5)"));
+    assert!(screen(&console).contains("holds 1 [5]"));
     console.key(Key::Esc);
     assert!(!screen(&console).contains("1/9"));
 }
@@ -109,7 +109,7 @@ fn q_closes_the_top_view_first_and_asks_where_a_driver_would_end() {
     let embedded = Options { embedded: true, ..options() };
     let mut console = Console::with(embedded, 120, 36, run_view());
     assert!(console.type_in("q").is_empty());
-    assert!(console.screen(120, 36).backend().to_string().contains("nobody keeps them"));
+    assert!(console.screen(120, 36).backend().to_string().contains("not supervised"));
     assert_eq!(console.type_in("y"), [Cmd::Quit(Farewell::Asked)]);
 }
 
@@ -118,7 +118,7 @@ fn a_draft_is_not_lost_without_a_word() {
     let mut console = Console::new(120, 36);
     assert!(console.type_in("+q").is_empty());
     let shown = console.screen(120, 36).backend().to_string();
-    assert!(shown.contains("The draft is lost: cpu-batch 2->3"), "{shown}");
+    assert!(shown.contains("The draft will be discarded: cpu-batch 2->3"), "{shown}");
     assert_eq!(console.type_in("y"), [Cmd::Quit(Farewell::Asked)]);
 }
 

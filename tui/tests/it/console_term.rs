@@ -57,7 +57,7 @@ fn a_copy_reaches_the_clipboard_through_the_terminal() {
     terminal.console(&world, "--ascii");
     terminal.shows(&["LIVE", "ready 2/2"]);
     terminal.press(&["G", "c"]);
-    terminal.shows(&["copied, if the terminal takes it: web-1"]);
+    terminal.shows(&["sent to clipboard: web-1"]);
     until_true("the clipboard has it", || {
         String::from_utf8_lossy(&terminal.output(&["show-buffer"]).stdout) == "web-1"
     });
@@ -123,11 +123,11 @@ fn counts_are_written_into_the_file_from_the_screen() {
     world.expect(0, &["scale", "web=3", "--yes", "--detach", "--file", "FILE"]);
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["LIVE", "says web 2, live is 3"]);
+    terminal.shows(&["LIVE", "web: count 2 in"]);
     terminal.press(&["W"]);
-    terminal.shows(&["Write the live counts into the file?", "count = 2 -> 3"]);
+    terminal.shows(&["Save the live counts to the cluster file?", "count = 2 -> 3"]);
     terminal.press(&["y"]);
-    terminal.shows(&["wrote the live counts into"]);
+    terminal.shows(&["saved the live counts to"]);
     let written = fs::read_to_string(world.file()).unwrap();
     assert_eq!(written, text.replace("count = 2 #", "count = 3 #"));
     terminal.press(&["q"]);

@@ -50,18 +50,18 @@ fn text(console: &Console) -> String {
 #[test]
 fn the_box_of_a_node_tells_what_decided_it() {
     let (mut console, id) = opened();
-    assert!(!text(&console).contains("rung"), "nothing is made up before it is said");
+    assert!(!text(&console).contains("rule"), "nothing is made up before it is said");
     console.msg(Msg::Reply(Reply::Explained(id, Ok(said()))));
     let shown = text(&console);
-    for part in ["rung", "failures", "it failed 5 times in a row; levelhead release db-replica-0"] {
+    for part in ["rule", "failures", "it failed 5 times in a row; levelhead release db-replica-0"] {
         assert!(shown.contains(part), "{part}: {shown}");
     }
     console.type_in("d");
     let raw = text(&console);
     assert!(raw.contains("db-replica-0 attempt=6 stage=destroyed [31mhold=crash-loop"), "{raw}");
-    assert!(!raw.contains("rung") && raw.contains("d in words"), "{raw}");
+    assert!(!raw.contains("rule") && raw.contains("d details"), "{raw}");
     console.type_in("d");
-    assert!(text(&console).contains("rung"));
+    assert!(text(&console).contains("rule"));
 }
 
 /// One question at a time, another one once the node is another, and none of passes that left it alone.
@@ -92,7 +92,7 @@ fn a_question_that_was_lost_is_asked_again() {
     let again = console.msg(Msg::Snapshot(Arc::new(run_view())));
     let [Cmd::Explain { id: second, .. }] = again.as_slice() else { panic!("{again:?}") };
     console.msg(Msg::Reply(Reply::Explained(id, Ok(said()))));
-    assert!(!text(&console).contains("rung"), "that was an answer to the lost question");
+    assert!(!text(&console).contains("rule"), "that was an answer to the lost question");
     let refusal = Refusal {
         kind: RefusalKind::Invalid,
         message: "there is no slot or group `db-replica-0`".to_owned(),

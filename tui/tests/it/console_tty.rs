@@ -51,7 +51,7 @@ fn a_paste_of_kilobytes_stalls_nothing() {
     // The same outside a field is a walk up and down; what ends it is heard.
     terminal.type_in(&paste[1..]);
     terminal.press(&["?"]);
-    terminal.shows(&["Keys in pane Fleet"]);
+    terminal.shows(&["Help: Fleet"]);
     terminal.press(&["Escape"]);
     // A key right behind it would be read as one with Alt.
     terminal.shows(&["web-0", "CONVERGED"]);
@@ -102,7 +102,7 @@ fn a_driver_that_dies_leaves_the_screen_and_the_draft() {
     world.end_driver(Signal::KILL);
     terminal.shows(&["STALE", "DISCONNECTED", "web-0", "draft: web 1->2"]);
     terminal.press(&["p"]);
-    terminal.shows(&["no link to the driver"]);
+    terminal.shows(&["not connected to the driver"]);
     world.drive();
     terminal.shows(&["LIVE", "draft: web 1->2"]);
     // Somebody else changes the same count meanwhile: the draft says what it was made of.

@@ -53,7 +53,8 @@ fn a_slot_is_explained_in_one_line_and_in_full() {
     );
     let full = world.expect(0, &["explain", "web-0", "--file", "FILE"]);
     for fact in [
-        "rung                stabilising",
+        "status              Running",
+        "rule                stabilising",
         "ready since",
         "stable at",
         "lease               web-0.1",

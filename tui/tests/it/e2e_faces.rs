@@ -101,7 +101,8 @@ fn what_happens_is_told_to_all_who_follow() {
     for (name, mut child) in followers {
         until_true(&format!("{name} tells of web-1"), || {
             let text = printed(&world, name);
-            text.contains("web-1") && (text.contains("handed-off") || name == "events")
+            let state = if name == "status" { "Running" } else { "handed-off" };
+            text.contains("web-1") && (text.contains(state) || name == "events")
         });
         send(&child, Signal::INT);
         assert_eq!(code(ended(&mut child)), 130, "{name}");

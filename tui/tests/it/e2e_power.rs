@@ -66,7 +66,10 @@ fn a_stopped_group_rests_until_it_is_started() {
     assert_eq!(node(&view, "web-0")["reason"], "switched off: rests without a workload");
     assert_eq!((view["groups"][0]["off"].as_u64(), view["want"].as_u64()), (Some(2), Some(0)));
     let told = world.expect(0, &["status", "FILE"]).out;
-    assert!(told.contains("has 0 nodes switched off, live are 2"), "the loser is named: {told}");
+    assert!(
+        told.contains("web: 0 stopped in ") && told.contains(", 2 stopped live"),
+        "the loser is named: {told}"
+    );
     assert!(world.alive().is_empty());
     world.expect(0, &["start", "web-1", "--yes", "--file", "FILE"]);
     assert_eq!(world.pids().keys().collect::<Vec<_>>(), ["web-1"]);

@@ -67,7 +67,7 @@ fn an_update_outlives_its_driver() {
     let alive = world.alive();
     assert_eq!(alive["web-0"].len(), 2, "{alive:?}");
     let shown = world.expect(0, &["status", "FILE", "--problems"]).out;
-    assert!(shown.contains("update from "), "{shown}");
+    assert!(shown.contains("updating from "), "{shown}");
 
     world.write(&web(AFTER, BESIDE));
     world.expect(0, &["up", "--yes", "FILE"]);

@@ -12,10 +12,16 @@ fn settings_that_make_no_sense_are_refused_at_their_place() {
     let named = path.display().to_string();
     fs::write(&path, "[keys.panes]\nproblems = \"p\"\nplam = \"z\"\n").unwrap();
     let shown = world.expect(65, &["config", "show", "--config", &named]);
-    assert!(shown.err.contains("mine.toml:3:1: `plam` is no action of `panes`"), "{shown:?}");
+    assert!(
+        shown.err.contains("mine.toml:3:1: unknown action `plam` in scope `panes`"),
+        "{shown:?}"
+    );
     fs::write(&path, "[keys.panes]\nproblems = \"p\"\n").unwrap();
     let clash = world.expect(65, &["config", "show", "--config", &named]);
-    assert!(clash.err.contains("mine.toml:2:1: p means `plan` of `panes` as well"), "{clash:?}");
+    assert!(
+        clash.err.contains("mine.toml:2:1: p is already bound to `plan` in scope `panes`"),
+        "{clash:?}"
+    );
     assert!(clash.err.contains("next: "), "{clash:?}");
     fs::write(&path, b"[keys.panes]\n# caf\xe9\n").unwrap();
     let latin = world.expect(65, &["config", "show", "--config", &named]);
@@ -57,15 +63,15 @@ fn an_accessible_console_asks_by_numbers() {
         keys.write_all(text.as_bytes()).unwrap();
         until_true(until, || asked().contains(until));
     };
-    say("\n", "what to do?");
+    say("\n", "Choose an action.");
     say("1\n", "2 of 2 nodes ready");
-    say("\n3\n1\n1\n", "type web to apply");
+    say("\n3\n1\n1\n", "Type web to apply");
     say("no\n", "nothing was changed");
-    say("\n3\n1\n3\n", "apply it?");
+    say("\n3\n1\n3\n", "Apply this plan?");
     say("1\n", "accepted as generation 2");
     until_true("it is done", || world.status()["ready"] == 3);
-    say("\n6\nweb-2\n", "web-2: ");
-    say("\n3\n9\n", "9 is none of these");
+    say("\n6\nweb-2\n", "web-2: Running: ");
+    say("\n3\n9\n", "9 is not one of the choices");
     say("\n7\n", "quit");
     assert_eq!(code(ended(&mut console)), 0);
     assert!(!asked().contains('\x1b'), "{}", asked());

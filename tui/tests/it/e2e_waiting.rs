@@ -126,7 +126,7 @@ fn after_a_rollback_the_file_differs() {
     assert_eq!(view["file"]["revised"][0][0], "web", "{view}");
     assert_eq!(view["file"]["revised"][0][2], view["groups"][0]["revision"]);
     let shown = world.expect(0, &["status", "FILE"]);
-    assert!(shown.out.contains("says revision "), "{shown:?}");
+    assert!(shown.out.contains("web: revision "), "{shown:?}");
     let explained = world.expect(0, &["explain", "web-0", "--file", "FILE"]);
     assert!(explained.err.contains("no driver is running"), "{explained:?}");
 }

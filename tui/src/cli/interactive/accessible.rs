@@ -1,6 +1,7 @@
-//! The console without a screen: numbered questions beside the lines that `watch` prints. Nothing is ever drawn over,
-//! so that a screen reader and a log read it as it is; whatever changes something is planned, shown and confirmed as on
-//! the screen.
+//! The menu of the accessible console, shown alongside the output of `watch`.
+//!
+//! Output is only ever appended, so it works with screen readers and logs. Changes are planned and
+//! confirmed as in the full-screen console.
 
 use driver::{
     DriverClient, Frontend, Requester,
@@ -17,36 +18,35 @@ use crate::{
         },
         session::context::{Context, who},
     },
-    console::Ladder,
+    console::Confirmation,
+    node_status::NodeStatus,
 };
 
-/// What can be asked for, by its number.
 const MENU: [&str; 7] = [
-    "how the run stands",
-    "what is not as it should be",
-    "change how many nodes a group has",
+    "status of the run",
+    "problems",
+    "scale a group",
     "stop, start or restart a group or a node",
-    "release what is held",
+    "release a hold",
     "explain a node",
     "quit",
 ];
-/// What can be done to workloads, by its number.
-const POWERS: [&str; 3] = ["stop", "start", "restart"];
-/// Names that a question lists; more are typed by who knows them.
+const POWER_VERBS: [&str; 3] = ["stop", "start", "restart"];
+/// The maximum number of choices listed. The others can be typed by name.
 const LISTED_MAX: usize = 40;
 
-/// Asks on standard input until its reader quits; where nobody types, forever.
+/// Runs the menu on standard input until the user quits. Never returns if the input is closed.
 pub(crate) async fn talk(context: &Context, link: &DriverClient, read_only: bool) -> Outcome {
-    print::note("Enter asks what to do; Ctrl-C ends it");
+    print::note("Press Enter for the menu, or Ctrl-C to quit.");
     let lines = BufReader::new(tokio::io::stdin()).lines();
-    let mut talk = Talk { context, link, read_only, lines };
+    let mut menu = Menu { context, link, read_only, lines };
     loop {
-        talk.line().await;
-        match talk.choice("what to do?", &MENU).await {
+        menu.line().await;
+        match menu.choice("Choose an action.", &MENU).await {
             Some(6) => return Ok(Exit::Done),
             Some(at) => {
-                if let Err(error) = talk.act(at).await {
-                    told(context, error);
+                if let Err(error) = menu.act(at).await {
+                    report(context, error);
                 }
             }
             None => {}
@@ -54,15 +54,15 @@ pub(crate) async fn talk(context: &Context, link: &DriverClient, read_only: bool
     }
 }
 
-struct Talk<'c> {
+struct Menu<'c> {
     context: &'c Context,
     link: &'c DriverClient,
     read_only: bool,
     lines: Lines<BufReader<Stdin>>,
 }
 
-impl Talk<'_> {
-    /// The next line; where there is none, nobody types any more, and nothing is asked.
+impl Menu<'_> {
+    /// Reads a line. At the end of input, waits forever so that the run can still be watched.
     async fn line(&mut self) -> String {
         match self.lines.next_line().await {
             Ok(Some(line)) => line.trim().to_owned(),
@@ -75,18 +75,18 @@ impl Talk<'_> {
         self.line().await
     }
 
-    /// Which of `all` is meant, by its number or its words; nothing for 0 or anything else.
+    /// Asks the user to choose from `all` by number or name. Returns `None` if they cancel.
     async fn choice(&mut self, question: &str, all: &[impl AsRef<str>]) -> Option<usize> {
         for (at, one) in all.iter().enumerate().take(LISTED_MAX) {
             print::note(format!("{}  {}", at.saturating_add(1), one.as_ref()));
         }
         if let Some(more) = all.len().checked_sub(LISTED_MAX).filter(|more| *more > 0) {
-            print::note(format!("and {more} more, by name"));
+            print::note(format!("and {more} more, which you can enter by name"));
         }
-        let answer = self.answer(&format!("{question} A number, or 0 for nothing:")).await;
+        let answer = self.answer(&format!("{question} Enter a number, or 0 to cancel:")).await;
         let chosen = chosen(&answer, all);
         if chosen.is_none() && !answer.is_empty() && answer != "0" {
-            print::note(format!("{answer} is none of these"));
+            print::note(format!("{answer} is not one of the choices"));
         }
         chosen
     }
@@ -94,8 +94,11 @@ impl Talk<'_> {
     async fn act(&mut self, at: usize) -> Result<(), CallError> {
         let view = self.link.view(None).await?;
         match at {
-            0 => print::note(stands(&view)),
-            1 => self.wrong(&view),
+            0 => {
+                print::note(summary(&view));
+                status_counts(&view).for_each(print::note);
+            }
+            1 => self.problems(&view),
             2 => return self.count(&view).await,
             3 => return self.power(&view).await,
             4 => return self.release(&view).await,
@@ -104,7 +107,7 @@ impl Talk<'_> {
         Ok(())
     }
 
-    fn wrong(&self, view: &RunView) {
+    fn problems(&self, view: &RunView) {
         let place = &self.context.hints;
         for hold in &view.holds {
             print::note(format!(
@@ -118,28 +121,30 @@ impl Talk<'_> {
             print::note(format!("{}: {}", one.heading(), place.text(&one.line())));
         }
         if view.holds.is_empty() && view.outstanding.is_empty() {
-            print::note("nothing: everything is as it should be");
+            print::note("no problems");
         }
     }
 
     async fn count(&mut self, view: &RunView) -> Result<(), CallError> {
         let names: Vec<String> =
-            view.groups.iter().map(|it| format!("{} (wants {})", it.group, it.want)).collect();
-        let Some(group) = self.choice("which group?", &names).await else { return Ok(()) };
+            view.groups.iter().map(|it| format!("{} (count {})", it.group, it.want)).collect();
+        let Some(group) = self.choice("Which group?", &names).await else { return Ok(()) };
         let Some(group) = view.groups.get(group) else { return Ok(()) };
-        let answer = self.answer(&format!("how many nodes of {}?", group.group)).await;
+        let answer = self.answer(&format!("New node count for {}:", group.group)).await;
         let Ok(count) = answer.parse() else {
-            print::note(format!("{answer} is no count; nothing was changed"));
+            print::note(format!("{answer} is not a valid count; nothing was changed"));
             return Ok(());
         };
         self.change(view, Edit::Counts { counts: [(group.group.clone(), count)].into() }).await
     }
 
     async fn power(&mut self, view: &RunView) -> Result<(), CallError> {
-        let Some(verb) = self.choice("which?", &POWERS).await else { return Ok(()) };
+        let Some(verb) = self.choice("Which action?", &POWER_VERBS).await else { return Ok(()) };
         let groups = view.groups.iter().map(|it| it.group.to_string());
         let names: Vec<String> = groups.chain(slots(view)).collect();
-        let Some(name) = self.choice("of which?", &names).await.and_then(|at| names.get(at)) else {
+        let Some(name) =
+            self.choice("Which group or node?", &names).await.and_then(|at| names.get(at))
+        else {
             return Ok(());
         };
         let subjects = vec![name.clone()];
@@ -151,28 +156,29 @@ impl Talk<'_> {
         self.change(view, edit).await
     }
 
-    /// Shows the plan of an edit, and applies it once as much was said as it asks for.
+    /// Shows the plan for an edit, and applies it once confirmed.
     async fn change(&mut self, view: &RunView, edit: Edit) -> Result<(), CallError> {
         if self.read_only {
-            print::note("read-only: nothing changes from here");
+            print::note("this console is read-only");
             return Ok(());
         }
         let plan = self.context.hints.plan(self.link.plan(edit.clone()).await?);
         plan_text::lines(&plan).into_iter().for_each(print::note);
-        let ladder = Ladder::of(&plan, &view.run);
-        let said = match &ladder {
-            Ladder::Nothing => return Ok(()),
-            Ladder::Press => (self.choice("apply it?", &["apply", "leave it"]).await == Some(0))
-                .then(|| "yes".to_owned()),
-            Ladder::Yes => self.typed("yes").await,
-            Ladder::Name(name) => self.typed(name).await,
+        let confirmation = Confirmation::of(&plan, &view.run);
+        let response = match &confirmation {
+            Confirmation::Nothing => return Ok(()),
+            Confirmation::Press => (self.choice("Apply this plan?", &["apply", "cancel"]).await
+                == Some(0))
+            .then(|| "yes".to_owned()),
+            Confirmation::Yes => self.typed("yes").await,
+            Confirmation::Name(name) => self.typed(name).await,
         };
-        let Some(said) = said else {
+        let Some(response) = response else {
             print::note("nothing was changed");
             return Ok(());
         };
         let named = plan.demand.as_ref().is_some_and(|demand| demand.confirm == "name");
-        let typed = if named { said } else { "yes".to_owned() };
+        let typed = if named { response } else { "yes".to_owned() };
         let source = Requester { face: Frontend::Console, who: who(), typed: Some(typed) };
         let generation = self.link.apply(edit, plan.hash, source).await?;
         print::note(format!("accepted as generation {generation}"));
@@ -181,26 +187,26 @@ impl Talk<'_> {
 
     async fn typed(&mut self, word: &str) -> Option<String> {
         let answer =
-            self.answer(&format!("this takes away what may serve; type {word} to apply:")).await;
+            self.answer(&format!("This plan may disrupt nodes. Type {word} to apply:")).await;
         (answer == word).then_some(answer)
     }
 
     async fn release(&mut self, view: &RunView) -> Result<(), CallError> {
         if view.holds.is_empty() {
-            print::note("nothing is held");
+            print::note("there are no holds");
             return Ok(());
         }
         let names: Vec<&str> = view.holds.iter().map(|hold| hold.subject.as_str()).collect();
-        let Some(at) = self.choice("which hold?", &names).await else { return Ok(()) };
+        let Some(at) = self.choice("Which hold?", &names).await else { return Ok(()) };
         let Some(subject) = names.get(at).map(ToString::to_string) else { return Ok(()) };
         let shown = self.link.release(subject.clone(), None).await?;
         shown.holds.iter().for_each(|hold| print::note(format!("hold {hold}")));
-        shown.seen.iter().for_each(|seen| print::note(format!("seen {seen}")));
+        shown.seen.iter().for_each(|seen| print::note(format!("found {seen}")));
         if self.read_only {
-            print::note("read-only: nothing changes from here");
+            print::note("this console is read-only");
             return Ok(());
         }
-        if self.answer(&format!("type {subject} to release it:")).await != subject {
+        if self.answer(&format!("Type {subject} to release it:")).await != subject {
             print::note("nothing was changed");
             return Ok(());
         }
@@ -211,7 +217,7 @@ impl Talk<'_> {
 
     async fn explain(&mut self, view: &RunView) -> Result<(), CallError> {
         let names: Vec<String> = slots(view).collect();
-        let Some(name) = self.choice("which node?", &names).await.and_then(|at| names.get(at))
+        let Some(name) = self.choice("Which node?", &names).await.and_then(|at| names.get(at))
         else {
             return Ok(());
         };
@@ -220,12 +226,12 @@ impl Talk<'_> {
             print::note(format!(
                 "{}: {}: {}",
                 one.node.slot,
-                one.node.stage.as_str(),
+                NodeStatus::of(&one.node),
                 one.node.reason
             ));
             for blocker in &one.blockers {
                 let out = blocker.way_out.as_ref().map(|out| format!(" next: {out}"));
-                print::note(format!("in the way: {}{}", blocker.what, out.unwrap_or_default()));
+                print::note(format!("blocked by: {}{}", blocker.what, out.unwrap_or_default()));
             }
         }
         Ok(())
@@ -236,7 +242,15 @@ fn slots(view: &RunView) -> impl Iterator<Item = String> {
     view.nodes.iter().map(|node| node.slot.to_string())
 }
 
-fn stands(view: &RunView) -> String {
+/// One line for each status that some node has, such as `3 Running`.
+fn status_counts(view: &RunView) -> impl Iterator<Item = String> {
+    NodeStatus::ALL.into_iter().filter_map(|status| {
+        let count = view.nodes.iter().filter(|node| NodeStatus::of(node) == status).count();
+        (count > 0).then(|| format!("{count} {status}"))
+    })
+}
+
+fn summary(view: &RunView) -> String {
     let held =
         if view.holds.is_empty() { String::new() } else { format!(", {} held", view.holds.len()) };
     format!(
@@ -245,12 +259,12 @@ fn stands(view: &RunView) -> String {
     )
 }
 
-/// What was refused, with what helps; the talk goes on.
-fn told(context: &Context, error: CallError) {
+/// Prints an error without leaving the menu.
+fn report(context: &Context, error: CallError) {
     print::failure(&Failure::from(error).with_run_flags(&context.hints), false);
 }
 
-/// The place of what an answer means.
+/// Resolves a number or name to an index into `all`.
 fn chosen(answer: &str, all: &[impl AsRef<str>]) -> Option<usize> {
     let named = || {
         let mut found = all.iter().enumerate().filter(|(_, one)| {
@@ -272,7 +286,7 @@ mod tests {
 
     #[test]
     fn an_answer_is_a_number_or_a_name_of_the_list() {
-        let all = ["web (wants 3)", "db (wants 1)"];
+        let all = ["web (count 3)", "db (count 1)"];
         assert_eq!(chosen("1", &all), Some(0));
         assert_eq!(chosen("db", &all), Some(1));
         for nothing in ["", "0", "3", "-1", "d", "18446744073709551616"] {

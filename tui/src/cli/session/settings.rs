@@ -245,14 +245,14 @@ mod tests {
     fn errors_have_line_and_column() {
         for (text, line, column, word) in [
             ("[keys.panes]\nproblems = \"p\"\n", 2, 1, "`plan`"),
-            ("[keys.panes]\nproblms = \"z\"\n", 2, 1, "known are"),
-            ("\n[keys.pains]\nx = \"z\"\n", 3, 1, "there are no keys called `pains`"),
-            ("[keys.panes]\nplan = \"alt-p\"\n", 2, 8, "no key is called so"),
+            ("[keys.panes]\nproblms = \"z\"\n", 2, 1, "expected one of"),
+            ("\n[keys.pains]\nx = \"z\"\n", 3, 1, "unknown key scope `pains`"),
+            ("[keys.panes]\nplan = \"alt-p\"\n", 2, 8, "unknown key;"),
             ("[keys.panes]\nplan = [\"p\", 3]\n", 2, 14, "quotes"),
-            ("[keys.panes]\nplan = \"Ctrl-B\"\n", 2, 1, "belongs to the terminal"),
+            ("[keys.panes]\nplan = \"Ctrl-B\"\n", 2, 1, "reserved by the terminal"),
             ("colour = true\n", 1, 1, "unknown setting"),
             ("[keys.panes\n", 1, 12, ""),
-            ("[keys.panes]\nplam = \"alt-p\"\n", 2, 1, "`plam` is no action"),
+            ("[keys.panes]\nplam = \"alt-p\"\n", 2, 1, "unknown action `plam`"),
         ] {
             let problems = refused(text);
             let found = problems

@@ -1,22 +1,20 @@
-//! What can be typed behind a colon: every verb and every view by its name, also those that are done in a shell.
+//! The commands that can be typed at the `:` prompt.
 
 use super::{
     Intent,
-    Intent::{Edit, Look as See},
-    Look, Verb,
+    Intent::{Edit, View as Show},
+    Verb, View,
 };
 use crate::console::style::layout::Pane;
 
-/// One command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Command {
-    /// Its name.
     pub(crate) name: &'static str,
-    /// What may follow the name; empty where nothing may.
+    /// The argument syntax, or empty if the command takes no arguments.
     pub(crate) takes: &'static str,
-    /// What it means where nothing follows; nothing where something must.
+    /// The action when no arguments are given, or `None` if they are required.
     pub(crate) bare: Option<Intent>,
-    /// True for what is done in a shell: its command line is given out.
+    /// True for CLI-only commands. The console copies their command line instead of running them.
     pub(crate) in_shell: bool,
 }
 
@@ -32,71 +30,67 @@ const fn shell(name: &'static str) -> Command {
     Command { name, takes: "", bare: None, in_shell: true }
 }
 
-/// What follows a verb about workloads.
 pub(crate) const SUBJECT: &str = "GROUP|NODE";
-/// What follows a verb about groups.
 pub(crate) const GROUP: &str = "GROUP";
-/// What follows a count.
 pub(crate) const COUNT: &str = "GROUP N";
-/// What follows an update.
 pub(crate) const UPDATE: &str = "GROUP pause|resume|rollback";
 
-/// Every command, in the order of their names.
+/// All commands, sorted by name.
 pub(crate) static COMMANDS: &[Command] = &[
     shell("agent"),
     shell("apply"),
-    plain("back", See(Look::Backward)),
+    plain("back", Show(View::Backward)),
     shell("completions"),
     shell("config"),
     shell("console"),
-    plain("copy", See(Look::Copy)),
+    plain("copy", Show(View::Copy)),
     plain("discard", Edit(Verb::Discard)),
     shell("doctor"),
     plain("down", Edit(Verb::Down)),
     shell("driver"),
-    plain("events", See(Look::Pane(Pane::Events))),
-    with("explain", SUBJECT, Some(See(Look::Open))),
+    plain("events", Show(View::Pane(Pane::Events))),
+    with("explain", SUBJECT, Some(Show(View::Open))),
     plain("export", Edit(Verb::WriteBack)),
-    with("filter", "WORDS", Some(See(Look::Filter))),
-    plain("fleet", See(Look::Pane(Pane::Fleet))),
-    plain("follow", See(Look::Follow)),
-    plain("forward", See(Look::Forward)),
+    with("filter", "WORDS", Some(Show(View::Filter))),
+    plain("fleet", Show(View::Pane(Pane::Fleet))),
+    plain("follow", Show(View::Follow)),
+    plain("forward", Show(View::Forward)),
     with("go", SUBJECT, None),
-    plain("groups", See(Look::Pane(Pane::Groups))),
-    plain("help", See(Look::Help)),
-    plain("holds", See(Look::Pane(Pane::Holds))),
+    plain("groups", Show(View::Pane(Pane::Groups))),
+    plain("help", Show(View::Help)),
+    plain("holds", Show(View::Pane(Pane::Holds))),
     shell("init"),
     shell("journal"),
     shell("logs"),
     shell("man"),
-    plain("match", See(Look::NextMatch)),
-    plain("mouse", See(Look::Mouse)),
-    plain("overview", See(Look::Overview)),
+    plain("match", Show(View::NextMatch)),
+    plain("mouse", Show(View::Mouse)),
+    plain("overview", Show(View::Overview)),
     shell("ownership"),
     shell("provider"),
-    with("pass", "N", Some(See(Look::Pane(Pane::Passes)))),
-    plain("passes", See(Look::Pane(Pane::Passes))),
-    plain("pause", See(Look::Pause)),
-    plain("perf", See(Look::Perf)),
+    with("pass", "N", Some(Show(View::Pane(Pane::Passes)))),
+    plain("passes", Show(View::Pane(Pane::Passes))),
+    plain("pause", Show(View::Pause)),
+    plain("perf", Show(View::Perf)),
     plain("plan", Edit(Verb::Preview)),
-    plain("present", Intent::Say(super::Say::Back)),
-    plain("prior", See(Look::PriorMatch)),
-    plain("problems", See(Look::Problems)),
-    plain("quit", See(Look::Quit)),
-    plain("reconnect", See(Look::Reconnect)),
+    plain("present", Intent::Response(super::Response::Back)),
+    plain("prior", Show(View::PreviousMatch)),
+    plain("problems", Show(View::Problems)),
+    plain("quit", Show(View::Quit)),
+    plain("reconnect", Show(View::Reconnect)),
     plain("recovery", Edit(Verb::Recover)),
     with("release", SUBJECT, Some(Edit(Verb::Release))),
     with("restart", SUBJECT, None),
     with("resume", GROUP, None),
-    plain("reverse", See(Look::Reverse)),
+    plain("reverse", Show(View::Reverse)),
     with("rm", GROUP, None),
     with("rollback", GROUP, None),
     with("run", GROUP, None),
-    plain("save", See(Look::Save)),
+    plain("save", Show(View::Save)),
     with("scale", COUNT, None),
-    with("sort", "slot|stage|age|trouble", Some(See(Look::Sort))),
+    with("sort", "slot|stage|age|trouble", Some(Show(View::Sort))),
     with("start", SUBJECT, None),
-    plain("status", See(Look::Overview)),
+    plain("status", Show(View::Overview)),
     with("stop", SUBJECT, None),
     shell("token"),
     plain("undo", Edit(Verb::Undo)),
@@ -105,12 +99,12 @@ pub(crate) static COMMANDS: &[Command] = &[
     shell("validate"),
     shell("wait"),
     shell("watch"),
-    plain("wrap", See(Look::Wrap)),
+    plain("wrap", Show(View::Wrap)),
     plain("write", Edit(Verb::WriteBack)),
-    plain("zone", See(Look::Zone)),
+    plain("zone", Show(View::Zone)),
 ];
 
-/// The command that `word` names: in full, or as the beginning of one alone.
+/// Finds a command by its full name or a unique prefix.
 pub(crate) fn named(word: &str) -> Option<&'static Command> {
     let begins = || COMMANDS.iter().filter(|command| command.name.starts_with(word));
     let whole = begins().find(|command| command.name == word);
@@ -124,20 +118,22 @@ pub(crate) fn named(word: &str) -> Option<&'static Command> {
 mod tests {
     use super::{COMMANDS, named};
     use crate::console::{
-        keymap::{Context, Intent, Keymap, Look},
+        keymap::{Context, Intent, Keymap, View},
         style::layout::Pane,
     };
 
-    /// Whatever a key does over the panes has a name, so that nothing must be known by heart.
+    /// Every key binding of the panes has a command, so nobody has to memorise keys.
     #[test]
-    fn every_key_over_the_panes_has_a_command() {
+    fn every_pane_key_has_a_command() {
         let by_other_means = |intent: Intent| {
             matches!(
                 intent,
                 Intent::Move(_)
                     | Intent::App(_)
-                    | Intent::Edit(super::Verb::Nudge(_) | super::Verb::Count)
-                    | Intent::Look(Look::Command | Look::Open | Look::NextPane | Look::PriorPane)
+                    | Intent::Edit(super::Verb::Adjust(_) | super::Verb::Count)
+                    | Intent::View(
+                        View::Command | View::Open | View::NextPane | View::PreviousPane
+                    )
             )
         };
         for pane in Pane::ALL {
@@ -153,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_may_be_cut_as_long_as_it_is_one_alone() {
+    fn unique_prefix_selects_a_command() {
         assert_eq!(named("und").map(|it| it.name), Some("undo"));
         assert_eq!(named("pass").map(|it| it.name), Some("pass"));
         assert!(named("p").is_none() && named("x").is_none());

@@ -1,4 +1,4 @@
-//! What keys can mean, and in which contexts.
+//! The actions that keys can be bound to, and the contexts in which bindings apply.
 
 use crate::console::{
     model::{
@@ -9,200 +9,170 @@ use crate::console::{
     style::layout::Pane,
 };
 
-/// What a key means.
+/// The action that a key is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Intent {
-    /// Move in a list or a text.
+    /// Moves the cursor or scrolls.
     Move(Move),
-    /// Look at something else, or otherwise.
-    Look(Look),
-    /// Edit the draft.
+    /// Changes the view.
+    View(View),
+    /// Edits the draft or starts a change.
     Edit(Verb),
-    /// Answer what is asked.
-    Say(Say),
-    /// Type.
+    /// Responds to a prompt.
+    Response(Response),
+    /// Edits a text field.
     Text(Typing),
-    /// What works always.
+    /// Works in every context.
     App(App),
 }
 
-/// A movement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Move {
-    /// One up.
     Up,
-    /// One down.
     Down,
-    /// A page up.
     PageUp,
-    /// A page down.
     PageDown,
-    /// Half a page up.
     HalfUp,
-    /// Half a page down.
     HalfDown,
-    /// To the first.
     First,
-    /// To the last.
     Last,
 }
 
-/// What changes the view and nothing else.
+/// An action that changes only the view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Look {
-    /// To this pane.
+pub(crate) enum View {
     Pane(Pane),
-    /// To the next pane.
     NextPane,
-    /// To the pane before.
-    PriorPane,
-    /// Into what is selected.
+    PreviousPane,
+    /// Opens the selected item.
     Open,
-    /// Type a filter.
     Filter,
-    /// Only what is wrong.
+    /// Toggles showing only nodes with problems.
     Problems,
-    /// Freeze the view, or let it go on.
+    /// Freezes or unfreezes the view.
     Pause,
-    /// The pass before.
+    /// Shows the previous pass.
     Backward,
-    /// The pass after.
+    /// Shows the next pass.
     Forward,
-    /// The next order of the fleet.
     Sort,
-    /// The order the other way round.
     Reverse,
-    /// Groups with the stages of their nodes, instead of the nodes.
+    /// Toggles the per-group overview.
     Overview,
-    /// Type a command.
     Command,
-    /// Put what is selected on the clipboard.
     Copy,
-    /// Come to the driver anew, now.
+    /// Reconnects to the driver immediately.
     Reconnect,
-    /// Write what is shown into files.
+    /// Saves the current view to files.
     Save,
-    /// Stay with the newest, or with what is selected.
+    /// Toggles following the newest entry.
     Follow,
-    /// To the next node that the filter lets through.
+    /// Selects the next node that matches the filter.
     NextMatch,
-    /// To the one before.
-    PriorMatch,
-    /// The whole text of the selected event, or one line of it.
+    /// Selects the previous match.
+    PreviousMatch,
+    /// Toggles the full text of the selected event.
     Wrap,
-    /// Times of day as they are here, or in UTC.
+    /// Toggles between local time and UTC.
     Zone,
-    /// Take clicks and the wheel, or leave them to the terminal.
+    /// Toggles mouse capture.
     Mouse,
-    /// A node in words, or as its lines of the fleet text.
+    /// Toggles between a node's details and its raw record.
     Raw,
-    /// What a frame costs, and what comes in.
+    /// Toggles frame statistics.
     Perf,
-    /// The keys.
     Help,
-    /// End.
     Quit,
 }
 
-/// What changes the draft, or shows its plan.
+/// An action that edits the draft or leads to a change of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verb {
-    /// So many more.
-    Nudge(i32),
-    /// Type a count.
+    /// Adds this number to the count.
+    Adjust(i32),
+    /// Prompts for a count.
     Count,
-    /// Take the last edit back.
     Undo,
-    /// Drop the draft.
     Discard,
-    /// Show the plan of the draft.
+    /// Shows the plan for the draft.
     Preview,
-    /// Look anew at what is held, to release it.
+    /// Inspects the selected hold and offers to release it.
     Release,
-    /// What is open and could be recovered.
+    /// Lists the open operations.
     Recover,
-    /// Write live counts into the file.
+    /// Writes the live counts to the cluster file.
     WriteBack,
-    /// Show the plan that takes everything down.
+    /// Shows the plan that removes all nodes.
     Down,
 }
 
-/// An answer.
+/// A response to a prompt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Say {
-    /// Apply.
+pub(crate) enum Response {
     Apply,
-    /// Yes.
     Yes,
-    /// Enter.
+    /// Enter: submits the text or presses the focused button.
     Accept,
-    /// The other button.
+    /// Focuses the other button.
     Switch,
-    /// Plan again.
     Replan,
-    /// Back, and nothing happens.
+    /// Cancels or closes.
     Back,
 }
 
-/// A key of a text field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Typing {
-    /// A character.
     Char(char),
-    /// Take the last character back.
+    /// Deletes the last character.
     Erase,
-    /// Take all of them back.
+    /// Clears the field.
     Clear,
-    /// Write what can only follow.
+    /// Completes the command.
     Complete,
 }
 
-/// What works always.
+/// An action that is available in every context.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum App {
-    /// Paint anew.
     Redraw,
-    /// Stop the process for now.
     Suspend,
-    /// Twice: end.
+    /// Quits if pressed twice.
     Interrupt,
 }
 
-/// Where a binding holds.
+/// A set of bindings that are active together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// Where a group is selected.
+    /// The panes in which a group can be scaled.
     Counts,
-    /// Where a hold is selected.
+    /// The Holds pane.
     Holds,
-    /// Over the panes.
+    /// All panes.
     Browse,
-    /// A plan that one key confirms.
+    /// A plan that is confirmed with one key.
     Prompt,
-    /// A plan that a typed name confirms.
+    /// A plan or release that is confirmed by typing a name.
     Typed,
-    /// What became of a plan.
+    /// The progress or result of a request.
     Answer,
-    /// A view to read.
+    /// The help screen and detail popups.
     Reading,
-    /// A list to choose from.
+    /// The list of open operations.
     Choice,
-    /// A question to be answered with yes.
+    /// The prompt to write counts to the cluster file.
     Asked,
-    /// The question whether to end.
-    Leaving,
-    /// A text in the footer.
+    /// The prompt to quit.
+    Quit,
+    /// A text field in the footer.
     Entry,
-    /// Letters that scroll.
+    /// Vi-style movement keys.
     Letters,
-    /// Keys that scroll.
+    /// Arrow and paging keys.
     Scroll,
-    /// Always.
     Always,
 }
 
 impl Scope {
-    /// Every scope.
     pub(crate) const ALL: [Self; 14] = [
         Self::Counts,
         Self::Holds,
@@ -216,11 +186,11 @@ impl Scope {
         Self::Reading,
         Self::Choice,
         Self::Asked,
-        Self::Leaving,
+        Self::Quit,
         Self::Always,
     ];
 
-    /// Its name in the file that binds other keys.
+    /// The scope's name in the key binding settings.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Counts => "counts",
@@ -232,7 +202,7 @@ impl Scope {
             Self::Reading => "reading",
             Self::Choice => "choice",
             Self::Asked => "asked",
-            Self::Leaving => "leaving",
+            Self::Quit => "leaving",
             Self::Entry => "entry",
             Self::Letters => "letters",
             Self::Scroll => "scroll",
@@ -240,51 +210,41 @@ impl Scope {
         }
     }
 
-    /// Its heading in the help.
+    /// The scope's heading in the help screen.
     pub(crate) const fn title(self) -> &'static str {
         match self {
-            Self::Counts => "Counts (panes 1 and 2)",
+            Self::Counts => "Scaling (panes 1 and 2)",
             Self::Holds => "Holds (pane 5)",
             Self::Browse => "Panes",
-            Self::Prompt => "A plan to confirm",
-            Self::Typed => "A plan to confirm by name",
-            Self::Answer => "What became of a plan",
+            Self::Prompt => "Confirming a plan",
+            Self::Typed => "Confirming by name",
+            Self::Answer => "Plan results",
             Self::Reading => "Help and details",
             Self::Choice => "Open operations",
-            Self::Asked => "Writing the file",
-            Self::Leaving => "Quitting",
+            Self::Asked => "Saving counts to the cluster file",
+            Self::Quit => "Quitting",
             Self::Entry => "Typing",
-            Self::Letters | Self::Scroll => "Moving",
-            Self::Always => "Always",
+            Self::Letters | Self::Scroll => "Navigation",
+            Self::Always => "Global",
         }
     }
 }
 
-/// What has the keys.
+/// The part of the screen that has keyboard focus. Variants match the [`Scope`] of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Context {
-    /// A pane.
     Browse(Pane),
-    /// A text in the footer.
     Entry,
-    /// A plan that one key confirms.
     Prompt,
-    /// A plan that a typed name confirms.
     Typed,
-    /// What became of a plan, or waiting for it.
     Answer,
-    /// Help or details.
     Reading,
-    /// A list to choose from.
     Choice,
-    /// A question to be answered with yes.
     Asked,
-    /// The question whether to end.
-    Leaving,
+    Quit,
 }
 
 impl Context {
-    /// Every context.
     pub(crate) const ALL: [Self; 13] = [
         Self::Browse(Pane::Groups),
         Self::Browse(Pane::Fleet),
@@ -298,10 +258,10 @@ impl Context {
         Self::Reading,
         Self::Choice,
         Self::Asked,
-        Self::Leaving,
+        Self::Quit,
     ];
 
-    /// What has the keys at present.
+    /// Returns the context that currently has focus.
     pub(crate) fn of(model: &Model) -> Self {
         match &model.popup {
             Some(Popup::Help { .. } | Popup::Detail { .. } | Popup::Pass { .. }) => Self::Reading,
@@ -309,16 +269,16 @@ impl Context {
             Some(Popup::WriteBack) => Self::Asked,
             Some(Popup::Release { stage, .. }) => match stage.as_ref() {
                 ReleaseStage::Prompt(_) => Self::Typed,
-                ReleaseStage::Looking { .. }
+                ReleaseStage::Inspecting { .. }
                 | ReleaseStage::Waiting { .. }
                 | ReleaseStage::Refused(_)
                 | ReleaseStage::Unknown(_) => Self::Answer,
             },
-            Some(Popup::Quit) => Self::Leaving,
+            Some(Popup::Quit) => Self::Quit,
             Some(Popup::Plan { stage, .. }) => match stage.as_ref() {
                 PlanStage::Prompt(prompt) if prompt.wants_name() => Self::Typed,
                 PlanStage::Prompt(_) => Self::Prompt,
-                PlanStage::Asking { .. }
+                PlanStage::Requested { .. }
                 | PlanStage::Waiting { .. }
                 | PlanStage::Stale(_)
                 | PlanStage::Refused(_)
@@ -330,10 +290,10 @@ impl Context {
         }
     }
 
-    /// Where its bindings stand, the nearest first.
+    /// The scopes that are active in this context, most specific first.
     pub(crate) const fn scopes(self) -> &'static [Scope] {
         use Scope::{
-            Always, Answer, Asked, Browse, Choice, Counts, Entry, Holds, Leaving, Letters, Prompt,
+            Always, Answer, Asked, Browse, Choice, Counts, Entry, Holds, Letters, Prompt, Quit,
             Reading, Scroll, Typed,
         };
         match self {
@@ -347,11 +307,11 @@ impl Context {
             Self::Reading => &[Reading, Letters, Scroll, Always],
             Self::Choice => &[Choice, Letters, Scroll, Always],
             Self::Asked => &[Asked, Always],
-            Self::Leaving => &[Leaving, Always],
+            Self::Quit => &[Quit, Always],
         }
     }
 
-    /// True if characters are text here.
+    /// True if printable characters are typed into a field.
     pub(crate) const fn takes_text(self) -> bool {
         matches!(self, Self::Entry | Self::Typed)
     }

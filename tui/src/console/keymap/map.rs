@@ -1,4 +1,4 @@
-//! The keys as they are bound in this console: the table, with what an operator changed in it.
+//! The active key bindings: the default table plus the user's overrides.
 
 use std::sync::Arc;
 
@@ -11,29 +11,28 @@ use super::{
 };
 use crate::console::message::Key;
 
-/// One binding as it is.
+/// A binding with overrides applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Bound {
-    /// What the table says of it.
+    /// The entry in the default table.
     pub(crate) of: &'static Binding,
-    /// Its keys.
     pub(crate) keys: Vec<Key>,
-    /// How they are written, with those of the lines that the help tells together with it.
+    /// The keys as shown in the help, including those of bindings that share its help line.
     pub(crate) shown: String,
 }
 
-/// Other keys for one action.
+/// An override of the keys for one action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Remap {
-    /// The scope's name.
+    /// The name of the scope.
     pub scope: String,
-    /// The action's name.
+    /// The name of the action.
     pub action: String,
-    /// The keys, in place of those of the table.
+    /// The keys that replace the default ones.
     pub keys: Vec<Key>,
 }
 
-/// Which key means what, where. Cheap to clone.
+/// Maps keys to actions in each context. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Keymap {
     bound: Arc<[Bound]>,
@@ -42,100 +41,101 @@ pub struct Keymap {
 
 impl Default for Keymap {
     fn default() -> Self {
-        Self::made(&[])
+        Self::build(&[])
     }
 }
 
-/// Why keys cannot be bound so.
+/// The reason an override is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RemapError {
-    /// There is no such scope.
-    #[error("there are no keys called `{scope}`; known are: {known}")]
+    /// The scope does not exist.
+    #[error("unknown key scope `{scope}`; expected one of: {known}")]
     Scope {
-        /// The name.
+        /// The name that was given.
         scope: String,
-        /// Every name.
+        /// The valid names, separated by commas.
         known: String,
     },
     /// The scope has no such action.
-    #[error("`{action}` is no action of `{scope}`; known are: {known}")]
+    #[error("unknown action `{action}` in scope `{scope}`; expected one of: {known}")]
     Action {
         /// The scope.
         scope: String,
-        /// The name.
+        /// The name that was given.
         action: String,
-        /// Every name.
+        /// The valid names, separated by commas.
         known: String,
     },
-    /// The action keeps its key.
-    #[error("`{action}` keeps its key, so that there is always a way out")]
+    /// The action cannot be rebound.
+    #[error("`{action}` cannot be rebound, so that the console can always be quit")]
     Fixed {
         /// The action.
         action: String,
     },
-    /// No key is left.
-    #[error("`{action}` is left without a key")]
+    /// The list of keys is empty.
+    #[error("`{action}` needs at least one key")]
     Keyless {
         /// The action.
         action: String,
     },
-    /// The key never comes, or means something else to terminals.
-    #[error("{key} belongs to the terminal and cannot be bound")]
+    /// The terminal intercepts the key.
+    #[error("{key} is reserved by the terminal and cannot be bound")]
     Reserved {
         /// The key.
         key: String,
     },
-    /// A key that erases must not do more.
-    #[error("Backspace only erases")]
+    /// Backspace was bound to something other than erasing.
+    #[error("Backspace can only be bound to `erase`")]
     Erases,
-    /// The key is text there.
-    #[error("{key} is typed as text where `{action}` works")]
+    /// The key is a printable character, and the action is active in a text field.
+    #[error("{key} cannot be bound to `{action}`, which is active while typing text")]
     Text {
         /// The key.
         key: String,
         /// The action.
         action: String,
     },
-    /// One key means two things.
-    #[error("{key} means `{other}` of `{scope}` as well")]
+    /// The key is already bound to another action.
+    #[error("{key} is already bound to `{other}` in scope `{scope}`")]
     Conflict {
         /// The key.
         key: String,
         /// The other action.
         other: String,
-        /// Its scope.
+        /// The scope of the other action.
         scope: String,
     },
 }
 
 impl Keymap {
-    /// The table with these changes.
+    /// Builds a keymap from the defaults and `remaps`.
     ///
     /// # Errors
-    /// Every change that cannot be, with its place in `remaps`.
+    ///
+    /// Returns every invalid override, with its index in `remaps`.
     pub fn with(remaps: &[Remap]) -> Result<Self, Vec<(usize, RemapError)>> {
-        let (mut errors, mut sound) = (Vec::new(), Vec::new());
+        let (mut errors, mut valid) = (Vec::new(), Vec::new());
         for (at, remap) in remaps.iter().enumerate() {
-            let wrong = check(remap);
-            if wrong.is_empty() {
-                sound.push((at, remap.clone()));
+            let invalid = check(remap);
+            if invalid.is_empty() {
+                valid.push((at, remap.clone()));
             }
-            errors.extend(wrong.into_iter().map(|error| (at, error)));
+            errors.extend(invalid.into_iter().map(|error| (at, error)));
         }
-        // What is wrong by itself hides no conflict of the others.
-        let (places, sound): (Vec<usize>, Vec<Remap>) = sound.into_iter().unzip();
-        let made = Self::made(&sound);
-        let conflicts = made.conflicts().into_iter();
-        errors.extend(conflicts.filter_map(|(at, error)| Some((*places.get(at)?, error))));
+        // Check the valid overrides for conflicts too, so that all errors are reported at once.
+        let (indices, valid): (Vec<usize>, Vec<Remap>) = valid.into_iter().unzip();
+        let build = Self::build(&valid);
+        let conflicts = build.conflicts().into_iter();
+        errors.extend(conflicts.filter_map(|(at, error)| Some((*indices.get(at)?, error))));
         if errors.is_empty() {
-            return Ok(made);
+            return Ok(build);
         }
         errors.sort_by_key(|(at, _)| *at);
         errors.dedup();
         Err(errors)
     }
 
-    fn made(remaps: &[Remap]) -> Self {
+    fn build(remaps: &[Remap]) -> Self {
         let change = |binding: &Binding| {
             let named = |remap: &&Remap| {
                 remap.scope == binding.scope.name() && remap.action == names::of(binding.intent)
@@ -148,10 +148,10 @@ impl Keymap {
         };
         let mut bound: Vec<Bound> = Vec::new();
         let mut rest = TABLE;
-        while let Some((head, behind)) = rest.split_first() {
-            // Lines without a text of their own are told by the one before them.
-            let own = behind.iter().take_while(|it| it.shown.is_empty()).count();
-            let (tail, next) = behind.split_at_checked(own).unwrap_or((behind, &[]));
+        while let Some((head, following)) = rest.split_first() {
+            // A binding without a label shares the help line of the one before it.
+            let own = following.iter().take_while(|it| it.shown.is_empty()).count();
+            let (tail, next) = following.split_at_checked(own).unwrap_or((following, &[]));
             let together = || std::iter::once(head).chain(tail);
             let shown = if together().any(|it| change(it).is_some()) {
                 let words = together().map(|it| keys(it).iter().map(Key::to_string).collect());
@@ -167,20 +167,21 @@ impl Keymap {
         Self { bound: bound.into(), remaps: remaps.into() }
     }
 
-    /// Checks that there is such an action.
+    /// Checks that `action` exists in `scope`.
     ///
     /// # Errors
-    /// Names the actions or the scopes that there are.
+    ///
+    /// Fails if either is unknown. The error lists the valid names.
     pub fn knows(scope: &str, action: &str) -> Result<(), RemapError> {
         named(scope, action).map(drop)
     }
 
-    /// What an operator changed.
+    /// The user's overrides.
     pub fn remaps(&self) -> &[Remap] {
         &self.remaps
     }
 
-    /// What `key` means in `context`.
+    /// Looks up the action of `key` in `context`.
     pub(crate) fn intent(&self, context: Context, key: Key) -> Option<Intent> {
         let scopes = context.scopes().iter();
         let bound = scopes.flat_map(|scope| self.of_scope(*scope));
@@ -192,13 +193,13 @@ impl Keymap {
         }
     }
 
-    /// The bindings of a scope that an operator may use, in the order of the table.
+    /// The bindings of a scope in table order. With `read_only`, those that edit are left out.
     pub(crate) fn bindings(&self, scope: Scope, read_only: bool) -> impl Iterator<Item = &Bound> {
         self.of_scope(scope).filter(move |bound| !(read_only && bound.of.edits))
     }
 
-    /// Keys that mean something in `context` usually, as they are written here: `j k` where nobody changed them.
-    pub(crate) fn told(&self, context: Context, usual: &str) -> String {
+    /// Translates default key names such as `j k` to the keys that are bound in `context`.
+    pub(crate) fn label(&self, context: Context, usual: &str) -> String {
         if self.remaps.is_empty() {
             return usual.to_owned();
         }
@@ -216,8 +217,7 @@ impl Keymap {
         words.collect::<Vec<_>>().join(" ")
     }
 
-    /// Every binding, scope by scope, with its names: those of its scope and its action, and true where an operator
-    /// changed it.
+    /// Lists every binding as (scope, action, keys, overridden).
     pub fn listed(&self) -> impl Iterator<Item = (&'static str, &'static str, &[Key], bool)> {
         let all = Scope::ALL.into_iter().flat_map(|scope| self.of_scope(scope));
         all.map(|bound| {
@@ -231,7 +231,7 @@ impl Keymap {
         self.bound.iter().filter(move |bound| bound.of.scope == scope)
     }
 
-    /// Keys that mean two things in one context, each with the place of a change that has a part in it.
+    /// Finds keys bound twice in one context, each with the index of an override that is involved.
     fn conflicts(&self) -> Vec<(usize, RemapError)> {
         let mut errors = Vec::new();
         for context in Context::ALL {
@@ -248,11 +248,11 @@ impl Keymap {
     }
 
     fn conflict(&self, key: Key, one: &Bound, other: &Bound) -> Option<(usize, RemapError)> {
-        let place = |bound: &Bound| {
+        let index_of = |bound: &Bound| {
             let (scope, action) = (bound.of.scope.name(), names::of(bound.of.intent));
             self.remaps.iter().position(|it| it.scope == scope && it.action == action)
         };
-        let (at, other) = match (place(one), place(other)) {
+        let (at, other) = match (index_of(one), index_of(other)) {
             (Some(first), Some(second)) if first > second => (first, other),
             (_, Some(second)) => (second, one),
             (Some(first), None) => (first, other),
@@ -264,7 +264,7 @@ impl Keymap {
     }
 }
 
-/// The scope and the binding that a change is of.
+/// Finds a default binding by scope and action name.
 fn named(scope: &str, action: &str) -> Result<(Scope, &'static Binding), RemapError> {
     let listed = |names: Vec<&str>| names.join(", ");
     let Some(of) = Scope::ALL.into_iter().find(|it| it.name() == scope) else {
@@ -280,7 +280,7 @@ fn named(scope: &str, action: &str) -> Result<(Scope, &'static Binding), RemapEr
     Ok((of, binding))
 }
 
-/// What is wrong with a change by itself.
+/// Validates one override on its own.
 fn check(remap: &Remap) -> Vec<RemapError> {
     let Remap { scope, action, keys } = remap;
     let (of, binding) = match named(scope, action) {
@@ -295,7 +295,7 @@ fn check(remap: &Remap) -> Vec<RemapError> {
     }
     let in_text = Context::ALL.into_iter().any(|it| it.takes_text() && it.scopes().contains(&of));
     let erases = binding.intent == Intent::Text(Typing::Erase);
-    let wrong = |key: &Key| {
+    let invalid = |key: &Key| {
         if key.is_reserved() {
             return Some(RemapError::Reserved { key: key.to_string() });
         }
@@ -305,26 +305,26 @@ fn check(remap: &Remap) -> Vec<RemapError> {
         (in_text && matches!(key, Key::Char(_)))
             .then(|| RemapError::Text { key: key.to_string(), action: action.clone() })
     };
-    keys.iter().filter_map(wrong).collect()
+    keys.iter().filter_map(invalid).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::console::{keymap::Look, style::layout::Pane};
+    use crate::console::{keymap::View, style::layout::Pane};
 
     fn remap(scope: &str, action: &str, keys: &[Key]) -> Remap {
         Remap { scope: scope.to_owned(), action: action.to_owned(), keys: keys.to_vec() }
     }
 
     #[test]
-    fn another_key_takes_the_place_of_the_old_one() {
+    fn override_replaces_the_default_key() {
         let map = Keymap::with(&[remap("panes", "problems", &[Key::Char('z')])]).unwrap();
         let fleet = Context::Browse(Pane::Fleet);
-        assert_eq!(map.intent(fleet, Key::Char('z')), Some(Intent::Look(Look::Problems)));
+        assert_eq!(map.intent(fleet, Key::Char('z')), Some(Intent::View(View::Problems)));
         assert_eq!(map.intent(fleet, Key::Char('x')), None);
-        assert_eq!(map.told(fleet, "x j Esc"), "z j Esc");
-        // What changed hands is free for another.
+        assert_eq!(map.label(fleet, "x j Esc"), "z j Esc");
+        // A key that was unbound can be reused.
         let both = [
             remap("panes", "problems", &[Key::Char('t')]),
             remap("panes", "zone", &[Key::Char('x')]),
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn the_help_tells_the_new_keys_of_lines_that_it_tells_together() {
+    fn shared_help_line_shows_overridden_keys() {
         let map = Keymap::with(&[remap("counts", "fewer", &[Key::Char('_')])]).unwrap();
         let shown = map.bindings(Scope::Counts, false).next().map(|bound| bound.shown.as_str());
         assert_eq!(shown, Some("+ _"));
@@ -341,11 +341,11 @@ mod tests {
         assert_eq!(plain.bindings(Scope::Counts, false).next().unwrap().shown, "+ -");
     }
 
-    /// A change, and whether an error is the one that it must meet.
+    /// An override, and a predicate for the error that it must cause.
     type Case = (Remap, fn(&RemapError) -> bool);
 
     #[test]
-    fn what_cannot_be_bound_is_refused_with_its_place() {
+    fn invalid_override_is_reported_with_its_index() {
         let cases: [Case; 9] = [
             (remap("pains", "plan", &[Key::Tab]), |e| matches!(e, RemapError::Scope { .. })),
             (remap("panes", "plam", &[Key::Tab]), |e| matches!(e, RemapError::Action { .. })),
@@ -364,17 +364,17 @@ mod tests {
                 |e| matches!(e, RemapError::Conflict { other, .. } if other == "problems"),
             ),
         ];
-        for (bad, is_so) in cases {
+        for (bad, is_expected) in cases {
             let errors = Keymap::with(std::slice::from_ref(&bad)).unwrap_err();
             assert!(
-                errors.iter().any(|(at, error)| *at == 0 && is_so(error)),
+                errors.iter().any(|(at, error)| *at == 0 && is_expected(error)),
                 "{bad:?} {errors:?}"
             );
         }
     }
 
     #[test]
-    fn every_binding_has_a_name_of_its_own() {
+    fn binding_names_are_unique() {
         let map = Keymap::default();
         let mut names: Vec<_> = map.listed().map(|(scope, action, ..)| (scope, action)).collect();
         let all = names.len();

@@ -1,4 +1,4 @@
-//! Which key means what, where: one table that also writes the footer and the help.
+//! Key bindings. One table drives key handling, the footer hints and the help screen.
 
 mod command;
 mod intent;
@@ -7,5 +7,5 @@ mod names;
 mod table;
 
 pub(crate) use command::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named};
-pub(crate) use intent::{App, Context, Intent, Look, Move, Say, Scope, Typing, Verb};
+pub(crate) use intent::{App, Context, Intent, Move, Response, Scope, Typing, Verb, View};
 pub use map::{Keymap, Remap, RemapError};

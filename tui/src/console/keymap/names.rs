@@ -1,16 +1,16 @@
-//! The name of every action that a key can have, for the file that binds others; what can be typed behind a colon has
-//! the same name there.
+//! Action names, as used in the key binding settings. A `:` command for the same action has the
+//! same name.
 
-use super::intent::{App, Intent, Look, Move, Say, Typing, Verb};
+use super::intent::{App, Intent, Move, Response, Typing, Verb, View};
 use crate::console::style::layout::Pane;
 
 /// The action's name within its scope.
 pub(crate) const fn of(intent: Intent) -> &'static str {
     match intent {
         Intent::Move(by) => of_move(by),
-        Intent::Look(look) => of_look(look),
+        Intent::View(action) => of_view(action),
         Intent::Edit(verb) => of_verb(verb),
-        Intent::Say(say) => of_say(say),
+        Intent::Response(response) => of_response(response),
         Intent::Text(Typing::Char(_)) => "type",
         Intent::Text(Typing::Erase) => "erase",
         Intent::Text(Typing::Clear) => "clear",
@@ -21,7 +21,7 @@ pub(crate) const fn of(intent: Intent) -> &'static str {
     }
 }
 
-/// True for what keeps its key.
+/// True if the action cannot be rebound.
 pub(crate) const fn is_fixed(intent: Intent) -> bool {
     matches!(intent, Intent::App(App::Interrupt))
 }
@@ -39,47 +39,47 @@ const fn of_move(by: Move) -> &'static str {
     }
 }
 
-const fn of_look(look: Look) -> &'static str {
-    match look {
-        Look::Pane(Pane::Groups) => "groups",
-        Look::Pane(Pane::Fleet) => "fleet",
-        Look::Pane(Pane::Passes) => "passes",
-        Look::Pane(Pane::Events) => "events",
-        Look::Pane(Pane::Holds) => "holds",
-        Look::NextPane => "next-pane",
-        Look::PriorPane => "prior-pane",
-        Look::Open => "open",
-        Look::Filter => "filter",
-        Look::Problems => "problems",
-        Look::Pause => "pause",
-        Look::Backward => "back",
-        Look::Forward => "forward",
-        Look::Sort => "sort",
-        Look::Reverse => "reverse",
-        Look::Overview => "overview",
-        Look::Command => "command",
-        Look::Copy => "copy",
-        Look::Reconnect => "reconnect",
-        Look::Save => "save",
-        Look::Follow => "follow",
-        Look::NextMatch => "match",
-        Look::PriorMatch => "prior",
-        Look::Wrap => "wrap",
-        Look::Zone => "zone",
-        Look::Mouse => "mouse",
-        Look::Help => "help",
-        Look::Quit => "quit",
-        Look::Raw => "raw",
-        Look::Perf => "perf",
+const fn of_view(action: View) -> &'static str {
+    match action {
+        View::Pane(Pane::Groups) => "groups",
+        View::Pane(Pane::Fleet) => "fleet",
+        View::Pane(Pane::Passes) => "passes",
+        View::Pane(Pane::Events) => "events",
+        View::Pane(Pane::Holds) => "holds",
+        View::NextPane => "next-pane",
+        View::PreviousPane => "prior-pane",
+        View::Open => "open",
+        View::Filter => "filter",
+        View::Problems => "problems",
+        View::Pause => "pause",
+        View::Backward => "back",
+        View::Forward => "forward",
+        View::Sort => "sort",
+        View::Reverse => "reverse",
+        View::Overview => "overview",
+        View::Command => "command",
+        View::Copy => "copy",
+        View::Reconnect => "reconnect",
+        View::Save => "save",
+        View::Follow => "follow",
+        View::NextMatch => "match",
+        View::PreviousMatch => "prior",
+        View::Wrap => "wrap",
+        View::Zone => "zone",
+        View::Mouse => "mouse",
+        View::Help => "help",
+        View::Quit => "quit",
+        View::Raw => "raw",
+        View::Perf => "perf",
     }
 }
 
 const fn of_verb(verb: Verb) -> &'static str {
     match verb {
-        Verb::Nudge(1) => "more",
-        Verb::Nudge(-1) => "fewer",
-        Verb::Nudge(by) if by > 0 => "ten-more",
-        Verb::Nudge(_) => "ten-fewer",
+        Verb::Adjust(1) => "more",
+        Verb::Adjust(-1) => "fewer",
+        Verb::Adjust(by) if by > 0 => "ten-more",
+        Verb::Adjust(_) => "ten-fewer",
         Verb::Count => "count",
         Verb::Undo => "undo",
         Verb::Discard => "discard",
@@ -91,13 +91,13 @@ const fn of_verb(verb: Verb) -> &'static str {
     }
 }
 
-const fn of_say(say: Say) -> &'static str {
-    match say {
-        Say::Apply => "apply",
-        Say::Yes => "yes",
-        Say::Accept => "accept",
-        Say::Switch => "switch",
-        Say::Replan => "replan",
-        Say::Back => "leave",
+const fn of_response(response: Response) -> &'static str {
+    match response {
+        Response::Apply => "apply",
+        Response::Yes => "yes",
+        Response::Accept => "accept",
+        Response::Switch => "switch",
+        Response::Replan => "replan",
+        Response::Back => "leave",
     }
 }

@@ -1,13 +1,13 @@
-//! What can be asked for by its name beside the draft: what workloads do, what updates do, which groups go. Each is
-//! planned, shown and confirmed like a draft.
+//! Commands that change the run without the draft, such as `:stop` and `:rollback`. They are
+//! planned and confirmed like a draft.
 
 use driver::view::Edit;
 use reconciler_core::id::GroupId;
 
-/// What can be done to an update.
-pub(crate) const UPDATE_WAYS: [&str; 3] = ["pause", "resume", "rollback"];
+/// The actions of `:update`.
+pub(crate) const UPDATE_ACTIONS: [&str; 3] = ["pause", "resume", "rollback"];
 
-/// What `verb` asks for with the `words` behind it; nothing if they make no sense there.
+/// Parses the arguments of a command into an edit. Returns `None` if they are invalid.
 pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
     let names: Vec<&str> = words.split_whitespace().collect();
     let subjects = || names.iter().map(ToString::to_string).collect::<Vec<String>>();
@@ -23,9 +23,9 @@ pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
         "rm" => Some(Edit::Remove { groups: groups(&names)? }),
         "resume" | "rollback" => edit("update", &format!("{} {verb}", names.join(" "))),
         "update" => {
-            let (way, names) = names.split_last()?;
+            let (action, names) = names.split_last()?;
             let groups = groups(names)?;
-            match *way {
+            match *action {
                 "pause" => Some(Edit::Pause { groups }),
                 "resume" => Some(Edit::Resume { groups }),
                 "rollback" => Some(Edit::Rollback { groups }),
@@ -36,8 +36,8 @@ pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
     }
 }
 
-/// An edit in the words that ask for it; nothing for what is drafted.
-pub(crate) fn told(edit: &Edit) -> Option<String> {
+/// Formats an edit as the command that requests it. Returns `None` for edits from the draft.
+pub(crate) fn describe(edit: &Edit) -> Option<String> {
     let listed = |groups: &[GroupId]| {
         let names: Vec<&str> = groups.iter().map(GroupId::as_str).collect();
         names.join(" ")
@@ -62,10 +62,10 @@ pub(crate) fn told(edit: &Edit) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Edit, edit, told};
+    use super::{Edit, describe, edit};
 
     #[test]
-    fn what_is_asked_for_is_told_in_the_same_words() {
+    fn commands_round_trip() {
         for (verb, words) in [
             ("stop", "web-0 db"),
             ("start", "web"),
@@ -76,7 +76,7 @@ mod tests {
             ("update", "web db rollback"),
         ] {
             let asked = edit(verb, words).unwrap();
-            assert_eq!(told(&asked), Some(format!("{verb} {words}")));
+            assert_eq!(describe(&asked), Some(format!("{verb} {words}")));
         }
     }
 
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_no_group_asks_for_nothing() {
+    fn invalid_arguments_give_no_edit() {
         for (verb, words) in [("run", ""), ("rm", "No Group"), ("update", "web"), ("update", "x y")]
         {
             assert_eq!(edit(verb, words), None, "{verb} {words}");

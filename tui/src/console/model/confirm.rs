@@ -1,4 +1,4 @@
-//! How much an operator must say before a plan is applied, and the only maker of a confirmation (P3).
+//! Plan confirmation. The more destructive a plan is, the more the user must type to apply it.
 
 use driver::view::{ChangeKind, Edit, PlanGroupView, PlanView};
 use reconciler_core::{
@@ -11,34 +11,35 @@ use crate::console::{
     style::time::Moment,
 };
 
-/// A key that was typed before the plan could be read must not confirm it.
-pub(crate) const ARM: Millis = Millis::new(150);
+/// How long a prompt must be visible before it accepts a confirmation, to ignore type-ahead.
+pub(crate) const READ_DELAY: Millis = Millis::new(150);
 
-/// What must be said.
+/// The input required to apply a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Ladder {
-    /// There is nothing to apply.
+pub(crate) enum Confirmation {
+    /// The plan is empty.
     Nothing,
-    /// Only makes nodes: `a`, or Enter on the button.
+    /// The plan destroys nothing: `a`, or Enter on the Apply button.
     Press,
-    /// Destroys nodes that do not serve: `y`.
+    /// The plan destroys only nodes that are not ready: `y`.
     Yes,
-    /// Destroys or replaces nodes that serve, or empties a group: this name, typed.
+    /// The plan disrupts nodes or empties a group: this name must be typed.
     Name(String),
 }
 
-impl Ladder {
-    /// What `plan` asks for. One group is named itself; several are confirmed by the name of the run.
+impl Confirmation {
+    /// Chooses the confirmation for `plan`. A disruptive plan needs the group's name, or the run's
+    /// name if it affects several groups.
     pub(crate) fn of(plan: &PlanView, run: &RunName) -> Self {
         if plan.empty {
             return Self::Nothing;
         }
-        // A guardrail raises what is asked for, and never lowers it.
+        // A guardrail can only make the confirmation stricter.
         if let Some(demand) = plan.demand.as_ref().filter(|demand| demand.confirm == "name") {
             return Self::Name(demand.name.clone());
         }
-        let mut grave = plan.groups.iter().filter(|group| is_grave(group));
-        match (grave.next(), grave.next()) {
+        let mut disruptive = plan.groups.iter().filter(|group| is_disruptive(group));
+        match (disruptive.next(), disruptive.next()) {
             (Some(only), None) => Self::Name(only.group.as_str().to_owned()),
             (Some(_), Some(_)) => Self::Name(run.as_str().to_owned()),
             (None, _) if plan.replace > 0 => Self::Name(run.as_str().to_owned()),
@@ -48,7 +49,7 @@ impl Ladder {
     }
 }
 
-fn is_grave(group: &PlanGroupView) -> bool {
+fn is_disruptive(group: &PlanGroupView) -> bool {
     let empties = group.to == 0 && group.from > 0;
     empties
         || group.changes.iter().any(|change| match change.kind {
@@ -62,17 +63,14 @@ fn is_grave(group: &PlanGroupView) -> bool {
         })
 }
 
-/// Which button Enter presses.
+/// The focused button of a prompt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Button {
-    /// Back, and nothing happens.
     Cancel,
-    /// Apply.
     Apply,
 }
 
 impl Button {
-    /// The one beside it.
     pub(crate) const fn other(self) -> Self {
         match self {
             Self::Cancel => Self::Apply,
@@ -81,7 +79,7 @@ impl Button {
     }
 }
 
-/// What was pressed to confirm.
+/// The key that was pressed to confirm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Press {
     /// `a`.
@@ -92,96 +90,102 @@ pub(crate) enum Press {
     Enter,
 }
 
-/// Why a press did not confirm.
+/// The reason a key press did not confirm the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Barrier {
-    /// It came before the plan could be read.
+pub(crate) enum Rejection {
+    /// The key was pressed before the plan could be read.
     Early,
-    /// The shape moved on since the plan was made.
-    Moved,
-    /// It says too little.
-    TooLittle,
+    /// The desired state has changed since the plan was made.
+    Stale,
+    /// The plan requires a stronger confirmation.
+    Insufficient,
 }
 
-/// A plan on screen that waits for its confirmation.
+/// A displayed plan that awaits confirmation.
 #[derive(Clone, Debug)]
 pub(crate) struct Prompt {
-    /// The plan.
     pub(crate) plan: Box<PlanView>,
-    /// What must be said.
-    pub(crate) ladder: Ladder,
-    /// The button that Enter presses.
+    pub(crate) confirmation: Confirmation,
     pub(crate) button: Button,
-    /// What was typed so far.
     pub(crate) typed: String,
     edit: Edit,
     painted: Option<Millis>,
 }
 
 impl Prompt {
-    /// Shows `plan`, which answers `edit`.
+    /// Creates the prompt for `plan`, which was made for `edit`.
     pub(crate) fn new(plan: Box<PlanView>, edit: Edit, run: &RunName) -> Self {
-        let ladder = Ladder::of(&plan, run);
-        Self { plan, ladder, button: Button::Cancel, typed: String::new(), edit, painted: None }
+        let confirmation = Confirmation::of(&plan, run);
+        Self {
+            plan,
+            confirmation,
+            button: Button::Cancel,
+            typed: String::new(),
+            edit,
+            painted: None,
+        }
     }
 
-    /// What was planned.
     pub(crate) const fn edit(&self) -> &Edit {
         &self.edit
     }
 
-    /// True if a typed name is what confirms it.
+    /// True if the user must type a name to confirm.
     pub(crate) const fn wants_name(&self) -> bool {
-        matches!(self.ladder, Ladder::Name(_))
+        matches!(self.confirmation, Confirmation::Name(_))
     }
 
-    /// The first frame that shows it is on the screen.
+    /// Records when the prompt was first drawn.
     pub(crate) fn painted(&mut self, at: Millis) {
         self.painted.get_or_insert(at);
     }
 
-    /// True if a key of this moment was typed at what is on the screen.
-    pub(crate) fn saw(&self, at: Moment) -> bool {
+    /// True if the prompt was visible at `at`.
+    pub(crate) fn was_visible(&self, at: Moment) -> bool {
         self.painted.is_some_and(|painted| at.mono >= painted)
     }
 
-    /// What the driver is told of what was said, where guardrails ask for it.
+    /// The confirmation text to send to the driver, if a guardrail requires one.
     fn typed_for_guardrails(&self) -> Option<String> {
         let demand = self.plan.demand.as_ref()?;
         let named = demand.confirm == "name";
         Some(if named { self.typed.clone() } else { "yes".to_owned() })
     }
 
-    /// Confirms, if `press` says enough at `at` while the live shape is `live`.
+    /// Confirms the plan if `press` is sufficient and the plan is based on the `live` generation.
     pub(crate) fn confirm(
         &self,
         press: Press,
         id: u64,
         at: Moment,
         live: Option<Generation>,
-    ) -> Result<Confirmed, Barrier> {
-        if !self.painted.is_some_and(|painted| self.saw(at) && at.since(painted) >= ARM) {
-            return Err(Barrier::Early);
+    ) -> Result<Confirmed, Rejection> {
+        if !self
+            .painted
+            .is_some_and(|painted| self.was_visible(at) && at.since(painted) >= READ_DELAY)
+        {
+            return Err(Rejection::Early);
         }
         if live != Some(self.plan.base) {
-            return Err(Barrier::Moved);
+            return Err(Rejection::Stale);
         }
         let on_button = press == Press::Enter && self.button == Button::Apply;
-        let enough = match &self.ladder {
-            Ladder::Nothing => false,
-            Ladder::Press => press == Press::Apply || on_button,
-            Ladder::Yes => press == Press::Yes,
-            Ladder::Name(name) => press == Press::Enter && self.typed == *name,
+        let enough = match &self.confirmation {
+            Confirmation::Nothing => false,
+            Confirmation::Press => press == Press::Apply || on_button,
+            Confirmation::Yes => press == Press::Yes,
+            Confirmation::Name(name) => press == Press::Enter && self.typed == *name,
         };
         if !enough {
-            return Err(Barrier::TooLittle);
+            return Err(Rejection::Insufficient);
         }
         let typed = self.typed_for_guardrails();
         Ok(Confirmed { id, edit: self.edit.clone(), hash: self.plan.hash, typed })
     }
 }
 
-/// A confirmed plan: the one way to ask for a change. Only made from a plan that was on the screen.
+/// A confirmed plan. It can only be made from a plan that was displayed, and is the console's only
+/// means of applying one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Confirmed {
     id: u64,
@@ -191,7 +195,7 @@ pub struct Confirmed {
 }
 
 impl Confirmed {
-    /// The request's number.
+    /// The request id.
     pub const fn id(&self) -> u64 {
         self.id
     }
@@ -201,12 +205,12 @@ impl Confirmed {
         &self.edit
     }
 
-    /// The hash that was on the screen.
+    /// The hash of the displayed plan.
     pub const fn hash(&self) -> PlanHash {
         self.hash
     }
 
-    /// What goes to the driver.
+    /// Converts this into the request for the driver.
     pub fn into_request(self) -> Request {
         let Self { id, edit, hash, typed } = self;
         Request { id, ask: Ask::Apply { edit, hash, typed } }

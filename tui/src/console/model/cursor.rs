@@ -1,4 +1,4 @@
-//! Where a list stands: selected by id, so that moving rows never move the selection to another thing.
+//! A list cursor that tracks its selection by id, so that it stays on the same item when rows move.
 
 /// The selection and the scroll position of one list.
 #[derive(Clone, Debug)]
@@ -9,51 +9,49 @@ pub(crate) struct Cursor<Id> {
     follows: bool,
 }
 
-/// What a list is made of at present.
+/// A view of a list's current contents.
 pub(crate) struct Items<Find, Name> {
-    /// How many there are.
     pub(crate) len: usize,
-    /// How many fit on the screen.
+    /// The number of visible rows.
     pub(crate) height: usize,
-    /// Where an id stands.
+    /// Maps an id to its index.
     pub(crate) find: Find,
-    /// Which id stands at a place.
+    /// Maps an index to its id.
     pub(crate) name: Name,
 }
 
 impl<Id: Clone + PartialEq> Cursor<Id> {
-    /// A cursor that selects the first thing there is, and stays with it.
+    /// Creates a cursor that selects the first item and then tracks it.
     pub(crate) const fn new() -> Self {
         Self { selected: None, at: 0, top: 0, follows: false }
     }
 
-    /// A cursor that stays with whatever comes first until it is moved away from there.
+    /// Creates a cursor that stays at the top of the list until the user moves it.
     pub(crate) const fn following() -> Self {
         Self { selected: None, at: 0, top: 0, follows: true }
     }
 
-    /// What is selected; nothing while the list is empty or the first is followed.
+    /// The selected id, or `None` if the list is empty or the cursor follows the top.
     pub(crate) const fn selected(&self) -> Option<&Id> {
         self.selected.as_ref()
     }
 
-    /// The place of the selection.
     pub(crate) const fn at(&self) -> usize {
         self.at
     }
 
-    /// The first place that is shown.
+    /// The index of the first visible row.
     pub(crate) const fn top(&self) -> usize {
         self.top
     }
 
-    /// True while the newest is followed.
+    /// True while the cursor follows the newest item.
     pub(crate) const fn is_following(&self) -> bool {
         self.follows && self.selected.is_none()
     }
 
-    /// Looks its id up again in a list that changed; if it is gone, its neighbour takes over.
-    pub(crate) fn settle<F, N>(&mut self, items: &Items<F, N>)
+    /// Finds the selection in a changed list. If it was removed, selects its neighbour.
+    pub(crate) fn sync<F, N>(&mut self, items: &Items<F, N>)
     where
         F: Fn(&Id) -> Option<usize>,
         N: Fn(usize) -> Option<Id>,
@@ -69,7 +67,7 @@ impl<Id: Clone + PartialEq> Cursor<Id> {
         self.scroll(items.len, items.height);
     }
 
-    /// Selects the place `to`, or the last one.
+    /// Selects index `to`, clamped to the list.
     pub(crate) fn go<F, N>(&mut self, to: usize, items: &Items<F, N>)
     where
         F: Fn(&Id) -> Option<usize>,
@@ -80,7 +78,7 @@ impl<Id: Clone + PartialEq> Cursor<Id> {
         self.scroll(items.len, items.height);
     }
 
-    /// Selects `id` wherever it will be.
+    /// Selects `id`. Its index is found by the next [`Self::sync`].
     pub(crate) fn pick(&mut self, id: Id) {
         self.selected = Some(id);
     }
@@ -97,8 +95,8 @@ impl<Id: Clone + PartialEq> Cursor<Id> {
 mod tests {
     use super::*;
 
-    fn settle(cursor: &mut Cursor<u32>, list: &[u32]) {
-        cursor.settle(&Items {
+    fn sync(cursor: &mut Cursor<u32>, list: &[u32]) {
+        cursor.sync(&Items {
             len: list.len(),
             height: 3,
             find: |id: &u32| list.iter().position(|other| other == id),
@@ -109,30 +107,30 @@ mod tests {
     #[test]
     fn the_selection_moves_with_its_row() {
         let mut cursor = Cursor::new();
-        settle(&mut cursor, &[1, 2, 3]);
+        sync(&mut cursor, &[1, 2, 3]);
         cursor.pick(3);
-        settle(&mut cursor, &[9, 8, 7, 6, 3]);
+        sync(&mut cursor, &[9, 8, 7, 6, 3]);
         assert_eq!((cursor.selected(), cursor.at(), cursor.top()), (Some(&3), 4, 2));
     }
 
     #[test]
-    fn the_neighbour_takes_over_from_what_is_gone() {
+    fn removing_the_selection_selects_its_neighbour() {
         let mut cursor = Cursor::new();
         cursor.pick(2);
-        settle(&mut cursor, &[1, 2, 3]);
-        settle(&mut cursor, &[1, 3]);
+        sync(&mut cursor, &[1, 2, 3]);
+        sync(&mut cursor, &[1, 3]);
         assert_eq!(cursor.selected(), Some(&3));
-        settle(&mut cursor, &[1]);
+        sync(&mut cursor, &[1]);
         assert_eq!(cursor.selected(), Some(&1));
-        settle(&mut cursor, &[]);
+        sync(&mut cursor, &[]);
         assert_eq!((cursor.selected(), cursor.at(), cursor.top()), (None, 0, 0));
     }
 
     #[test]
     fn a_following_cursor_stays_with_the_newest() {
         let mut cursor = Cursor::following();
-        settle(&mut cursor, &[1]);
-        settle(&mut cursor, &[2, 1]);
+        sync(&mut cursor, &[1]);
+        sync(&mut cursor, &[2, 1]);
         assert!(cursor.is_following());
         assert_eq!(cursor.at(), 0);
     }

@@ -1,6 +1,6 @@
-//! The operator's edits that nothing knows of yet: counts per group, with undo and conflicts.
+//! The draft: group counts that the user has edited but not applied.
 //!
-//! A draft never leaves the console except inside a plan request.
+//! The driver sees a draft only as part of a plan request.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,11 @@ const UNDO_MAX: usize = 200;
 /// One edited count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
-    /// The live count on which the edit was based.
+    /// The live count when the edit was made. A different live count is a conflict.
     pub(crate) base: u32,
-    /// The count that is wanted instead.
     pub(crate) want: u32,
 }
 
-/// All edits of this console.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft {
     entries: BTreeMap<GroupId, Entry>,
@@ -26,22 +24,19 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
-    /// True if nothing is edited.
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// The edit of a group, if any.
     pub(crate) fn get(&self, group: &GroupId) -> Option<Entry> {
         self.entries.get(group).copied()
     }
 
-    /// Every edit, by group.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&GroupId, Entry)> {
         self.entries.iter().map(|(group, entry)| (group, *entry))
     }
 
-    /// Wants `want` of a group whose live count is `live`; the live count itself is no edit.
+    /// Sets the count of a group. Setting it to the `live` count removes the edit.
     pub(crate) fn set(&mut self, group: &GroupId, live: u32, want: u32) {
         let before = self.get(group);
         let want = want.min(GROUP_COUNT_MAX);
@@ -57,20 +52,19 @@ impl Draft {
         self.put(group.clone(), after);
     }
 
-    /// Wants `by` more (or fewer) of a group.
-    pub(crate) fn nudge(&mut self, group: &GroupId, live: u32, by: i32) {
+    /// Adds `by` to the count of a group.
+    pub(crate) fn adjust(&mut self, group: &GroupId, live: u32, by: i32) {
         let now = self.get(group).map_or(live, |entry| entry.want);
         self.set(group, live, now.saturating_add_signed(by));
     }
 
-    /// Takes the last edit back; false if there is none.
+    /// Undoes the last edit. Returns false if there is none.
     pub(crate) fn undo(&mut self) -> bool {
         let Some((group, before)) = self.undo.pop() else { return false };
         self.put(group, before);
         true
     }
 
-    /// Drops every edit.
     pub(crate) fn clear(&mut self) {
         self.entries.clear();
         self.undo.clear();
@@ -83,7 +77,8 @@ impl Draft {
         }
     }
 
-    /// Follows the live shape: an edit that came true ends; returns the groups that are gone.
+    /// Drops edits that match the live count or whose group was removed. Returns the removed
+    /// groups.
     pub(crate) fn follow(&mut self, view: &RunView) -> Vec<GroupId> {
         if self.entries.is_empty() {
             return Vec::new();
@@ -96,7 +91,7 @@ impl Draft {
         gone
     }
 
-    /// A plan was shown: whatever the live counts are by now, the operator has seen them.
+    /// Rebases the edits on the counts in a plan that the user has seen, which clears conflicts.
     pub(crate) fn seen(&mut self, plan: &PlanView) {
         for group in &plan.groups {
             if let Some(entry) = self.entries.get_mut(&group.group) {
@@ -105,14 +100,14 @@ impl Draft {
         }
     }
 
-    /// An edit was accepted: it is no draft any longer, unless it was changed meanwhile.
+    /// Removes applied edits, except those changed since they were sent.
     pub(crate) fn applied(&mut self, edit: &Edit) {
         let Edit::Counts { counts } = edit else { return };
         self.entries.retain(|group, entry| counts.get(group) != Some(&entry.want));
         self.undo.clear();
     }
 
-    /// What to ask a plan for.
+    /// The edit to request a plan for.
     pub(crate) fn edit(&self) -> Edit {
         if self.entries.is_empty() {
             return Edit::None;
@@ -134,17 +129,17 @@ mod tests {
     #[test]
     fn an_edit_back_to_the_live_count_is_no_edit() {
         let mut draft = Draft::default();
-        draft.nudge(&web(), 3, 1);
+        draft.adjust(&web(), 3, 1);
         assert_eq!(draft.get(&web()), Some(Entry { base: 3, want: 4 }));
-        draft.nudge(&web(), 3, -1);
+        draft.adjust(&web(), 3, -1);
         assert!(draft.is_empty());
         assert_eq!(draft.edit(), Edit::None);
     }
 
     #[test]
-    fn undo_walks_back_every_edit_and_then_says_so() {
+    fn undo_reverts_each_edit_then_returns_false() {
         let mut draft = Draft::default();
-        draft.nudge(&web(), 3, 10);
+        draft.adjust(&web(), 3, 10);
         draft.set(&web(), 3, 0);
         assert!(draft.undo());
         assert_eq!(draft.get(&web()).map(|entry| entry.want), Some(13));
@@ -156,7 +151,7 @@ mod tests {
     #[test]
     fn a_count_stays_within_zero_and_the_limit() {
         let mut draft = Draft::default();
-        draft.nudge(&web(), 3, -10);
+        draft.adjust(&web(), 3, -10);
         assert_eq!(draft.get(&web()).map(|entry| entry.want), Some(0));
         draft.set(&web(), 3, u32::MAX);
         assert_eq!(draft.get(&web()).map(|entry| entry.want), Some(GROUP_COUNT_MAX));

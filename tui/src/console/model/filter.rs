@@ -1,7 +1,8 @@
-//! Which nodes are shown: words, `re:`, `stage:`, `group:`, `hold:`, `age>`, each turned round by `!`; problems only.
+//! The node filter.
 //!
-//! All words of a filter must hold. A word that makes no sense hides nothing and is told; one that is only half typed
-//! hides nothing either, so that the list does not flicker while it is typed.
+//! A filter is a list of terms, all of which must match: plain text, `re:`, `status:`, `stage:`,
+//! `group:`, `hold:`, `age>` or `age<`. A leading `!` negates a term. Invalid and incomplete terms
+//! are ignored, so that the list does not flicker while the user types.
 
 use driver::view::NodeView;
 use reconciler_core::{
@@ -10,12 +11,15 @@ use reconciler_core::{
 };
 use regex::{Regex, RegexBuilder};
 
-use crate::console::style::{clock, stage};
+use crate::{
+    console::style::{clock, stage},
+    node_status::NodeStatus,
+};
 
-/// Most memory of a compiled pattern: any that a person types fits, and none that multiplies itself does.
+/// The memory limit for a compiled regex. It rejects patterns such as `(a{99}){99}{99}`.
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 
-/// A filter as typed, and what it means.
+/// A parsed node filter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
     raw: String,
@@ -26,8 +30,7 @@ pub struct Filter {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Term {
-    /// True if it lets through what its test does not hold for.
-    turned: bool,
+    negated: bool,
     test: Test,
 }
 
@@ -35,6 +38,7 @@ struct Term {
 enum Test {
     Text(String),
     Pattern(Pattern),
+    Status(String),
     Stage(String),
     Group(String),
     Hold(bool),
@@ -54,14 +58,14 @@ impl PartialEq for Pattern {
 impl Eq for Pattern {}
 
 impl Filter {
-    /// Reads a filter; every text is one. All of its words must match.
+    /// Parses a filter. Invalid terms are skipped and reported by [`Self::problem`].
     pub fn new(raw: &str) -> Self {
         let mut filter = Self { raw: raw.trim().to_owned(), ..Self::default() };
         for word in raw.split_whitespace() {
             match term(word) {
                 Ok(Some(term)) => filter.terms.push(term),
                 Ok(None) => {
-                    filter.unfinished.get_or_insert_with(|| format!("{word} is only half a word"));
+                    filter.unfinished.get_or_insert_with(|| format!("{word} is incomplete"));
                 }
                 Err(problem) => drop(filter.problem.get_or_insert(problem)),
             }
@@ -74,53 +78,60 @@ impl Filter {
         &self.raw
     }
 
-    /// What is wrong with the first word that makes no sense.
+    /// The error for the first invalid term.
     pub fn problem(&self) -> Option<&str> {
         self.problem.as_deref()
     }
 
-    /// What to say to who calls it finished: a word makes no sense, or the rest of one is still to come.
+    /// The error to show when the filter is submitted: the first invalid term, or else the first
+    /// incomplete one.
     pub fn complaint(&self) -> Option<&str> {
         self.problem().or(self.unfinished.as_deref())
     }
 
-    /// True if it lets everything through.
+    /// True if the filter has no valid terms, and so matches every node.
     pub fn is_empty(&self) -> bool {
         self.terms.is_empty()
     }
 
-    /// True if `node` is to be shown at that time.
-    pub fn lets(&self, node: &NodeView, now: Timestamp) -> bool {
-        self.terms.iter().all(|term| term.test.holds(node, now) != term.turned)
+    /// True if `node` matches at time `now`.
+    pub fn matches(&self, node: &NodeView, now: Timestamp) -> bool {
+        self.terms.iter().all(|term| term.test.matches(node, now) != term.negated)
     }
 
-    /// How long until another answer of [`Filter::lets`] follows from nothing but time.
+    /// The time until an age term changes its result for `node`.
     pub(crate) fn until_changes(&self, node: &NodeView, now: Timestamp) -> Option<Millis> {
         let age = now.since(node.since);
-        let turns = self.terms.iter().filter_map(|term| match &term.test {
-            // An age of exactly this length is neither.
+        let changes = self.terms.iter().filter_map(|term| match &term.test {
+            // An age exactly equal to the limit is neither older nor younger.
             Test::Older(than) | Test::Younger(than) => {
                 let at = if age < *than { than.get() } else { than.get().saturating_add(1) };
                 at.checked_sub(age.get()).filter(|left| *left > 0)
             }
-            Test::Text(_) | Test::Pattern(_) | Test::Stage(_) | Test::Group(_) | Test::Hold(_) => {
-                None
-            }
+            Test::Text(_)
+            | Test::Pattern(_)
+            | Test::Status(_)
+            | Test::Stage(_)
+            | Test::Group(_)
+            | Test::Hold(_) => None,
         });
-        turns.min().map(Millis::new)
+        changes.min().map(Millis::new)
     }
 
-    /// True if time alone can change what it lets through.
+    /// True if the filter has an age term.
     pub(crate) fn counts_ages(&self) -> bool {
         self.terms.iter().any(|term| matches!(term.test, Test::Older(_) | Test::Younger(_)))
     }
 }
 
 impl Test {
-    fn holds(&self, node: &NodeView, now: Timestamp) -> bool {
+    fn matches(&self, node: &NodeView, now: Timestamp) -> bool {
         match self {
-            Self::Text(text) => texts(node, |own| own.to_lowercase().contains(text.as_str())),
-            Self::Pattern(pattern) => texts(node, |own| pattern.0.is_match(own)),
+            Self::Text(text) => {
+                any_field(node, |field| field.to_lowercase().contains(text.as_str()))
+            }
+            Self::Pattern(pattern) => any_field(node, |field| pattern.0.is_match(field)),
+            Self::Status(prefix) => has_prefix(NodeStatus::of(node), prefix),
             Self::Stage(text) => has_stage(node, text),
             Self::Group(text) => node.slot.group.as_str().contains(text.as_str()),
             Self::Hold(held) => node.hold.is_some() == *held,
@@ -130,13 +141,13 @@ impl Test {
     }
 }
 
-/// What one word means; nothing if it is only half typed.
+/// Parses one term. Returns `None` if it is incomplete.
 fn term(word: &str) -> Result<Option<Term>, String> {
-    let (turned, word) = word.strip_prefix('!').map_or((false, word), |rest| (true, rest));
+    let (negated, word) = word.strip_prefix('!').map_or((false, word), |rest| (true, rest));
     if word.is_empty() {
         return Ok(None);
     }
-    Ok(test(word)?.map(|test| Term { turned, test }))
+    Ok(test(word)?.map(|test| Term { negated, test }))
 }
 
 fn test(word: &str) -> Result<Option<Test>, String> {
@@ -152,14 +163,18 @@ fn test(word: &str) -> Result<Option<Test>, String> {
     }
     let Some((key, value)) = lower.split_once(':') else { return Ok(Some(Test::Text(lower))) };
     match (key, value) {
-        ("stage" | "group" | "hold", "") => Ok(None),
+        ("status" | "stage" | "group" | "hold", "") => Ok(None),
+        ("status", _) if NodeStatus::ALL.into_iter().any(|status| has_prefix(status, value)) => {
+            Ok(Some(Test::Status(value.to_owned())))
+        }
+        ("status", _) => Err(format!("unknown status {value}; the help screen lists the statuses")),
         ("stage", _) => Ok(Some(Test::Stage(value.to_owned()))),
         ("group", _) => Ok(Some(Test::Group(value.to_owned()))),
         ("hold", "y" | "ye" | "yes") => Ok(Some(Test::Hold(true))),
         ("hold", "n" | "no") => Ok(Some(Test::Hold(false))),
-        ("hold", _) => Err("hold: is yes or no".to_owned()),
+        ("hold", _) => Err("hold: expects yes or no".to_owned()),
         (key, _) if !key.is_empty() && key.chars().all(char::is_alphabetic) => {
-            Err(format!("there is no {key}: here; known are re: stage: group: hold: age>"))
+            Err(format!("unknown filter {key}: (use status: group: stage: hold: re: or age>)"))
         }
         _ => Ok(Some(Test::Text(lower))),
     }
@@ -174,7 +189,7 @@ fn pattern_of(pattern: &str) -> Result<Test, String> {
     built.map(|regex| Test::Pattern(Pattern(regex))).map_err(|error| {
         let text = error.to_string();
         let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().trim();
-        format!("re:{pattern} is no pattern: {}", last.trim_start_matches("error: "))
+        format!("re:{pattern} is not a valid regex: {}", last.trim_start_matches("error: "))
     })
 }
 
@@ -182,28 +197,34 @@ fn age(rest: &str) -> Result<Option<Test>, String> {
     let (older, length) = match (rest.strip_prefix('>'), rest.strip_prefix('<')) {
         (Some(length), _) => (true, length),
         (None, Some(length)) => (false, length),
-        (None, None) => return Err("an age is compared: age>5m or age<30s".to_owned()),
+        (None, None) => return Err("age needs a comparison, such as age>5m or age<30s".to_owned()),
     };
     if length.bytes().all(|byte| byte.is_ascii_digit()) {
-        // Its unit is still to come.
+        // The unit has not been typed yet.
         return Ok(None);
     }
-    let length = clock::read_length(length)
-        .ok_or_else(|| format!("{length} is no length of time: write 30s, 5m, 2h or 1d"))?;
+    let length = clock::read_length(length).ok_or_else(|| {
+        format!("invalid duration {length}; use a form such as 30s, 5m, 2h or 1d")
+    })?;
     Ok(Some(if older { Test::Older(length) } else { Test::Younger(length) }))
 }
 
-/// True if one of the texts that are told of the node is as asked.
-fn texts(node: &NodeView, asked: impl Fn(&str) -> bool) -> bool {
-    asked(&node.slot.to_string())
-        || asked(stage::word_of(node))
-        || asked(node.stage.as_str())
-        || node.hold.is_some_and(|code| asked(code.as_str()))
-        || asked(&node.reason)
-        || node.last_error.as_ref().is_some_and(|error| asked(error))
+/// True if `predicate` holds for any searchable text of the node.
+fn any_field(node: &NodeView, predicate: impl Fn(&str) -> bool) -> bool {
+    predicate(&node.slot.to_string())
+        || predicate(NodeStatus::of(node).as_str())
+        || predicate(stage::word_of(node))
+        || predicate(node.stage.as_str())
+        || node.hold.is_some_and(|code| predicate(code.as_str()))
+        || predicate(&node.reason)
+        || node.last_error.as_ref().is_some_and(|error| predicate(error))
 }
 
-/// One letter is a stage letter, more are part of the stage's name.
+fn has_prefix(status: NodeStatus, prefix: &str) -> bool {
+    status.as_str().get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
+}
+
+/// Matches a single character against the stage letter, and longer text against the stage name.
 fn has_stage(node: &NodeView, text: &str) -> bool {
     let mut letters = text.chars();
     if let (Some(letter), None) = (letters.next(), letters.next()) {
@@ -212,7 +233,7 @@ fn has_stage(node: &NodeView, text: &str) -> bool {
     node.stage.as_str().contains(text) || stage::word_of(node).to_lowercase().contains(text)
 }
 
-/// True if something is wrong with the node.
+/// True if the node is held or has failed recently.
 pub fn is_problem(node: &NodeView) -> bool {
     node.hold.is_some() || node.stage == StageName::Failed || node.failures > 0
 }

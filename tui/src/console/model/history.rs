@@ -1,6 +1,7 @@
-//! The fleet as of an earlier pass, read off the ribbons: they say where every node stood at the end of each pass.
+//! Reconstructs the fleet at an earlier pass from the ribbons, which record each node's stage at
+//! the end of every recent pass.
 //!
-//! Only what a ribbon says is shown. What a node waited for then, and how many were wanted, nobody kept.
+//! Reasons and desired counts are not recorded, so they are not available for the past.
 
 use driver::view::{GroupView, NodeView, PassView, RunView};
 use reconciler_core::{
@@ -10,53 +11,50 @@ use reconciler_core::{
 
 use crate::console::style::stage;
 
-/// A node that changed its letter in a pass.
+/// A change of a node's ribbon letter during a pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Moved {
-    /// Which.
+pub(crate) struct StageChange {
     pub(crate) slot: LogicalNodeId,
-    /// Its letter before.
     pub(crate) before: char,
-    /// Its letter after.
     pub(crate) after: char,
 }
 
-/// How many passes back the pass is, if ribbons reach it.
+/// The number of passes since `pass`, or `None` if the ribbons do not go back that far.
 pub(crate) fn age_of(view: &RunView, pass: PassNumber) -> Option<usize> {
     let age = view.passes.iter().position(|known| known.pass == pass)?;
     (age < reach(view)).then_some(age)
 }
 
-/// How many passes the ribbons of a snapshot tell of.
+/// The number of passes that the ribbons cover.
 pub(crate) fn reach(view: &RunView) -> usize {
     usize::try_from(view.ribbon_len).unwrap_or(usize::MAX).min(view.passes.len())
 }
 
-/// The pass that is `age` passes back.
+/// The pass that ran `age` passes ago.
 pub(crate) fn pass_at(view: &RunView, age: usize) -> Option<&PassView> {
     view.passes.get(age).filter(|_| age < reach(view))
 }
 
-/// The letter of a node at the end of the pass `age` passes back.
+/// The node's letter at the end of the pass `age` passes ago.
 fn letter(node: &NodeView, age: usize) -> Option<char> {
     node.ribbon.chars().rev().nth(age)
 }
 
-/// The nodes that the pass `age` passes back moved; those that are gone by now are not known.
-pub(crate) fn moves(view: &RunView, age: usize) -> Vec<Moved> {
+/// The stage changes in the pass `age` passes ago. Nodes removed since then are missing.
+pub(crate) fn moves(view: &RunView, age: usize) -> Vec<StageChange> {
     let moved = view.nodes.iter().filter_map(|node| {
         let after = letter(node, age)?;
         let before = letter(node, age.saturating_add(1))?;
-        (before != after).then(|| Moved { slot: node.slot.clone(), before, after })
+        (before != after).then(|| StageChange { slot: node.slot.clone(), before, after })
     });
     moved.collect()
 }
 
-/// The run at the end of the pass `age` passes back; nothing if the ribbons do not reach it.
+/// The run at the end of the pass `age` passes ago, or `None` if the ribbons do not cover it.
 pub(crate) fn as_of(view: &RunView, age: usize) -> Option<RunView> {
     let pass = pass_at(view, age)?;
-    let nodes: Vec<NodeView> = view.nodes.iter().filter_map(|node| stood(node, age)).collect();
-    let groups = view.groups.iter().map(|group| counted(group, &nodes)).collect();
+    let nodes: Vec<NodeView> = view.nodes.iter().filter_map(|node| node_as_of(node, age)).collect();
+    let groups = view.groups.iter().map(|group| recount(group, &nodes)).collect();
     let ready = nodes.iter().filter(|node| node.ready).count();
     Some(RunView {
         pass: pass.pass,
@@ -72,12 +70,12 @@ pub(crate) fn as_of(view: &RunView, age: usize) -> Option<RunView> {
     })
 }
 
-fn stood(node: &NodeView, age: usize) -> Option<NodeView> {
+fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
     let letter = letter(node, age).filter(|letter| *letter != '.')?;
     let kept = node.ribbon.chars().count().saturating_sub(age);
     let reason = match self::letter(node, age.saturating_add(1)).filter(|before| *before != letter)
     {
-        Some(before) => format!("{} -> {}", stage::told(before), stage::told(letter)),
+        Some(before) => format!("{} -> {}", stage::letter_name(before), stage::letter_name(letter)),
         None => String::new(),
     };
     let stage = stage_of(letter);
@@ -116,8 +114,8 @@ const fn stage_of(letter: char) -> StageName {
     }
 }
 
-/// What is counted of a group is counted anew; what is wanted of it is that of the present.
-fn counted(group: &GroupView, nodes: &[NodeView]) -> GroupView {
+/// Recounts a group from `nodes`. The desired count remains the current one.
+fn recount(group: &GroupView, nodes: &[NodeView]) -> GroupView {
     let own = || nodes.iter().filter(|node| node.slot.group == group.group);
     let count = |of: fn(&NodeView) -> bool| {
         u32::try_from(own().filter(|node| of(node)).count()).unwrap_or(u32::MAX)

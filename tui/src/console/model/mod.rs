@@ -6,12 +6,12 @@ pub(crate) mod cursor;
 pub(crate) mod draft;
 pub mod filter;
 pub(crate) mod history;
+pub(crate) mod node_counts;
 pub(crate) mod popup;
 pub(crate) mod release;
 pub(crate) mod rows;
 pub(crate) mod selection;
 pub(crate) mod sort;
-pub(crate) mod stage_counts;
 mod state;
 
 pub use state::*;

@@ -1,4 +1,6 @@
-//! What may lie over the panes, one at a time, as small state machines.
+//! State of popups and of the footer's text field.
+//!
+//! At most one popup is open. In each, `top` is the index of the first visible line.
 
 use driver::view::{Edit, ExplainView, NodeView, RecoveryOperationView, RecoveryVerb, Refusal};
 use reconciler_core::id::{GroupId, LogicalNodeId, OperationId, PassNumber};
@@ -6,169 +8,129 @@ use reconciler_core::id::{GroupId, LogicalNodeId, OperationId, PassNumber};
 use super::{confirm::Prompt, release::ReleaseStage};
 use crate::console::style::time::Moment;
 
-/// A view over the panes.
 #[derive(Clone, Debug)]
 pub(crate) enum Popup {
-    /// The keys.
     Help {
-        /// The first line that is shown.
         top: usize,
     },
-    /// Everything about one slot.
+    /// The details of one node.
     Detail {
-        /// Which.
         slot: LogicalNodeId,
-        /// What the driver says of it.
-        told: Box<Told>,
-        /// True if its lines of the fleet text are shown instead.
+        explanation: Box<Explanation>,
+        /// True to show the raw record instead.
         raw: bool,
-        /// The first line that is shown.
         top: usize,
     },
-    /// A plan on its way.
+    /// A plan, from its request to its result.
     Plan {
-        /// How far it is.
         stage: Box<PlanStage>,
-        /// The first line that is shown.
         top: usize,
     },
-    /// The way out of a hold.
+    /// The release of a hold on a slot or group.
     Release {
-        /// Of what.
         subject: String,
-        /// How far it is.
         stage: Box<ReleaseStage>,
-        /// The first line that is shown.
         top: usize,
     },
-    /// What is open and could be recovered.
+    /// The open operations and their recovery actions.
     Operations(Box<Operations>),
-    /// One pass: what it moved, and what happened in it.
+    /// The stage changes and events of one pass.
     Pass {
-        /// Which.
         pass: PassNumber,
-        /// The first line that is shown.
         top: usize,
     },
-    /// Shall live counts be written into the file?
+    /// The prompt to write live counts to the cluster file.
     WriteBack,
-    /// May the console end?
+    /// The prompt to quit.
     Quit,
 }
 
-/// What the driver says of a slot in full.
+/// The driver's explanation of the node in the detail popup.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Told {
-    /// The request whose answer is awaited.
-    pub(crate) asked: Option<u64>,
-    /// The node as it was when it was asked for last.
-    pub(crate) of: Option<NodeView>,
-    /// The newest answer.
+pub(crate) struct Explanation {
+    /// The id of the request in flight.
+    pub(crate) request: Option<u64>,
+    /// The node as it was at the last request.
+    pub(crate) node: Option<NodeView>,
+    /// The latest reply.
     pub(crate) answer: Option<Result<Box<ExplainView>, Refusal>>,
 }
 
-/// The open operations, once they have come.
+/// State of the open operations popup.
 #[derive(Clone, Debug)]
 pub(crate) enum Operations {
-    /// Asked for.
-    Asking {
-        /// The request.
+    Requested {
         id: u64,
     },
-    /// To choose from.
+    /// The list was received.
     Choice {
-        /// What is open.
         list: Vec<RecoveryOperationView>,
-        /// Which of the ways is chosen.
+        /// The index of the selected entry in [`Operations::actions`].
         at: usize,
     },
-    /// They are not to be had.
+    /// The request failed.
     Refused(Refusal),
 }
 
 impl Operations {
-    /// Every way on: each operation with each of its verbs.
-    pub(crate) fn ways(&self) -> Vec<(OperationId, RecoveryVerb)> {
+    /// Lists every recovery action of every operation.
+    pub(crate) fn actions(&self) -> Vec<(OperationId, RecoveryVerb)> {
         match self {
             Self::Choice { list, .. } => {
                 list.iter().flat_map(|one| one.modes.iter().map(|mode| (one.id, *mode))).collect()
             }
-            Self::Asking { .. } | Self::Refused(_) => Vec::new(),
+            Self::Requested { .. } | Self::Refused(_) => Vec::new(),
         }
     }
 }
 
-/// How far a plan is.
+/// State of the plan popup.
 #[derive(Clone, Debug)]
 pub(crate) enum PlanStage {
-    /// Asked for.
-    Asking {
-        /// The request.
-        id: u64,
-        /// What was asked.
-        edit: Edit,
-        /// Since when.
-        since: Moment,
-    },
-    /// Shown, to be confirmed.
+    /// The plan was requested.
+    Requested { id: u64, edit: Edit, since: Moment },
+    /// The plan awaits confirmation.
     Prompt(Box<Prompt>),
-    /// Confirmed and sent.
-    Waiting {
-        /// The request.
-        id: u64,
-        /// Since when.
-        since: Moment,
-    },
-    /// What it was made from has moved; nothing was changed.
+    /// The plan was confirmed and sent.
+    Waiting { id: u64, since: Moment },
+    /// The plan is out of date. Nothing was changed.
     Stale(Refusal),
-    /// Not allowed; nothing was changed.
+    /// The plan is not allowed. Nothing was changed.
     Refused(Refusal),
-    /// It did not work; nothing was changed.
+    /// The request failed. Nothing was changed.
     Failed(Refusal),
-    /// The link broke while it was under way: nobody here knows.
+    /// The connection was lost during the apply, so its outcome is unknown.
     Unknown {
-        /// The request, whose answer may still come.
+        /// The request id. Its reply may still arrive.
         id: u64,
-        /// Why.
         why: String,
     },
 }
 
-/// An apply without its answer yet.
+/// An apply request that awaits its reply.
 #[derive(Clone, Debug)]
 pub(crate) struct Pending {
-    /// The request.
     pub(crate) id: u64,
-    /// What was applied.
     pub(crate) edit: Edit,
 }
 
-/// A text that is being typed in the footer.
+/// The text field in the footer.
 #[derive(Clone, Debug)]
 pub(crate) enum Entry {
-    /// The filter; `before` comes back on Esc.
+    /// A filter.
     Filter {
-        /// As typed so far.
         text: String,
-        /// What stood before.
+        /// The previous filter, restored on Esc.
         before: String,
     },
-    /// A command by its name.
-    Command {
-        /// As typed so far.
-        text: String,
-    },
-    /// A count.
-    Count {
-        /// Of which group.
-        group: GroupId,
-        /// As typed so far.
-        text: String,
-    },
+    /// A `:` command.
+    Command { text: String },
+    /// A new count for a group.
+    Count { group: GroupId, text: String },
 }
 
 impl Popup {
-    /// The number of its first line, if it scrolls.
+    /// The scroll position, if the popup scrolls.
     pub(crate) const fn top_mut(&mut self) -> Option<&mut usize> {
         match self {
             Self::Help { top }

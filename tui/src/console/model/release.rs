@@ -1,68 +1,55 @@
-//! The way out of a hold: a fresh look, what it showed, and a confirmation by its hash (P6).
+//! State of releasing a hold: inspect the subject, show the result, and confirm it by hash.
 
 use driver::view::{Refusal, ReleaseView};
 use reconciler_core::{id::PlanHash, time::Millis};
 
-use super::confirm::ARM;
+use super::confirm::READ_DELAY;
 use crate::console::{
     runtime::connection::{Ask, Request},
     style::time::Moment,
 };
 
-/// How far a release is.
+/// State of the release popup.
 #[derive(Clone, Debug)]
 pub(crate) enum ReleaseStage {
-    /// The fresh look is under way.
-    Looking {
-        /// The request.
-        id: u64,
-        /// Since when.
-        since: Moment,
-    },
-    /// Shown, to be confirmed.
+    /// The driver is inspecting the subject.
+    Inspecting { id: u64, since: Moment },
+    /// The result awaits confirmation.
     Prompt(Box<ReleasePrompt>),
-    /// Confirmed and sent.
-    Waiting {
-        /// The request.
-        id: u64,
-        /// Since when.
-        since: Moment,
-    },
-    /// It was refused or did not work.
+    /// The release was confirmed and sent.
+    Waiting { id: u64, since: Moment },
+    /// The request was refused or failed.
     Refused(Refusal),
-    /// The link broke while it was under way.
+    /// The connection was lost during the request.
     Unknown(String),
 }
 
-/// What a release would end, on the screen, waiting for its confirmation.
+/// A displayed inspection result that awaits confirmation.
 #[derive(Clone, Debug)]
 pub(crate) struct ReleasePrompt {
-    /// What the fresh look showed.
     pub(crate) view: ReleaseView,
-    /// What was typed so far.
     pub(crate) typed: String,
     painted: Option<Millis>,
 }
 
 impl ReleasePrompt {
-    /// Shows what the look found.
     pub(crate) const fn new(view: ReleaseView) -> Self {
         Self { view, typed: String::new(), painted: None }
     }
 
-    /// The first frame that shows it is on the screen.
+    /// Records when the prompt was first drawn.
     pub(crate) fn painted(&mut self, at: Millis) {
         self.painted.get_or_insert(at);
     }
 
-    /// True if a key of this moment was typed at what is on the screen.
-    pub(crate) fn saw(&self, at: Moment) -> bool {
-        self.painted.is_some_and(|painted| at.mono >= painted && at.since(painted) >= ARM)
+    /// True if the prompt had been visible long enough to be read at `at`.
+    pub(crate) fn was_visible(&self, at: Moment) -> bool {
+        self.painted.is_some_and(|painted| at.mono >= painted && at.since(painted) >= READ_DELAY)
     }
 
-    /// Confirms, if it could be read and its subject was typed.
+    /// Confirms the release if the prompt was readable and the subject's name was typed.
     pub(crate) fn confirm(&self, id: u64, at: Moment) -> Option<ConfirmedRelease> {
-        (self.saw(at) && self.typed == self.view.subject).then(|| ConfirmedRelease {
+        (self.was_visible(at) && self.typed == self.view.subject).then(|| ConfirmedRelease {
             id,
             subject: self.view.subject.clone(),
             hash: self.view.hash,
@@ -70,7 +57,8 @@ impl ReleasePrompt {
     }
 }
 
-/// A confirmed release: the one way to end a hold. Only made from a look that was on the screen.
+/// A confirmed release. It can only be made from an inspection that was displayed, and is the
+/// console's only means of releasing a hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfirmedRelease {
     id: u64,
@@ -79,17 +67,17 @@ pub struct ConfirmedRelease {
 }
 
 impl ConfirmedRelease {
-    /// The request's number.
+    /// The request id.
     pub const fn id(&self) -> u64 {
         self.id
     }
 
-    /// The hash that was on the screen.
+    /// The hash of the displayed inspection.
     pub const fn hash(&self) -> PlanHash {
         self.hash
     }
 
-    /// What goes to the driver.
+    /// Converts this into the request for the driver.
     pub fn into_request(self) -> Request {
         Request {
             id: self.id,

@@ -1,4 +1,5 @@
-//! Which rows the fleet table has, after folding and filtering; indices into the snapshot, nothing copied.
+//! The rows of the fleet table after filtering, sorting and collapsing. Rows are indices into the
+//! snapshot.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,13 +17,13 @@ use super::{filter, filter::Filter, sort::Order};
 /// One row of the fleet table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Row {
-    /// The heading of the group at this place of the snapshot.
+    /// A group heading, by index into the snapshot's groups.
     Group(usize),
-    /// The node at this place of the snapshot.
+    /// A node, by index into the snapshot's nodes.
     Node(usize),
 }
 
-/// What a row is of, whatever its place.
+/// The identity of a row, independent of its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RowId {
     /// A group.
@@ -32,7 +33,7 @@ pub enum RowId {
 }
 
 impl RowId {
-    /// The group that it belongs to.
+    /// The group that the row belongs to.
     pub const fn group(&self) -> &GroupId {
         match self {
             Self::Group(group) => group,
@@ -48,66 +49,64 @@ pub(crate) struct Rows {
     matching: usize,
 }
 
-/// What decides which rows there are.
+/// The settings that select and order the rows.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sieve<'a> {
-    /// The filter.
+pub(crate) struct Criteria<'a> {
     pub(crate) filter: &'a Filter,
-    /// Only what is wrong.
+    /// Show only nodes with problems.
     pub(crate) problems: bool,
-    /// The groups that show their heading alone.
+    /// The collapsed groups.
     pub(crate) folded: &'a BTreeSet<GroupId>,
-    /// In which order.
     pub(crate) order: Order,
-    /// The headings alone.
+    /// Show only group headings.
     pub(crate) headings: bool,
-    /// The time of which ages are told.
+    /// The reference time for ages.
     pub(crate) now: Timestamp,
 }
 
-impl Sieve<'_> {
-    fn lets(&self, node: &NodeView) -> bool {
-        (!self.problems || filter::is_problem(node)) && self.filter.lets(node, self.now)
+impl Criteria<'_> {
+    fn matches(&self, node: &NodeView) -> bool {
+        (!self.problems || filter::is_problem(node)) && self.filter.matches(node, self.now)
     }
 
     fn hides(&self, group: &GroupId) -> bool {
         self.headings || self.folded.contains(group)
     }
 
-    fn is_open(&self) -> bool {
+    fn is_unfiltered(&self) -> bool {
         !self.problems && self.filter.is_empty()
     }
 }
 
 impl Rows {
-    /// Lists the rows of a snapshot.
-    pub(crate) fn new(view: &RunView, sieve: Sieve<'_>) -> Self {
-        if !sieve.order.is_grouped() && !sieve.headings {
-            return Self::flat(view, sieve);
+    /// Builds the rows for a snapshot.
+    pub(crate) fn new(view: &RunView, criteria: Criteria<'_>) -> Self {
+        if !criteria.order.is_grouped() && !criteria.headings {
+            return Self::flat(view, criteria);
         }
         let mut rows = Self::default();
-        let mut stretches = stretches(&view.nodes);
+        let mut group_ranges = group_ranges(&view.nodes);
         for (at, group) in view.groups.iter().enumerate() {
-            let own = stretches.remove(&group.group).unwrap_or_default();
+            let own = group_ranges.remove(&group.group).unwrap_or_default();
             let heading = rows.list.len();
             rows.list.push(Row::Group(at));
-            let shown = rows.add(view, own, sieve, sieve.hides(&group.group));
-            if shown == 0 && !sieve.is_open() {
+            let shown = rows.add(view, own, criteria, criteria.hides(&group.group));
+            if shown == 0 && !criteria.is_unfiltered() {
                 rows.list.truncate(heading);
             }
         }
-        for own in stretches.into_values() {
-            rows.add(view, own, sieve, sieve.headings);
+        for own in group_ranges.into_values() {
+            rows.add(view, own, criteria, criteria.headings);
         }
         rows
     }
 
-    /// The nodes alone, in an order of their own.
-    fn flat(view: &RunView, sieve: Sieve<'_>) -> Self {
+    /// Builds a sorted list of nodes without group headings.
+    fn flat(view: &RunView, criteria: Criteria<'_>) -> Self {
         let nodes = view.nodes.iter().enumerate();
         let mut chosen: Vec<(usize, &NodeView)> =
-            nodes.filter(|(_, node)| sieve.lets(node)).collect();
-        chosen.sort_by(|(_, a), (_, b)| sieve.order.compare(a, b));
+            nodes.filter(|(_, node)| criteria.matches(node)).collect();
+        chosen.sort_by(|(_, a), (_, b)| criteria.order.compare(a, b));
         let list: Vec<Row> = chosen.into_iter().map(|(at, _)| Row::Node(at)).collect();
         Self { matching: list.len(), list }
     }
@@ -115,13 +114,13 @@ impl Rows {
     fn add(
         &mut self,
         view: &RunView,
-        stretch: Range<usize>,
-        sieve: Sieve<'_>,
+        range: Range<usize>,
+        criteria: Criteria<'_>,
         folded: bool,
     ) -> usize {
         let before = self.matching;
-        for at in stretch {
-            if view.nodes.get(at).is_some_and(|node| sieve.lets(node)) {
+        for at in range {
+            if view.nodes.get(at).is_some_and(|node| criteria.matches(node)) {
                 self.matching = self.matching.saturating_add(1);
                 if !folded {
                     self.list.push(Row::Node(at));
@@ -131,31 +130,30 @@ impl Rows {
         self.matching.saturating_sub(before)
     }
 
-    /// How long until time alone changes which rows there are.
-    pub(crate) fn until_changes(view: &RunView, sieve: Sieve<'_>) -> Option<Millis> {
-        if !sieve.filter.counts_ages() {
+    /// The time until an age filter changes the rows.
+    pub(crate) fn until_changes(view: &RunView, criteria: Criteria<'_>) -> Option<Millis> {
+        if !criteria.filter.counts_ages() {
             return None;
         }
-        view.nodes.iter().filter_map(|node| sieve.filter.until_changes(node, sieve.now)).min()
+        view.nodes.iter().filter_map(|node| criteria.filter.until_changes(node, criteria.now)).min()
     }
 
-    /// How many rows there are.
     pub(crate) fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// How many nodes pass the filter, shown or folded away.
+    /// The number of nodes that match the filter, including those in collapsed groups.
     pub(crate) const fn matching(&self) -> usize {
         self.matching
     }
 
-    /// At most `count` rows from `top` on.
+    /// Returns up to `count` rows, starting at `top`.
     pub(crate) fn window(&self, top: usize, count: usize) -> &[Row] {
         let end = top.saturating_add(count).min(self.list.len());
         self.list.get(top.min(end)..end).unwrap_or_default()
     }
 
-    /// What the row at a place is of.
+    /// The identity of the row at index `at`.
     pub(crate) fn id(&self, view: &RunView, at: usize) -> Option<RowId> {
         match self.list.get(at)? {
             Row::Group(group) => view.groups.get(*group).map(|g| RowId::Group(g.group.clone())),
@@ -163,7 +161,7 @@ impl Rows {
         }
     }
 
-    /// Where the row of `id` stands.
+    /// The index of the row `id`.
     pub(crate) fn find(&self, view: &RunView, id: &RowId) -> Option<usize> {
         self.list.iter().position(|row| match (row, id) {
             (Row::Group(at), RowId::Group(group)) => is_group(view.groups.get(*at), group),
@@ -181,8 +179,8 @@ fn is_slot(view: Option<&NodeView>, slot: &LogicalNodeId) -> bool {
     view.is_some_and(|view| view.slot.index == slot.index && view.slot.group == slot.group)
 }
 
-/// The stretch of nodes of each group; nodes come in the order of their slots.
-fn stretches(nodes: &[NodeView]) -> BTreeMap<GroupId, Range<usize>> {
+/// The index range of each group's nodes. Relies on nodes being sorted by slot.
+fn group_ranges(nodes: &[NodeView]) -> BTreeMap<GroupId, Range<usize>> {
     let mut out = BTreeMap::new();
     let mut start = 0_usize;
     for run in nodes.chunk_by(|a, b| a.slot.group == b.slot.group) {

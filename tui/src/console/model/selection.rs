@@ -1,4 +1,4 @@
-//! Where each list of the console stands: selections are kept by what they are of, never by their place.
+//! Keeps each pane's cursor in step with its list.
 
 use driver::view::RunView;
 use reconciler_core::id::{GroupId, PassNumber};
@@ -11,15 +11,15 @@ use super::{
 use crate::console::style::{layout, layout::Pane};
 
 impl Model {
-    /// Finds every selection again; due after anything that moves rows or changes the screen.
-    pub(crate) fn settle(&mut self) {
+    /// Updates every cursor. Call this after the rows or the screen size change.
+    pub(crate) fn sync_cursors(&mut self) {
         for pane in Pane::ALL {
-            self.steer(pane, None);
+            self.move_cursor(pane, None);
         }
     }
 
-    /// Selects the place `to` of a pane's list, or finds its selection again.
-    pub(crate) fn steer(&mut self, pane: Pane, to: Option<usize>) {
+    /// Moves a pane's cursor to index `to`, or with `None` finds its current selection again.
+    pub(crate) fn move_cursor(&mut self, pane: Pane, to: Option<usize>) {
         let Some(view) = self.shown.clone() else { return };
         let height = self.list_height(pane);
         match pane {
@@ -80,7 +80,7 @@ impl Model {
         }
     }
 
-    /// How many rows of a pane's list are seen.
+    /// The number of visible rows in a pane's list.
     pub(crate) fn list_height(&self, pane: Pane) -> usize {
         let layout = self.layout();
         if pane == Pane::Fleet && self.overview {
@@ -91,7 +91,7 @@ impl Model {
         layout.list_height(pane, self.pane)
     }
 
-    /// The first row of the focused list that is seen, and how long it is.
+    /// The first visible row and the length of the focused list.
     pub(crate) fn focus_top(&self) -> (usize, usize) {
         let top = match self.pane {
             Pane::Groups => self.groups.top(),
@@ -100,11 +100,11 @@ impl Model {
             Pane::Events => self.events.top(),
             Pane::Holds => self.holds.top(),
         };
-        (top, self.focus_place().1)
+        (top, self.focus_position().1)
     }
 
-    /// Where the focused list stands, and how long it is.
-    pub(crate) fn focus_place(&self) -> (usize, usize) {
+    /// The cursor index and the length of the focused list.
+    pub(crate) fn focus_position(&self) -> (usize, usize) {
         let view = self.shown.as_deref();
         let count = |of: fn(&RunView) -> usize| view.map_or(0, of);
         match self.pane {
@@ -125,6 +125,6 @@ where
 {
     match to {
         Some(to) => cursor.go(to, items),
-        None => cursor.settle(items),
+        None => cursor.sync(items),
     }
 }

@@ -1,4 +1,4 @@
-//! In which order the fleet stands: by slot under its groups, or flat by what is asked.
+//! Sort orders of the fleet table.
 
 use std::cmp::{Ordering, Reverse};
 
@@ -6,25 +6,23 @@ use driver::view::NodeView;
 
 use crate::console::style::stage;
 
-/// What nodes are ordered by.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum SortKey {
-    /// By slot, under the headings of the groups.
+    /// By slot, under group headings.
     #[default]
     Slot,
-    /// By stage, in the order of a life.
+    /// By stage, in lifecycle order.
     Stage,
-    /// The youngest first: what moved last.
+    /// Most recently changed first.
     Age,
-    /// Held, failed and failing first.
+    /// Held and failing nodes first.
     Trouble,
 }
 
 impl SortKey {
-    /// Every key, in the order in which they are gone through.
+    /// All keys, in the order that `s` cycles through them.
     pub(crate) const ALL: [Self; 4] = [Self::Slot, Self::Stage, Self::Age, Self::Trouble];
 
-    /// Its name.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Slot => "slot",
@@ -34,7 +32,7 @@ impl SortKey {
         }
     }
 
-    /// The one after it, around the end.
+    /// The next key, wrapping around.
     pub(crate) const fn next(self) -> Self {
         match self {
             Self::Slot => Self::Stage,
@@ -54,33 +52,30 @@ impl SortKey {
     }
 }
 
-/// How much is wrong with a node.
+/// Ranks a node by the severity of its problems.
 const fn trouble(node: &NodeView) -> (bool, bool, u32) {
     (node.hold.is_some(), matches!(stage::letter_of(node), 'F' | 'X'), node.failures)
 }
 
-/// An order and its direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Order {
-    /// By what.
     pub(crate) key: SortKey,
-    /// The other way round.
     pub(crate) reversed: bool,
 }
 
 impl Order {
-    /// True if nodes stand under the headings of their groups, as the snapshot has them.
+    /// True for the default order, the only one with group headings.
     pub(crate) fn is_grouped(self) -> bool {
         self == Self::default()
     }
 
-    /// Which of two nodes comes first; nodes that are equal in what is asked stay in the order of their slots.
+    /// Compares two nodes, breaking ties by slot.
     pub(crate) fn compare(self, a: &NodeView, b: &NodeView) -> Ordering {
         let by = self.key.compare(a, b).then_with(|| a.slot.cmp(&b.slot));
         if self.reversed { by.reverse() } else { by }
     }
 
-    /// How the title of the pane says it.
+    /// The order as shown in the pane's title.
     pub(crate) fn title(self) -> String {
         let reversed = if self.reversed { ", reversed" } else { "" };
         format!("by {}{reversed}", self.key.name())

@@ -1,4 +1,4 @@
-//! Everything that the console knows; what is on the screen is a function of it and nothing else.
+//! The console's state. The screen is a pure function of it.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -15,10 +15,10 @@ use super::{
     cursor::Cursor,
     draft::Draft,
     filter::Filter,
+    node_counts::NodeCounts,
     popup::{Entry, Pending, PlanStage, Popup},
-    rows::{Rows, Sieve},
+    rows::{Criteria, Rows},
     sort::Order,
-    stage_counts::Census,
 };
 pub use crate::console::style::layout::Pane;
 use crate::console::{
@@ -29,34 +29,30 @@ use crate::console::{
     style::{clock::Zone, glyphs::Glyphs, layout::Layout, palette::Palette},
 };
 
-/// How the link stands.
+/// State of the connection to the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Link {
-    /// Nothing was heard yet.
     Connecting,
-    /// Snapshots come.
     Live,
-    /// They may come, and nothing did since then.
+    /// Connected, but nothing has been received since this time.
     Lagging(Timestamp),
-    /// They do not.
     Lost(Lost),
 }
 
-/// A note in the footer that goes by itself.
+/// A temporary message in the footer.
 #[derive(Clone, Debug)]
 pub(crate) struct Flash {
-    /// What it says.
     pub(crate) text: String,
-    /// When it goes, by the steady clock.
+    /// The expiry time on the monotonic clock.
     pub(crate) until: Millis,
 }
 
-/// Which hold: the slot or group, and why.
+/// Identifies a hold by its subject (a slot or group) and code.
 pub(crate) type HoldId = (String, HoldCode);
 
 /// The console's state.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a switch of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Model {
     pub(crate) options: Options,
     pub(crate) screen: Rect,
@@ -65,15 +61,15 @@ pub struct Model {
     pub(crate) live: Option<Arc<RunView>>,
     pub(crate) shown: Option<Arc<RunView>>,
     pub(crate) paused: bool,
-    /// The pass whose end is shown, while it is not the present.
+    /// The pass being shown in history mode.
     pub(crate) past: Option<PassNumber>,
     pub(crate) order: Order,
     pub(crate) overview: bool,
-    /// True if the selected event shows its whole text.
+    /// Show the full text of the selected event.
     pub(crate) wraps: bool,
-    /// True if times of day are those of UTC, wherever this is.
+    /// Show times in UTC instead of local time.
     pub(crate) utc: bool,
-    /// True if clicks and the wheel are taken, where they are of use.
+    /// Mouse support is enabled.
     pub(crate) mouse: bool,
     pub(crate) pane: Pane,
     pub(crate) groups: Cursor<GroupId>,
@@ -81,21 +77,21 @@ pub struct Model {
     pub(crate) passes: Cursor<PassNumber>,
     pub(crate) events: Cursor<u64>,
     pub(crate) holds: Cursor<HoldId>,
-    /// What frames cost, where that is shown.
+    /// Frame statistics, while they are displayed.
     pub(crate) perf: Option<Perf>,
-    /// Passes that were never seen here: the newest snapshot wins.
+    /// The number of passes skipped because a newer snapshot arrived first.
     pub(crate) skipped: u64,
     pub(crate) rows: Rows,
-    /// When time alone changes which rows there are.
+    /// The next time an age filter changes the rows.
     pub(crate) rows_due: Option<Timestamp>,
-    pub(crate) census: Census,
+    pub(crate) counts: NodeCounts,
     pub(crate) folded: BTreeSet<GroupId>,
     pub(crate) filter: Filter,
     pub(crate) problems: bool,
     pub(crate) entry: Option<Entry>,
     pub(crate) draft: Draft,
-    /// What a plan was last asked for.
-    pub(crate) asked: Option<Edit>,
+    /// The edit of the last plan request.
+    pub(crate) last_edit: Option<Edit>,
     pub(crate) popup: Option<Popup>,
     pub(crate) pending: Vec<Pending>,
     pub(crate) flash: Option<Flash>,
@@ -107,7 +103,7 @@ pub struct Model {
 }
 
 impl Model {
-    /// A console that has heard nothing yet, on a screen of the given size.
+    /// Creates the state of a console that is not connected yet.
     pub fn new(options: Options, width: u16, height: u16) -> Self {
         Self {
             options,
@@ -133,13 +129,13 @@ impl Model {
             skipped: 0,
             rows: Rows::default(),
             rows_due: None,
-            census: Census::default(),
+            counts: NodeCounts::default(),
             folded: BTreeSet::new(),
             filter: Filter::default(),
             problems: false,
             entry: None,
             draft: Draft::default(),
-            asked: None,
+            last_edit: None,
             popup: None,
             pending: Vec::new(),
             flash: None,
@@ -151,7 +147,7 @@ impl Model {
         }
     }
 
-    /// True if the screen no longer shows the state; reading it marks it as shown.
+    /// Returns true if the screen needs a redraw, and clears that flag.
     pub const fn take_dirty(&mut self) -> bool {
         let dirty = self.dirty;
         self.dirty = false;
@@ -176,14 +172,14 @@ impl Model {
         self.fleet.selected()
     }
 
-    /// True while something lies over the panes.
+    /// True while a popup is open.
     pub const fn has_popup(&self) -> bool {
         self.popup.is_some()
     }
 
-    /// Keys that are told over the panes, as they are bound here.
+    /// Translates default key names to the keys that are bound in the focused pane.
     pub(crate) fn keys(&self, usual: &str) -> String {
-        self.options.keys.told(Context::Browse(self.pane), usual)
+        self.options.keys.label(Context::Browse(self.pane), usual)
     }
 
     pub(crate) const fn glyphs(&self) -> Glyphs {
@@ -194,20 +190,21 @@ impl Model {
         Palette(self.options.color)
     }
 
-    /// True while a driver can be asked.
-    pub(crate) const fn is_linked(&self) -> bool {
+    /// True while connected to a driver.
+    pub(crate) const fn is_connected(&self) -> bool {
         match self.link {
             Link::Live | Link::Lagging(_) => true,
             Link::Connecting | Link::Lost(_) => false,
         }
     }
 
-    /// Where times of day are told.
+    /// The time zone for displayed times.
     pub(crate) const fn zone(&self) -> Zone {
         if self.utc { Zone(0) } else { Zone(self.options.offset) }
     }
 
-    /// True if the mouse is of use: what is there to be read is selected by the terminal itself.
+    /// True if the mouse should be captured. Popups and events leave it to the terminal, so that
+    /// their text can be selected.
     pub(crate) fn takes_mouse(&self) -> bool {
         self.mouse && self.popup.is_none() && self.pane != Pane::Events
     }
@@ -221,8 +218,8 @@ impl Model {
         self.flash = Some(Flash { text: text.into(), until });
     }
 
-    /// Begins a text field; what was told before is over.
-    pub(crate) fn type_in(&mut self, entry: Entry) {
+    /// Opens a text field in the footer and clears the current message.
+    pub(crate) fn open_entry(&mut self, entry: Entry) {
         self.flash = None;
         self.entry = Some(entry);
     }
@@ -233,20 +230,20 @@ impl Model {
         id
     }
 
-    /// The live view of a group, for edits.
+    /// Looks up a group in the latest snapshot, even while the view is paused.
     pub(crate) fn live_group(&self, id: &GroupId) -> Option<&GroupView> {
         self.live.as_ref()?.groups.iter().find(|group| group.group == *id)
     }
 
-    /// The shown view of a slot; slots come in order.
+    /// Looks up a node in the displayed snapshot.
     pub(crate) fn node(&self, slot: &LogicalNodeId) -> Option<&NodeView> {
         let nodes = &self.shown.as_ref()?.nodes;
         let at = nodes.binary_search_by(|node| node.slot.cmp(slot)).ok()?;
         nodes.get(at)
     }
 
-    /// The group that a count key means, in the panes that select one.
-    pub(crate) fn chosen_group(&self) -> Option<&GroupId> {
+    /// The group that the scaling keys apply to.
+    pub(crate) fn selected_group(&self) -> Option<&GroupId> {
         match self.pane {
             Pane::Groups => self.groups.selected(),
             Pane::Fleet => self.fleet.selected().map(RowId::group),
@@ -254,12 +251,12 @@ impl Model {
         }
     }
 
-    /// True while an apply is without its answer.
+    /// True while an apply request awaits its reply.
     pub(crate) const fn is_applying(&self) -> bool {
         !self.pending.is_empty()
     }
 
-    /// The stage of the plan on the screen.
+    /// The state of the plan popup, if it is open.
     pub(crate) fn plan_stage(&self) -> Option<&PlanStage> {
         match &self.popup {
             Some(Popup::Plan { stage, .. }) => Some(stage),
@@ -276,16 +273,16 @@ impl Model {
         }
     }
 
-    /// The time of which ages are told: of the past, its own.
-    pub(crate) fn told_at(&self) -> Timestamp {
+    /// The reference time for ages: now, or the time of the pass in history mode.
+    pub(crate) fn shown_time(&self) -> Timestamp {
         let past = self.shown.as_deref().filter(|_| self.past.is_some());
         past.map_or(self.now.wall, |past| past.at)
     }
 
-    /// Lists the fleet's rows anew; due when snapshot, filter or folding changed.
-    pub(crate) fn relist(&mut self) {
-        let now = self.told_at();
-        let sieve = Sieve {
+    /// Rebuilds the fleet rows. Call this after the snapshot, filter, order or collapsing changes.
+    pub(crate) fn rebuild_rows(&mut self) {
+        let now = self.shown_time();
+        let criteria = Criteria {
             filter: &self.filter,
             problems: self.problems,
             folded: &self.folded,
@@ -294,11 +291,12 @@ impl Model {
             now,
         };
         let shown = self.shown.as_deref();
-        self.rows = shown.map(|view| Rows::new(view, sieve)).unwrap_or_default();
-        let turns = shown.filter(|_| self.past.is_none());
-        let turns = turns.and_then(|view| Rows::until_changes(view, sieve));
-        self.rows_due = turns.map(|left| now.after(left));
-        self.census = self.shown.as_deref().map(Census::of).unwrap_or_default();
-        self.settle();
+        self.rows = shown.map(|view| Rows::new(view, criteria)).unwrap_or_default();
+        let next_change = shown.filter(|_| self.past.is_none());
+        let next_change = next_change.and_then(|view| Rows::until_changes(view, criteria));
+        self.rows_due = next_change.map(|left| now.after(left));
+        self.counts =
+            shown.map(|view| NodeCounts::new(view, self.past.is_some())).unwrap_or_default();
+        self.sync_cursors();
     }
 }

@@ -1,6 +1,7 @@
-//! The cable between the console and a driver: snapshots come, requests go, replies come back.
+//! The channels between the console and a driver.
 //!
-//! Snapshots are latest-wins, so a slow console never delays a pass; replies are never dropped.
+//! Only the latest snapshot is kept, so a slow console never delays a pass. Replies are never
+//! dropped.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -14,114 +15,114 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, mpsc, watch};
 
-/// The console's end of the cable.
+/// The console's end of the connection.
 #[derive(Debug)]
 pub struct ConsoleLink {
-    /// The newest state of the link.
+    /// The connection state, including the latest snapshot.
     pub snapshots: watch::Receiver<LinkState>,
-    /// What the console asks.
+    /// Requests to the driver.
     pub requests: mpsc::UnboundedSender<Request>,
-    /// What is answered.
+    /// Replies from the driver.
     pub replies: mpsc::UnboundedReceiver<Reply>,
-    /// Tells whoever tries to come to the driver to do so now.
+    /// Notified to skip the reconnect delay.
     pub again: Arc<Notify>,
 }
 
-/// How the link to the driver stands.
+/// State of the connection to the driver.
 #[derive(Clone, Debug)]
 pub enum LinkState {
-    /// Nothing was heard yet.
+    /// No snapshot has been received yet.
     Connecting,
-    /// The newest snapshot.
+    /// Connected, with the latest snapshot.
     Live(Arc<RunView>),
-    /// The link stands, and nothing is heard over it since then: the driver may be stuck.
+    /// Connected, but nothing has been received since this time. The driver may be stuck.
     Lagging(Timestamp),
     /// The driver cannot be reached; the last snapshot stays on screen.
     Lost(Lost),
 }
 
-/// A link that does not stand.
+/// Details of a lost connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lost {
-    /// Since when.
+    /// The time the connection was lost.
     pub since: Timestamp,
-    /// Why, in one line.
+    /// The cause, in one line.
     pub why: String,
-    /// True if the driver is there, and cannot be understood: it is of another version.
+    /// True if the driver responds but its version is incompatible.
     #[serde(default)]
     pub incompatible: bool,
-    /// When it is tried again.
+    /// The next reconnect attempt.
     #[serde(default)]
     pub retry: Option<Retry>,
 }
 
 impl Lost {
-    /// A link that is lost since then.
+    /// Creates a lost connection with no retry scheduled.
     pub fn new(since: Timestamp, why: impl Into<String>) -> Self {
         Self { since, why: why.into(), incompatible: false, retry: None }
     }
 }
 
-/// A try to come to the driver again.
+/// A scheduled reconnect attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retry {
-    /// The how manieth, from 1.
+    /// The attempt number, counted from 1.
     pub nth: u32,
-    /// When.
+    /// The time of the attempt.
     pub at: Timestamp,
 }
 
-/// One request.
+/// A request to the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// Comes back in the reply.
+    /// The id, which is echoed in the reply.
     pub id: u64,
-    /// What is asked.
+    /// The operation requested.
     pub ask: Ask,
 }
 
-/// What the console asks of a driver.
+/// An operation that the console can request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ask {
-    /// Show what an edit would do; changes nothing.
+    /// Plans an edit. Changes nothing.
     Plan(Edit),
-    /// Do it, if its plan still has this hash.
+    /// Applies an edit if its plan still has this hash.
     Apply {
         /// The edit that was planned.
         edit: Edit,
         /// The hash that was shown and confirmed.
         hash: PlanHash,
-        /// What was typed, where guardrails want it.
+        /// The confirmation text, if a guardrail requires one.
         typed: Option<String>,
     },
-    /// Look anew at what is held; with the hash that such a look showed, end its holds.
+    /// Inspects a held slot or group, or with `confirm` releases its holds.
     Release {
         /// The slot or group.
         subject: String,
-        /// What was shown and confirmed.
+        /// The hash of the inspection that the user confirmed.
         confirm: Option<PlanHash>,
     },
-    /// The open operations.
+    /// Lists the open operations.
     Operations,
-    /// All that is said of a node.
+    /// Explains a node's state.
     Explain(LogicalNodeId),
-    /// Write these counts into the desired-state file.
+    /// Writes these counts to the cluster file.
     WriteBack(BTreeMap<GroupId, u32>),
 }
 
-/// One answer.
+/// A reply from the driver, with the id of its request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// To [`Ask::Plan`].
+    /// The reply to [`Ask::Plan`].
     Plan(u64, Result<Box<PlanView>, Refusal>),
-    /// To [`Ask::Apply`]: the generation that now is desired.
+    /// The reply to [`Ask::Apply`]: the new generation.
     Applied(u64, Result<Generation, Refusal>),
-    /// To [`Ask::Release`]: what it would end, or ended.
+    /// The reply to [`Ask::Release`]: the holds that would be, or were, released.
     Release(u64, Result<Box<ReleaseView>, Refusal>),
-    /// To [`Ask::Operations`].
+    /// The reply to [`Ask::Operations`].
     Operations(u64, Result<Vec<RecoveryOperationView>, Refusal>),
-    /// To [`Ask::Explain`].
+    /// The reply to [`Ask::Explain`].
     Explained(u64, Result<Box<ExplainView>, Refusal>),
-    /// To [`Ask::WriteBack`]: the file that was written.
+    /// The reply to [`Ask::WriteBack`]: the path of the file.
     Written(u64, Result<String, Refusal>),
 }

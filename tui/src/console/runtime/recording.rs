@@ -1,7 +1,7 @@
-//! A record of everything that reached a console, and a console that it is played to again.
+//! Recording and playback of console sessions.
 //!
-//! The console is a fold of its messages, so the same messages show the same screens. A record holds what the screen
-//! may show and nothing else: what is secret never reaches a console.
+//! The screen is a function of the messages received, so replaying them reproduces it. A recording
+//! holds no secrets, because the driver never sends any to a console.
 
 use std::{
     fs::File,
@@ -20,62 +20,56 @@ use crate::console::{
     update::update,
 };
 
-/// The version of the form; a record of another one is refused.
+/// The version of the recording format. Other versions are rejected.
 pub const TAPE_VERSION: u32 = 1;
 
-/// One line of a record.
+/// One JSON line of a recording.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "line", rename_all = "kebab-case")]
 enum Line {
-    /// The first.
+    /// The header.
     Begin {
-        /// The version of the form.
         version: u32,
-        /// Columns of the screen.
         width: u16,
-        /// Its rows.
         height: u16,
-        /// True if the driver lived in the console's process.
+        /// True if the driver ran in the console's process.
         embedded: bool,
-        /// True if the console refused every edit.
+        /// True if the console was read-only.
         read_only: bool,
-        /// Keys that meant something else than usual.
+        /// The key binding overrides.
         #[serde(default)]
         keys: Vec<Remap>,
     },
-    /// A message.
     Msg {
-        /// It.
         msg: Msg,
     },
-    /// A snapshot, as what changed since the one before.
+    /// A snapshot, stored as the difference from the previous one.
     Delta {
-        /// The change.
         delta: Box<RunDelta>,
     },
 }
 
-/// Why a record cannot be played.
+/// The reason a recording cannot be played.
 #[derive(Debug, thiserror::Error)]
 pub enum TapeError {
-    /// It cannot be read.
-    #[error("the record cannot be read")]
+    /// The file cannot be read.
+    #[error("cannot read the recording")]
     Read(#[from] io::Error),
-    /// A line makes no sense.
-    #[error("line {line} of the record makes no sense")]
+    /// A line cannot be parsed.
+    #[error("line {line} of the recording is invalid")]
     Line {
-        /// Which, from 1.
+        /// The line number, counted from 1.
         line: usize,
-        /// Why.
+        /// The parse error.
         #[source]
         source: serde_json::Error,
     },
-    /// It begins otherwise than a record does.
-    #[error("this is no record of a console, or one of another version")]
+    /// The header is missing or has an unsupported version.
+    #[error("not a console recording, or recorded by an incompatible version")]
     Unknown,
 }
 
-/// Writes a record.
+/// Writes a recording.
 #[derive(Debug)]
 pub struct Recorder {
     file: BufWriter<File>,
@@ -83,10 +77,11 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Begins a record of a console that was started so, on a screen of that size.
+    /// Starts a recording by writing its header.
     ///
     /// # Errors
-    /// The file cannot be written.
+    ///
+    /// Fails if the file cannot be written.
     pub fn begin(file: File, options: &Options, (width, height): (u16, u16)) -> io::Result<Self> {
         let mut recorder = Self { file: BufWriter::new(file), last: None };
         let Options { embedded, read_only, .. } = *options;
@@ -95,10 +90,11 @@ impl Recorder {
         Ok(recorder)
     }
 
-    /// Notes a message. Costs as much as its difference to the snapshot before.
+    /// Appends a message. Snapshots are stored as differences where possible.
     ///
     /// # Errors
-    /// The file cannot be written.
+    ///
+    /// Fails if the file cannot be written.
     pub fn note(&mut self, msg: &Msg) -> io::Result<()> {
         let line = if let Msg::Snapshot(view) = msg {
             let Some(line) = self.difference(view) else { return Ok(()) };
@@ -119,7 +115,7 @@ impl Recorder {
         }
     }
 
-    /// Each line is on its way to the disk when this returns, so that a console that dies has its record.
+    /// Flushes after every line, so that the recording survives a crash of the console.
     fn write(&mut self, line: &Line) -> io::Result<()> {
         serde_json::to_writer(&mut self.file, line)?;
         self.file.write_all(b"\n")?;
@@ -127,25 +123,26 @@ impl Recorder {
     }
 }
 
-/// A record that is played.
+/// Plays a recording.
 #[derive(Debug)]
 pub struct Player {
     lines: Vec<Line>,
     options: Options,
     screen: (u16, u16),
     at: usize,
-    /// True if the last line was cut off, as by a console that was killed.
+    /// True if the last line is incomplete, for example because the console was killed.
     cut: bool,
     last: Option<RunView>,
     model: Model,
 }
 
 impl Player {
-    /// Reads a record, to be shown on a screen of that size. One that ends in the middle of a line is played as far as
-    /// it is whole.
+    /// Reads a recording for playback on a screen of the given size. An incomplete last line is
+    /// ignored.
     ///
     /// # Errors
-    /// It cannot be read, or is none.
+    ///
+    /// Fails if the input cannot be read or is not a valid recording.
     pub fn read(
         mut record: impl BufRead,
         options: Options,
@@ -170,44 +167,44 @@ impl Player {
             return Err(TapeError::Unknown);
         };
         let keys = Keymap::with(keys).map_err(|_foreign| TapeError::Unknown)?;
-        // What a key did depends on how the console was started.
+        // These options affect how keys are handled, so they must match the recording.
         let options = Options { embedded: *embedded, read_only: *read_only, keys, ..options };
         let model = Model::new(options.clone(), screen.0, screen.1);
         Ok(Self { lines, options, screen, at: 1, cut, last: None, model })
     }
 
-    /// The console as it was.
+    /// The console's state at the current position.
     pub const fn model(&self) -> &Model {
         &self.model
     }
 
-    /// True if its frames are wrapped so that a terminal shows each at once.
+    /// True if synchronized output is enabled.
     pub const fn syncs(&self) -> bool {
         self.options.sync
     }
 
-    /// How far it is played, and how long it is.
+    /// The current position and the total length, in lines.
     pub const fn place(&self) -> (usize, usize) {
         (self.at, self.lines.len())
     }
 
-    /// True if the record ends in the middle of a line, which is not played.
+    /// True if the recording's last line is incomplete and was ignored.
     pub const fn is_cut(&self) -> bool {
         self.cut
     }
 
-    /// The screen has another size.
+    /// Changes the screen size.
     pub fn resize(&mut self, width: u16, height: u16) {
         self.screen = (width, height);
         self.fold(Msg::Resize { width, height });
     }
 
-    /// Plays one line; false at the end.
+    /// Plays one line. Returns false at the end.
     pub fn forward(&mut self) -> bool {
         let Some(line) = self.lines.get(self.at).cloned() else { return false };
         self.at = self.at.saturating_add(1);
         match line {
-            // The screen is that of who looks, and began with the record.
+            // The viewer's screen size applies, not the recorded one.
             Line::Begin { .. } | Line::Msg { msg: Msg::Resize { .. } } => {}
             Line::Msg { msg: Msg::Snapshot(view) } => {
                 self.last = Some((*view).clone());
@@ -225,7 +222,7 @@ impl Player {
         true
     }
 
-    /// Plays to the next thing that happened: what is no passing of time.
+    /// Plays up to the next event, passing over ticks and redraws. Returns false at the end.
     pub fn advance(&mut self) -> bool {
         let before = self.at;
         while self.forward() {
@@ -236,14 +233,14 @@ impl Player {
         self.at > before
     }
 
-    /// Plays anew from the beginning to the thing that happened before the present one.
+    /// Rewinds to the previous event.
     pub fn back(&mut self) {
         let played = self.lines.get(..self.at.saturating_sub(1)).unwrap_or_default();
         let to = played.iter().rposition(is_event).map_or(1, |at| at.saturating_add(1));
         self.seek(to);
     }
 
-    /// Plays anew up to a place.
+    /// Moves to position `to`. Moving backwards replays from the start.
     pub fn seek(&mut self, to: usize) {
         if to < self.at {
             self.at = 1;
@@ -253,19 +250,19 @@ impl Player {
         while self.at < to && self.forward() {}
     }
 
-    /// What was ordered then is not done again.
+    /// Applies a message and discards its commands, so that playback has no side effects.
     fn fold(&mut self, msg: Msg) {
         drop(update(&mut self.model, msg));
     }
 
-    /// What happened last, in a word.
-    pub fn told(&self) -> String {
+    /// A short description of the last event played.
+    pub fn last_event(&self) -> String {
         match self.at.checked_sub(1).and_then(|at| self.lines.get(at)) {
             Some(Line::Msg { msg: Msg::Key(key, _) }) => format!("key {key}"),
             Some(Line::Msg { msg: Msg::Snapshot(_) } | Line::Delta { .. }) => "snapshot".to_owned(),
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
-            Some(Line::Msg { msg: Msg::LinkLost(_) }) => "link lost".to_owned(),
-            Some(Line::Msg { msg: Msg::Lagging(_) }) => "link lags".to_owned(),
+            Some(Line::Msg { msg: Msg::LinkLost(_) }) => "disconnected".to_owned(),
+            Some(Line::Msg { msg: Msg::Lagging(_) }) => "lagging".to_owned(),
             Some(Line::Msg { .. } | Line::Begin { .. }) | None => String::new(),
         }
     }

@@ -1,4 +1,4 @@
-//! When the screen next reads differently although nothing happens: the only reason for a timer.
+//! Computes when the passing of time next changes the screen, so that an idle console can sleep.
 
 use reconciler_core::time::Millis;
 
@@ -17,7 +17,7 @@ use crate::console::{
     view,
 };
 
-/// How long until an age, a countdown or a note on the screen changes; nothing if none is shown.
+/// The time until a visible age, countdown or message changes, or `None` if there is none.
 pub(crate) fn next_wake(model: &Model) -> Option<Millis> {
     let now = model.now;
     let flash = model.flash.as_ref().map(|flash| {
@@ -89,7 +89,7 @@ fn of_popup(model: &Model) -> Option<Millis> {
         | Popup::WriteBack
         | Popup::Quit => None,
         Popup::Release { stage, .. } => match stage.as_ref() {
-            ReleaseStage::Looking { since, .. } | ReleaseStage::Waiting { since, .. } => {
+            ReleaseStage::Inspecting { since, .. } | ReleaseStage::Waiting { since, .. } => {
                 Some(clock::until_age_changes(since.wall, model.now.wall))
             }
             ReleaseStage::Prompt(_) | ReleaseStage::Refused(_) | ReleaseStage::Unknown(_) => None,
@@ -101,7 +101,7 @@ fn of_popup(model: &Model) -> Option<Millis> {
             Some(due.map_or(age, |due| due.min(age)))
         }
         Popup::Plan { stage, .. } => match stage.as_ref() {
-            PlanStage::Asking { since, .. } | PlanStage::Waiting { since, .. } => {
+            PlanStage::Requested { since, .. } | PlanStage::Waiting { since, .. } => {
                 Some(clock::until_age_changes(since.wall, model.now.wall))
             }
             PlanStage::Prompt(_)

@@ -1,4 +1,4 @@
-//! The loop of a replay: a record on the screen, forward and back, at the speed of who looks.
+//! The event loop for replaying a recording.
 
 use std::time::Duration;
 
@@ -11,13 +11,15 @@ use crate::console::{
     view,
 };
 
-/// Time between two things while it plays by itself.
+/// The delay between events during automatic playback.
 const PACE: Duration = Duration::from_millis(150);
 
-/// Plays a record until its reader leaves. `make` reads the record for a screen of the size that there is.
+/// Replays a recording until the user quits. `make` loads it for the terminal's size.
 ///
 /// # Errors
-/// There is no terminal, it fails or goes away, a signal asks the process to end, or `make` fails.
+///
+/// The outer error comes from `make`. The inner error means that the terminal is missing, failed or
+/// was closed, or that a termination signal was received.
 pub async fn replay<E>(
     make: impl FnOnce((u16, u16)) -> Result<Player, E>,
 ) -> Result<Result<(), ConsoleError>, E> {
@@ -33,18 +35,18 @@ async fn play(player: &mut Player) -> Result<(), ConsoleError> {
     let mut screen = Screen::take(player.syncs())?;
     let mut input = Input::start()?;
     player.advance();
-    let mut plays = false;
+    let mut playing = false;
     loop {
         guarded(|| {
             screen.paint(|frame| {
                 view::draw(player.model(), frame);
-                view::replay_bar(player, plays, frame);
+                view::replay_bar(player, playing, frame);
             })
         })?;
         tokio::select! {
             caught = signals.next() => match caught {
-                Caught::Told(Msg::Terminate(number)) => return Err(ConsoleError::Signalled(number)),
-                Caught::Told(_) => {}
+                Caught::Message(Msg::Terminate(number)) => return Err(ConsoleError::Signalled(number)),
+                Caught::Message(_) => {}
                 Caught::Continued => screen.enter()?,
                 Caught::Resized => {
                     let (width, height) = Screen::size()?;
@@ -53,33 +55,33 @@ async fn play(player: &mut Player) -> Result<(), ConsoleError> {
             },
             key = input.next() => match key {
                 Some(KeyEvent::Key(key, _)) => {
-                    if !pressed(player, key, &mut plays) {
+                    if !handle_key(player, key, &mut playing) {
                         return Ok(());
                     }
                 }
                 Some(KeyEvent::Click(..)) => {}
                 Some(KeyEvent::Hangup) | None => return Err(ConsoleError::HungUp),
             },
-            () = sleep(PACE), if plays => plays = player.advance(),
+            () = sleep(PACE), if playing => playing = player.advance(),
         }
     }
 }
 
-/// Acts on a key; false if it ends the replay.
-fn pressed(player: &mut Player, key: Key, plays: &mut bool) -> bool {
+/// Handles a key. Returns false to quit.
+fn handle_key(player: &mut Player, key: Key, playing: &mut bool) -> bool {
     match key {
         Key::Char('q') | Key::Esc | Key::Ctrl('c') => return false,
         Key::Char('l' | 'j' | ' ') | Key::Right | Key::Enter | Key::Down => {
-            *plays = false;
+            *playing = false;
             guarded(|| player.advance());
         }
         Key::Char('h' | 'k') | Key::Left | Key::Up => {
-            *plays = false;
+            *playing = false;
             guarded(|| player.back());
         }
         Key::Char('g') | Key::Home => guarded(|| player.seek(0)),
         Key::Char('G') | Key::End => guarded(|| player.seek(usize::MAX)),
-        Key::Char('p') => *plays = !*plays,
+        Key::Char('p') => *playing = !*playing,
         Key::Char(_)
         | Key::Ctrl(_)
         | Key::Tab

@@ -1,4 +1,4 @@
-//! The loop: wait, drain, fold, paint. It sleeps without a timer unless something on the screen counts.
+//! The console's event loop: wait for input, update the model, draw.
 
 use std::{
     fs::File,
@@ -25,23 +25,23 @@ use crate::console::{
     view,
 };
 
-/// Frames that nobody waits for come at most this often.
+/// The minimum interval between frames that are not a response to the user.
 const FRAME: Duration = Duration::from_millis(16);
 
-/// Why the console ended otherwise than by its user's wish.
+/// The reason the console exited, other than the user quitting.
 #[derive(Debug, thiserror::Error)]
 pub enum ConsoleError {
-    /// It needs a terminal and there is none.
+    /// Standard output is not a usable terminal.
     #[error("standard output is not a terminal that can show the console")]
     NotATerminal,
-    /// The terminal failed.
-    #[error("the terminal cannot be used")]
+    /// Terminal I/O failed.
+    #[error("cannot use the terminal")]
     Terminal(#[source] io::Error),
-    /// The terminal went away.
-    #[error("the terminal went away")]
+    /// The terminal was closed.
+    #[error("the terminal was closed")]
     HungUp,
-    /// A signal asked the process to end.
-    #[error("signal {0} asks to end")]
+    /// This termination signal was received.
+    #[error("terminated by signal {0}")]
     Signalled(i32),
 }
 
@@ -54,11 +54,12 @@ impl From<io::Error> for ConsoleError {
     }
 }
 
-/// Shows the console until its user leaves. The terminal is as before when this returns, whatever it returns.
-/// Everything that reaches it is written to `record`, if there is one.
+/// Runs the console until the user quits, and records the session to `record` if given. The
+/// terminal is always restored before this returns.
 ///
 /// # Errors
-/// There is no terminal, it fails or goes away, or a signal asks the process to end.
+///
+/// Fails if the terminal is missing, fails or is closed, or if a termination signal is received.
 pub async fn run(
     link: ConsoleLink,
     options: Options,
@@ -84,9 +85,9 @@ pub async fn run(
         painted: None,
         urgent: true,
     };
-    let farewell = console.serve().await?;
+    let exit = console.serve().await?;
     drop(console);
-    match farewell {
+    match exit {
         Farewell::Asked => Ok(()),
         Farewell::HungUp => Err(ConsoleError::HungUp),
         Farewell::Signal(number) => Err(ConsoleError::Signalled(number)),
@@ -99,7 +100,7 @@ struct Console {
     link_open: bool,
     replies_open: bool,
     signals: Signals,
-    // Before the input, so that the terminal is given back even if that thread were slow to end.
+    // Dropped before `input`, so that the terminal is restored even if that thread is slow to exit.
     screen: Screen,
     input: Input,
     model: Model,
@@ -108,7 +109,7 @@ struct Console {
     urgent: bool,
 }
 
-/// What woke the loop.
+/// The event that woke the loop.
 enum Woken {
     Key(Option<KeyEvent>),
     Link(bool),
@@ -120,31 +121,31 @@ enum Woken {
 impl Console {
     async fn serve(&mut self) -> Result<Farewell, ConsoleError> {
         self.fold_quietly(Msg::Tick(self.clock.now()));
-        let first = self.link_news();
-        let mut farewell = self.fold(first)?;
-        while farewell.is_none() {
+        let first = self.link_message();
+        let mut exit = self.fold(first)?;
+        while exit.is_none() {
             self.paint()?;
             let woken = self.wait().await;
-            farewell = self.handle(woken)?;
+            exit = self.handle(woken)?;
         }
-        Ok(farewell.unwrap_or(Farewell::Asked))
+        Ok(exit.unwrap_or(Farewell::Asked))
     }
 
-    /// Sleeps until something happens, or until the screen would read differently.
+    /// Waits for an event, or until the screen needs a redraw.
     async fn wait(&mut self) -> Woken {
-        let pause = self.pause();
+        let timeout = self.timeout();
         tokio::select! {
             biased;
             caught = self.signals.next() => Woken::Signal(caught),
             key = self.input.next() => Woken::Key(key),
             reply = self.link.replies.recv(), if self.replies_open => Woken::Reply(reply),
             changed = self.link.snapshots.changed(), if self.link_open => Woken::Link(changed.is_ok()),
-            () = async { sleep(pause.unwrap_or_default()).await }, if pause.is_some() => Woken::Time,
+            () = async { sleep(timeout.unwrap_or_default()).await }, if timeout.is_some() => Woken::Time,
         }
     }
 
-    /// How long the loop may sleep at most: a frame is owed, or something on the screen counts.
-    fn pause(&self) -> Option<Duration> {
+    /// The time until the next redraw, or `None` to sleep indefinitely.
+    fn timeout(&self) -> Option<Duration> {
         if self.model.is_dirty() {
             let since = self.painted.map_or(FRAME, |at| at.elapsed());
             return Some(FRAME.saturating_sub(since));
@@ -163,31 +164,31 @@ impl Console {
             }
             Woken::Reply(None) => {
                 self.replies_open = false;
-                batch.push(self.lost("the driver's side is closed"));
+                batch.push(self.lost("the connection was closed"));
             }
             Woken::Link(open) => {
                 self.link_open = open;
-                let news =
-                    if open { self.link_news() } else { self.lost("the driver's side is closed") };
-                batch.push(news);
+                let msg =
+                    if open { self.link_message() } else { self.lost("the connection was closed") };
+                batch.push(msg);
             }
-            Woken::Signal(Caught::Told(msg)) => batch.push(msg),
+            Woken::Signal(Caught::Message(msg)) => batch.push(msg),
             Woken::Signal(Caught::Continued) => {
                 self.screen.enter()?;
-                batch.push(self.measured()?);
+                batch.push(self.resize_message()?);
                 batch.push(Msg::Resumed);
             }
-            Woken::Signal(Caught::Resized) => batch.push(self.measured()?),
+            Woken::Signal(Caught::Resized) => batch.push(self.resize_message()?),
         }
         for msg in batch {
-            if let Some(farewell) = self.fold(msg)? {
-                return Ok(Some(farewell));
+            if let Some(exit) = self.fold(msg)? {
+                return Ok(Some(exit));
             }
         }
         Ok(None)
     }
 
-    /// Takes every key that is there; a terminal that is gone is the last thing that is heard of it.
+    /// Adds all queued input to `batch`. A closed input channel counts as a hangup.
     fn keys(&mut self, first: Option<KeyEvent>, batch: &mut Vec<Msg>) {
         let mut next = Some(first.unwrap_or(KeyEvent::Hangup));
         while let Some(event) = next {
@@ -201,13 +202,13 @@ impl Console {
         self.urgent = true;
     }
 
-    fn measured(&mut self) -> Result<Msg, ConsoleError> {
+    fn resize_message(&mut self) -> Result<Msg, ConsoleError> {
         self.urgent = true;
         let (width, height) = Screen::size()?;
         Ok(Msg::Resize { width, height })
     }
 
-    fn link_news(&mut self) -> Msg {
+    fn link_message(&mut self) -> Msg {
         match &*self.link.snapshots.borrow_and_update() {
             LinkState::Connecting => Msg::Connecting,
             LinkState::Live(view) => Msg::Snapshot(view.clone()),
@@ -220,11 +221,11 @@ impl Console {
         Msg::LinkLost(Lost::new(self.clock.now().wall, why))
     }
 
-    /// Notes a message; a record that cannot be written any longer ends, and the console goes on.
+    /// Records a message. A write error stops the recording but not the console.
     fn record(&mut self, msg: &Msg) {
         let Some(recorder) = &mut self.recorder else { return };
         if let Err(error) = recorder.note(msg) {
-            tracing::warn!(%error, "the record of the console ends here");
+            tracing::warn!(%error, "cannot write the console recording; recording stopped");
             self.recorder = None;
         }
     }
@@ -233,14 +234,14 @@ impl Console {
         self.record(&msg);
         let cmds = guarded(|| update(&mut self.model, msg));
         for cmd in cmds {
-            if let Some(farewell) = self.order(cmd)? {
-                return Ok(Some(farewell));
+            if let Some(exit) = self.execute(cmd)? {
+                return Ok(Some(exit));
             }
         }
         Ok(None)
     }
 
-    fn order(&mut self, cmd: Cmd) -> Result<Option<Farewell>, ConsoleError> {
+    fn execute(&mut self, cmd: Cmd) -> Result<Option<Farewell>, ConsoleError> {
         match cmd {
             Cmd::Plan { id, edit } => self.send(Request { id, ask: Ask::Plan(edit) }),
             Cmd::Apply(confirmed) => self.send(confirmed.into_request()),
@@ -270,26 +271,27 @@ impl Console {
                 Screen::leave()?;
                 kill_process(getpid(), Signal::STOP).map_err(io::Error::from)?;
             }
-            Cmd::Quit(farewell) => return Ok(Some(farewell)),
+            Cmd::Quit(exit) => return Ok(Some(exit)),
         }
         Ok(None)
     }
 
-    /// A request that nobody takes is a lost link.
+    /// Sends a request. A closed channel counts as a lost connection.
     fn send(&mut self, request: Request) {
         if self.link.requests.send(request).is_err() {
-            let msg = self.lost("the driver's side takes no requests");
+            let msg = self.lost("the connection was closed");
             self.fold_quietly(msg);
         }
     }
 
     fn fold_quietly(&mut self, msg: Msg) {
         self.record(&msg);
-        let ordered = guarded(|| update(&mut self.model, msg));
-        debug_assert!(ordered.is_empty(), "the loss of a link orders nothing");
+        let cmds = guarded(|| update(&mut self.model, msg));
+        debug_assert!(cmds.is_empty(), "this message must not produce commands");
     }
 
-    /// Paints if the screen is stale: at once for keys, sizes and answers, else at most once per frame time.
+    /// Draws if needed: immediately after keys, resizes and replies, otherwise at most once per
+    /// `FRAME`.
     fn paint(&mut self) -> Result<(), ConsoleError> {
         let due = self.painted.is_none_or(|at| at.elapsed() >= FRAME);
         let urgent = std::mem::take(&mut self.urgent);
@@ -313,7 +315,7 @@ impl Console {
     }
 }
 
-/// Both clocks at once.
+/// Reads the wall clock and the monotonic clock together.
 struct Clock {
     start: Instant,
 }

@@ -1,4 +1,4 @@
-//! Ages, countdowns and times of day as text, and when each next reads differently.
+//! Formats ages, countdowns and times of day, and computes when their text next changes.
 
 use reconciler_core::time::{Millis, Timestamp};
 
@@ -7,7 +7,7 @@ const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
-/// A length of time in at most five columns: `48s`, `3m`, `2h11`, `9d`.
+/// Formats a duration in at most five columns: `48s`, `3m`, `2h11`, `9d`.
 pub(crate) fn length(length: Millis) -> String {
     let ms = length.get();
     match ms {
@@ -18,8 +18,8 @@ pub(crate) fn length(length: Millis) -> String {
     }
 }
 
-/// A length of time as it is typed: numbers with the units `d`, `h`, `m` and `s`, the largest first; an hour and digits
-/// behind it, as [`length`] shows them, is read as well.
+/// Parses a duration with the units `d`, `h`, `m` and `s`, largest first. Also accepts the `2h11`
+/// form that [`length`] produces.
 pub(crate) fn read_length(text: &str) -> Option<Millis> {
     let (mut sum, mut number, mut least) = (0_u64, None::<u64>, u64::MAX);
     for c in text.chars() {
@@ -49,7 +49,7 @@ pub(crate) fn read_length(text: &str) -> Option<Millis> {
     sum.checked_add(rest).map(Millis::new)
 }
 
-/// What is left until `due`, rounded up so that it never shows zero too early.
+/// Formats the time until `due`, rounded up so that it never shows zero early.
 pub(crate) fn left(due: Timestamp, now: Timestamp) -> Option<String> {
     let ms = due.since(now).get();
     (ms > 0 && due != Timestamp::MAX).then(|| length(Millis::new(rounded_up(ms))))
@@ -59,18 +59,18 @@ const fn rounded_up(ms: u64) -> u64 {
     ms.saturating_add(SECOND - 1)
 }
 
-/// Where a time of day is told: so many seconds east of Greenwich.
+/// A time zone, as an offset from UTC in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Zone(pub(crate) i32);
 
 impl Zone {
-    /// The time of day there.
+    /// Formats the time of day as `HH:MM:SS`.
     pub(crate) fn of_day(self, at: Timestamp) -> String {
         let secs = (at.as_millis() / SECOND).saturating_add_signed(i64::from(self.0));
         format!("{:02}:{:02}:{:02}", secs / 3_600 % 24, secs / 60 % 60, secs % 60)
     }
 
-    /// Its name: `UTC`, or how far it is from there.
+    /// `UTC`, or an offset such as `+05:30`.
     pub(crate) fn name(self) -> String {
         if self.0 == 0 {
             return "UTC".to_owned();
@@ -81,7 +81,7 @@ impl Zone {
     }
 }
 
-/// The unit in which a length of `ms` counts.
+/// The resolution at which a duration of `ms` is displayed.
 const fn unit(ms: u64) -> u64 {
     if ms < MINUTE {
         SECOND
@@ -92,7 +92,7 @@ const fn unit(ms: u64) -> u64 {
     }
 }
 
-/// How long until the age since `since` reads differently.
+/// The time until the displayed age changes.
 pub(crate) const fn until_age_changes(since: Timestamp, now: Timestamp) -> Millis {
     let ms = now.since(since).get();
     let unit = unit(ms);
@@ -100,7 +100,7 @@ pub(crate) const fn until_age_changes(since: Timestamp, now: Timestamp) -> Milli
     Millis::new((unit - ms % unit).saturating_add(ahead))
 }
 
-/// How long until what is left until `due` reads differently; nothing once it is due.
+/// The time until the displayed countdown changes, or `None` once it has expired.
 pub(crate) fn until_left_changes(due: Timestamp, now: Timestamp) -> Option<Millis> {
     let ms = due.since(now).get();
     if ms == 0 || due == Timestamp::MAX {
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_changes_exactly_when_it_is_said_to() {
+    fn text_changes_exactly_at_the_predicted_time() {
         for now in [0, 1, 999, 1_000, 59_999, 60_000, 61_234, HOUR - 1, HOUR, DAY - 1, DAY + 5] {
             let next = until_age_changes(at(0), at(now)).get();
             assert!(next > 0);
@@ -176,9 +176,9 @@ mod tests {
 
     #[test]
     fn the_time_of_day_is_that_of_its_zone() {
-        let told = |zone: Zone| (zone.of_day(at(1_796_000_671_000)), zone.name());
-        assert_eq!(told(Zone(0)), ("01:04:31".to_owned(), "UTC".to_owned()));
-        assert_eq!(told(Zone(5 * 3_600 + 1_800)), ("06:34:31".to_owned(), "+05:30".to_owned()));
-        assert_eq!(told(Zone(-2 * 3_600)), ("23:04:31".to_owned(), "-02:00".to_owned()));
+        let show = |zone: Zone| (zone.of_day(at(1_796_000_671_000)), zone.name());
+        assert_eq!(show(Zone(0)), ("01:04:31".to_owned(), "UTC".to_owned()));
+        assert_eq!(show(Zone(5 * 3_600 + 1_800)), ("06:34:31".to_owned(), "+05:30".to_owned()));
+        assert_eq!(show(Zone(-2 * 3_600)), ("23:04:31".to_owned(), "-02:00".to_owned()));
     }
 }

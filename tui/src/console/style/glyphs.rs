@@ -1,15 +1,14 @@
-//! The signs that the console draws with, once in ASCII and once in Unicode without unsure widths.
+//! The ASCII and Unicode glyph sets.
 
 use ratatui::symbols::border;
 
 use super::stage::Place;
 
-/// One set of signs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Glyphs {
-    /// Joins the places of a track.
+    /// Connects the steps of a stage track.
     pub(crate) joint: char,
-    /// The frame of a pane.
+    /// The border of a pane.
     pub(crate) frame: border::Set<'static>,
     /// True if only ASCII may be drawn.
     pub(crate) ascii: bool,
@@ -27,7 +26,6 @@ const ASCII_FRAME: border::Set<'static> = border::Set {
 };
 
 impl Glyphs {
-    /// The set for `ascii`.
     pub(crate) const fn new(ascii: bool) -> Self {
         if ascii {
             Self { joint: '-', frame: ASCII_FRAME, ascii }
@@ -36,7 +34,7 @@ impl Glyphs {
         }
     }
 
-    /// The sign of one place of a track.
+    /// The glyph for one step of a stage track.
     pub(crate) const fn place(&self, place: Place) -> char {
         match (self.ascii, place) {
             (true, Place::Done) => '#',
@@ -51,7 +49,7 @@ impl Glyphs {
         }
     }
 
-    /// A track as text.
+    /// Renders a stage track.
     pub(crate) fn track(&self, places: [Place; 5]) -> String {
         let mut out = String::new();
         for (at, place) in places.into_iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Where everything stands on a screen of a given size. Nothing is ever subtracted below zero.
+//! Screen layout for any terminal size. All arithmetic saturates, so tiny sizes are safe.
 
 use ratatui::layout::Rect;
 
@@ -9,20 +9,19 @@ pub enum Pane {
     Groups,
     /// The nodes.
     Fleet,
-    /// The last passes.
+    /// Recent passes.
     Passes,
-    /// The last events.
+    /// Recent events.
     Events,
     /// The open holds.
     Holds,
 }
 
 impl Pane {
-    /// All five, in the order of their numbers.
+    /// All panes, in the order of their numbers.
     pub(crate) const ALL: [Self; 5] =
         [Self::Groups, Self::Fleet, Self::Passes, Self::Events, Self::Holds];
 
-    /// Its title.
     pub(crate) const fn title(self) -> &'static str {
         match self {
             Self::Groups => "Groups",
@@ -33,7 +32,7 @@ impl Pane {
         }
     }
 
-    /// Its number, from 1.
+    /// The key that selects the pane, from 1 to 5.
     pub(crate) const fn number(self) -> usize {
         match self {
             Self::Groups => 1,
@@ -44,14 +43,14 @@ impl Pane {
         }
     }
 
-    /// The one that is `by` further, around the end.
+    /// The pane `by` positions later, wrapping around.
     pub(crate) fn step(self, by: usize) -> Self {
         let at = self.number().saturating_sub(1).saturating_add(by) % Self::ALL.len();
         Self::ALL.get(at).copied().unwrap_or(self)
     }
 }
 
-/// How much fits.
+/// The layout variant for a terminal size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tier {
     /// Four panes at once.
@@ -60,22 +59,18 @@ pub(crate) enum Tier {
     Compact,
     /// One pane without a frame.
     Minimal,
-    /// Nothing but a note.
+    /// Only a message that the terminal is too small.
     TooSmall,
 }
 
 /// The areas of a screen.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Layout {
-    /// How much fits.
     pub(crate) tier: Tier,
-    /// The state of the run.
     pub(crate) header: Rect,
-    /// The tabs; empty where all panes are seen.
+    /// Empty in the tiers that have no tab bar.
     pub(crate) tabs: Rect,
-    /// Between header and footer.
     pub(crate) body: Rect,
-    /// Messages and keys.
     pub(crate) footer: Rect,
 }
 
@@ -86,7 +81,7 @@ const COMPACT: (u16, u16) = (60, 16);
 pub(crate) const MINIMAL: (u16, u16) = (40, 10);
 
 impl Layout {
-    /// Divides a screen.
+    /// Computes the layout for a screen.
     pub(crate) fn of(screen: Rect) -> Self {
         let fits = |(width, height)| screen.width >= width && screen.height >= height;
         let (tier, head, tab, foot) = if fits(FULL) {
@@ -104,7 +99,7 @@ impl Layout {
         Self { tier, header, tabs, body, footer }
     }
 
-    /// The frame of a pane, and whether it is seen while `focus` is focused.
+    /// The area of a pane, or `None` if it is hidden while `focus` has focus.
     pub(crate) fn pane(&self, pane: Pane, focus: Pane) -> Option<Rect> {
         match self.tier {
             Tier::Full => self.tile(pane, focus),
@@ -113,7 +108,7 @@ impl Layout {
         }
     }
 
-    /// Holds and events share a tile; the holds come up when they are focused.
+    /// Events and Holds share a tile, which shows Holds only while that pane has focus.
     fn tile(&self, pane: Pane, focus: Pane) -> Option<Rect> {
         let low = (self.body.height / 3).clamp(8, 14);
         let (top, bottom) = split(self.body, self.body.height.saturating_sub(low));
@@ -132,7 +127,7 @@ impl Layout {
         }
     }
 
-    /// What a frame leaves inside; the smallest tier has no frames.
+    /// The area inside a pane's border. The minimal tier has no borders.
     pub(crate) fn inside(&self, frame: Rect) -> Rect {
         if self.tier == Tier::Minimal {
             return frame;
@@ -145,14 +140,14 @@ impl Layout {
         }
     }
 
-    /// How many rows of a pane's list are seen, below its column titles.
+    /// The number of visible rows in a pane's list, excluding the column headings.
     pub(crate) fn list_height(&self, pane: Pane, focus: Pane) -> usize {
         let inside = self.pane(pane, focus).map(|frame| self.inside(frame)).unwrap_or_default();
         usize::from(list_part(pane, inside).0.height.saturating_sub(1))
     }
 }
 
-/// Divides the inside of a pane into its list and what explains the selection below it.
+/// Splits a pane into its list and the details of the selection below it.
 pub(crate) fn list_part(pane: Pane, inside: Rect) -> (Rect, Rect) {
     let below = match pane {
         Pane::Groups if inside.height >= 14 => 9,
@@ -162,12 +157,12 @@ pub(crate) fn list_part(pane: Pane, inside: Rect) -> (Rect, Rect) {
     split(inside, inside.height.saturating_sub(below))
 }
 
-/// Divides the inside of the fleet into its groups and the map of the selected one.
+/// Splits the overview into the group list and the node map.
 pub(crate) fn overview(inside: Rect) -> (Rect, Rect) {
     split(inside, (inside.height / 3).clamp(3, 12))
 }
 
-/// The first `height` rows, and the rest.
+/// Splits off the first `height` rows.
 pub(crate) fn split(area: Rect, height: u16) -> (Rect, Rect) {
     let height = height.min(area.height);
     let upper = Rect { height, ..area };
@@ -179,7 +174,7 @@ pub(crate) fn split(area: Rect, height: u16) -> (Rect, Rect) {
     (upper, lower)
 }
 
-/// A box of at most the given size in the middle of the screen; a small screen has no room for a margin.
+/// Centres a box of at most the given size, with a margin if the screen has room for one.
 pub(crate) fn centred(screen: Rect, width: u16, height: u16) -> Rect {
     let (across, down) = match Layout::of(screen).tier {
         Tier::Full | Tier::Compact => (4, 2),

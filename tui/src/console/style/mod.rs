@@ -1,5 +1,6 @@
 //! Layout, colours and text.
 
+pub(crate) mod badge;
 pub(crate) mod clock;
 pub(crate) mod glyphs;
 pub(crate) mod layout;

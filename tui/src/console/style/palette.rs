@@ -1,43 +1,38 @@
-//! What each role of a text looks like; the only place that knows a colour.
+//! Maps text roles to terminal styles. No other module names a colour.
 //!
-//! Colour only repeats what letter, word and place say already. Mono emits none at all, because a terminal
-//! library that drops colours under `NO_COLOR` resets reverse video with them.
+//! Colour never carries information that the text does not. The monochrome palette emits no colours
+//! at all, because crossterm also resets reverse video when it drops them under `NO_COLOR`.
 
 use ratatui::style::{Color as Ansi, Modifier, Style};
 
 use crate::console::options::Color;
 
-/// What a piece of text is for.
+/// The purpose of a piece of text, which determines its style.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// Ordinary text.
     Plain,
-    /// A heading, or what moved.
+    /// A heading, or something that just changed.
     Strong,
-    /// What matters less.
+    /// Secondary information.
     Faint,
-    /// As wanted.
+    /// Healthy.
     Good,
-    /// On its way.
+    /// In progress.
     Busy,
-    /// An edit that is not applied, or a caution.
+    /// An unapplied edit, or a warning.
     Draft,
-    /// Failed.
     Bad,
-    /// Held.
     Hold,
     /// The selected row of the focused pane.
     Selected,
-    /// The frame of the focused pane.
+    /// The border of the focused pane.
     Focus,
 }
 
-/// A palette.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Palette(pub(crate) Color);
 
 impl Palette {
-    /// The style of a role.
     pub(crate) const fn of(self, role: Role) -> Style {
         let plain = Style::new();
         let colored = matches!(self.0, Color::Sixteen | Color::Blind);

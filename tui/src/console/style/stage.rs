@@ -1,10 +1,12 @@
-//! How a stage is shown: its letter, its word, its place on the track, and which letters may follow which.
+//! Displays lifecycle stages as letters, short names, a five-step track and a ribbon.
+//!
+//! A ribbon is a node's recent history, with one stage letter per pass.
 
 use driver::view::NodeView;
 use reconciler_core::{observed::StageName, time::Timestamp};
 
-/// The letter of a stage in ribbons and histograms. A slot whose attempt is destroyed waits for the next one,
-/// like one that failed.
+/// The ribbon letter of a stage. A destroyed attempt shows as failed, since both await a new
+/// attempt.
 pub const fn letter(stage: StageName) -> char {
     match stage {
         StageName::New | StageName::LeaseRequested => 'N',
@@ -17,7 +19,7 @@ pub const fn letter(stage: StageName) -> char {
     }
 }
 
-/// The word of a stage where there are nine columns: that part of its name which says most.
+/// The name of a stage, shortened to at most nine columns.
 pub const fn word(stage: StageName) -> &'static str {
     match stage {
         StageName::New => "new",
@@ -33,10 +35,10 @@ pub const fn word(stage: StageName) -> &'static str {
     }
 }
 
-/// What a letter of a ribbon stands for.
-pub const fn told(letter: char) -> &'static str {
+/// The full name of a ribbon letter.
+pub const fn letter_name(letter: char) -> &'static str {
     match letter {
-        '.' => "not there",
+        '.' => "absent",
         'N' => "new",
         'L' => "lease-created",
         'E' => "endpoint-known",
@@ -50,7 +52,7 @@ pub const fn told(letter: char) -> &'static str {
     }
 }
 
-/// The word for a node as a whole: a hold outweighs a deletion, which outweighs the stage.
+/// `HOLD` if the node is held, else `DELETING` if it is being deleted, else its short stage name.
 pub const fn word_of(node: &NodeView) -> &'static str {
     if node.hold.is_some() {
         "HOLD"
@@ -61,12 +63,12 @@ pub const fn word_of(node: &NodeView) -> &'static str {
     }
 }
 
-/// The same where there is room: a stage by its whole name.
+/// Like [`word_of`], but with the full stage name.
 pub const fn name_of(node: &NodeView) -> &'static str {
     if node.hold.is_some() || node.deleting { word_of(node) } else { node.stage.as_str() }
 }
 
-/// The letter for a node as a whole.
+/// The node's current ribbon letter.
 pub const fn letter_of(node: &NodeView) -> char {
     if node.hold.is_some() {
         '?'
@@ -77,24 +79,24 @@ pub const fn letter_of(node: &NodeView) -> char {
     }
 }
 
-/// How one of the five places of a track stands.
+/// The state of one step of a stage track.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// It lies behind.
+    /// The step is complete.
     Done,
-    /// The node is here.
+    /// The node is at this step.
     Current,
-    /// It lies ahead.
+    /// The step has not been reached.
     Ahead,
-    /// It failed or is being taken down here.
+    /// The node failed or is being deleted at this step.
     Broken,
-    /// It is held here.
+    /// The node is held at this step.
     Held,
 }
 
-/// The five places New, Lease, Endpoint, Bootstrap, Handoff of a node.
+/// The node's stage track. The steps are New, Lease, Endpoint, Bootstrap and Handoff.
 pub fn track(node: &NodeView) -> [Place; 5] {
-    let far = place(node.stage).or_else(|| place(node.reached)).unwrap_or(0);
+    let far = step_index(node.stage).or_else(|| step_index(node.reached)).unwrap_or(0);
     let here = if node.hold.is_some() {
         Place::Held
     } else if node.deleting || node.stage == StageName::Failed {
@@ -113,13 +115,13 @@ pub fn track(node: &NodeView) -> [Place; 5] {
     })
 }
 
-/// When a failed slot is tried again, if it waits for that.
+/// The time a failed node will be retried, if one is scheduled.
 pub fn retry_at(node: &NodeView) -> Option<Timestamp> {
     let failed = matches!(node.stage, StageName::Failed | StageName::Destroyed);
     node.due.filter(|_| failed && node.failures > 0)
 }
 
-const fn place(stage: StageName) -> Option<usize> {
+const fn step_index(stage: StageName) -> Option<usize> {
     match stage {
         StageName::New | StageName::LeaseRequested => Some(0),
         StageName::LeaseCreated => Some(1),
@@ -130,15 +132,16 @@ const fn place(stage: StageName) -> Option<usize> {
     }
 }
 
-/// True if a ribbon may show `to` right after `from`: nothing happened, or one legal step (D1).
+/// True if `to` may follow `from` in a ribbon: they are equal, or one legal transition apart.
 ///
-/// Beyond the steps forward: a deletion ends in `F` or in nothing; any node may fail, be held, or be taken down; a cancelled session falls back to
-/// the endpoint; a job that ended goes to rest from its bootstrap; a released hold goes on wherever it stood.
+/// Besides moving forward, any node may fail, be held or be deleted. A deletion ends in `F` or `.`,
+/// a cancelled session returns to the endpoint stage, a finished job goes from bootstrap to
+/// dormant, and a released hold may continue at any stage.
 pub fn legal(from: char, to: char) -> bool {
     next(from).is_some_and(|letters| from == to || letters.contains(to))
 }
 
-/// The letters that may follow a letter, beside itself; nothing for what is no letter.
+/// The other letters that may follow `letter`, or `None` if it is not a ribbon letter.
 const fn next(letter: char) -> Option<&'static str> {
     match letter {
         '.' => Some("N?"),
@@ -155,8 +158,8 @@ const fn next(letter: char) -> Option<&'static str> {
     }
 }
 
-/// The last `width` letters of a ribbon, filled with `.` on the left, each with whether it stands in an
-/// illegal pair.
+/// The last `width` letters of a ribbon, padded on the left with `.`. The flag is true for letters
+/// that are part of an illegal transition.
 pub fn ribbon(letters: &str, width: usize) -> Vec<(char, bool)> {
     let all: Vec<char> = letters.chars().collect();
     let cut = all.len().saturating_sub(width);

@@ -1,10 +1,10 @@
-//! Text from outside, made safe for a terminal and cut to columns.
+//! Sanitises untrusted text for the terminal and fits it to columns.
 //!
-//! The driver's redaction gate has cleaned it once; this is the second gate, at the screen.
+//! The driver has already sanitised its text. This is a second line of defence.
 
 use unicode_width::UnicodeWidthChar;
 
-/// Drops what could move the cursor, colour the screen, turn the direction or join clusters of unsure width.
+/// Removes control characters, direction marks and characters of ambiguous width.
 pub(crate) fn clean(text: &str, ascii: bool) -> String {
     text.chars().filter_map(|c| plain(c, ascii)).collect()
 }
@@ -19,19 +19,19 @@ fn plain(c: char, ascii: bool) -> Option<char> {
     if ascii && !c.is_ascii() { Some('?') } else { Some(c) }
 }
 
-/// Characters that have a width of their own but melt into their neighbour on some terminals.
+/// True for characters that some terminals combine with their neighbour.
 fn is_joiner(c: char) -> bool {
     matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}'
         | '\u{fe00}'..='\u{fe0f}' | '\u{1f1e6}'..='\u{1f1ff}' | '\u{1f3fb}'..='\u{1f3ff}'
         | '\u{e0000}'..='\u{e01ef}')
 }
 
-/// The columns that cleaned text takes.
+/// The display width of sanitised text.
 pub(crate) fn columns(text: &str) -> usize {
     text.chars().map(|c| c.width().unwrap_or(0)).fold(0, usize::saturating_add)
 }
 
-/// Cuts cleaned text to `width` columns; a cut shows as `~`.
+/// Truncates sanitised text to `width` columns, marking the cut with `~`.
 pub(crate) fn fit(text: &str, width: usize) -> String {
     if columns(text) <= width {
         return text.to_owned();
@@ -52,14 +52,14 @@ pub(crate) fn fit(text: &str, width: usize) -> String {
     out
 }
 
-/// Cuts the name of a slot to `width` columns, but never its number: two slots must not look the same.
+/// Truncates a slot name to `width` columns, but keeps its index so that slots stay distinct.
 pub(crate) fn fit_slot(group: &str, index: u32, width: usize) -> String {
     let number = format!("-{index}");
     let room = width.saturating_sub(number.len());
     format!("{}{number}", fit(group, room))
 }
 
-/// Cuts or fills to exactly `width` columns.
+/// Truncates or pads to exactly `width` columns.
 pub(crate) fn cell(text: &str, width: usize) -> String {
     let mut out = fit(text, width);
     let missing = width.saturating_sub(columns(&out));
@@ -67,7 +67,7 @@ pub(crate) fn cell(text: &str, width: usize) -> String {
     out
 }
 
-/// Cuts or fills on the left to exactly `width` columns.
+/// Like [`cell`], but right-aligned.
 pub(crate) fn right(text: &str, width: usize) -> String {
     let cut = fit(text, width);
     let missing = width.saturating_sub(columns(&cut));
@@ -76,7 +76,7 @@ pub(crate) fn right(text: &str, width: usize) -> String {
     out
 }
 
-/// Breaks cleaned text into lines of at most `width` columns, at spaces where there are any.
+/// Wraps sanitised text to `width` columns, at spaces where possible.
 pub(crate) fn wrap(text: &str, width: usize) -> Vec<String> {
     let width = width.max(1);
     let mut lines = Vec::new();

@@ -1,19 +1,19 @@
-//! A point in time as the console knows it: by the wall, and by a clock that never goes back.
+//! A timestamp with both wall-clock and monotonic time.
 
 use reconciler_core::time::{Millis, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// A point in time, told by two clocks.
+/// A point in time on two clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moment {
-    /// The wall clock, against which ages are counted.
+    /// Wall-clock time, used for ages.
     pub wall: Timestamp,
-    /// A clock that never goes back, against which delays are counted.
+    /// Monotonic time, used for delays.
     pub mono: Millis,
 }
 
 impl Moment {
-    /// How long `earlier` (of the steady clock) lies back.
+    /// The monotonic time elapsed since `earlier`.
     pub const fn since(self, earlier: Millis) -> Millis {
         Millis::new(self.mono.get().saturating_sub(earlier.get()))
     }

@@ -1,12 +1,12 @@
-//! The clipboard of who looks, through the terminal itself (OSC 52): it works over ssh, and asks no program.
+//! Copies text with the OSC 52 escape sequence, which works over SSH and needs no external program.
 
-/// Bytes of text that terminals take.
+/// The largest text, in bytes, that terminals commonly accept.
 pub(crate) const COPY_MAX: usize = 74_994;
 
 const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/// What is written to the terminal. tmux is told itself, and asked to hand it on: which of the two it does is its
-/// user's setting.
+/// Builds the escape sequence. Inside tmux it is sent both directly and as a passthrough, because
+/// the user's settings decide which of the two works.
 pub(crate) fn sequence(text: &str, in_tmux: bool) -> String {
     let plain = format!("\u{1b}]52;c;{}\u{1b}\\", base64(text.as_bytes()));
     if !in_tmux {
@@ -36,7 +36,7 @@ mod tests {
     use super::{base64, sequence};
 
     #[test]
-    fn a_text_is_coded_as_the_standard_says() {
+    fn base64_matches_the_rfc_examples() {
         let cases =
             [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foobar", "Zm9vYmFy")];
         for (text, coded) in cases {

@@ -1,7 +1,7 @@
-//! One owner for every mode that is set on the terminal; whatever happens, it is given back as it was.
+//! Owns the terminal modes and restores them on exit, suspension or panic.
 //!
-//! A panic in the console's own code restores the screen before it is reported. A panic elsewhere (a provider,
-//! a task of the driver) is not the console's end: it goes to the log instead of over the picture.
+//! A panic in console code restores the terminal before it is reported. A panic elsewhere, such as
+//! in a provider, does not end the console and is logged instead of printed over the screen.
 
 use std::{
     cell::Cell,
@@ -29,7 +29,7 @@ use super::clipboard;
 
 static ACTIVE: AtomicBool = AtomicBool::new(false);
 static MOUSE: AtomicBool = AtomicBool::new(false);
-/// True if frames are wrapped so that the terminal shows each at once.
+/// True if synchronized output is enabled.
 static SYNCS: AtomicBool = AtomicBool::new(true);
 static SENT: AtomicU64 = AtomicU64::new(0);
 static HOOK: Once = Once::new();
@@ -38,7 +38,7 @@ thread_local! {
     static IN_CONSOLE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Standard output, and how much went there.
+/// Standard output, counting the bytes written.
 struct Counted(Stdout);
 
 impl Write for Counted {
@@ -53,20 +53,20 @@ impl Write for Counted {
     }
 }
 
-/// The terminal while the console has it.
+/// The terminal in full-screen mode. Dropping it restores the terminal.
 pub(crate) struct Screen {
     terminal: Terminal<CrosstermBackend<Counted>>,
 }
 
 impl Screen {
-    /// Takes the terminal, if there is one that can move its cursor.
+    /// Enters full-screen mode. Fails with `Unsupported` if stdout is not a capable terminal.
     pub(crate) fn take(syncs: bool) -> io::Result<Self> {
         let dumb = std::env::var_os("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
         if dumb || !io::stdout().is_terminal() {
             return Err(io::Error::from(io::ErrorKind::Unsupported));
         }
         HOOK.call_once(install_hook);
-        // The palette alone decides on colours; left to itself the library resets reverse video under NO_COLOR.
+        // The palette handles `NO_COLOR`. If crossterm did, it would also reset reverse video.
         force_color_output(true);
         let terminal = Terminal::new(CrosstermBackend::new(Counted(io::stdout())))?;
         let mut screen = Self { terminal };
@@ -75,7 +75,7 @@ impl Screen {
         Ok(screen)
     }
 
-    /// Sets the modes, at first and after a stop.
+    /// Sets the terminal modes, at startup and after a suspension.
     pub(crate) fn enter(&mut self) -> io::Result<()> {
         ACTIVE.store(true, Ordering::SeqCst);
         enable_raw_mode()?;
@@ -83,7 +83,7 @@ impl Screen {
         self.clear()
     }
 
-    /// Takes clicks and the wheel, or leaves them to the terminal.
+    /// Enables or disables mouse capture.
     pub(crate) fn mouse(takes: bool) -> io::Result<()> {
         match (MOUSE.swap(takes, Ordering::SeqCst), takes) {
             (false, true) => execute!(io::stdout(), EnableMouseCapture),
@@ -92,12 +92,12 @@ impl Screen {
         }
     }
 
-    /// Gives the terminal back; does nothing if that was done.
+    /// Restores the terminal. Idempotent.
     pub(crate) fn leave() -> io::Result<()> {
         restore()
     }
 
-    /// Bytes of frames so far.
+    /// The total bytes written for frames.
     pub(crate) fn sent() -> u64 {
         SENT.load(Ordering::Relaxed)
     }
@@ -107,15 +107,17 @@ impl Screen {
         size()
     }
 
-    /// Forgets what was painted, so that the next frame is whole. The library's own way asks the terminal for
-    /// its cursor and waits for the answer, which the thread that reads keys would take away from it.
+    /// Clears the screen and forces a full redraw.
+    ///
+    /// Avoids `Terminal::clear`, which queries the cursor position: the input thread would consume
+    /// the response.
     pub(crate) fn clear(&mut self) -> io::Result<()> {
         execute!(io::stdout(), Clear(ClearType::All))?;
         self.terminal = Terminal::new(CrosstermBackend::new(Counted(io::stdout())))?;
         Ok(())
     }
 
-    /// Puts a text on the clipboard of who looks, if the terminal does that.
+    /// Copies text to the clipboard, if the terminal supports it.
     pub(crate) fn copy(text: &str) -> io::Result<()> {
         let in_tmux = std::env::var_os("TMUX").is_some();
         let mut out = io::stdout();
@@ -123,7 +125,7 @@ impl Screen {
         out.flush()
     }
 
-    /// Paints one frame; only what changed is sent.
+    /// Draws one frame, writing only the cells that changed.
     pub(crate) fn paint(&mut self, draw: impl FnOnce(&mut Frame<'_>)) -> io::Result<()> {
         let syncs = SYNCS.load(Ordering::SeqCst);
         if syncs {
@@ -141,7 +143,7 @@ impl Screen {
 impl Drop for Screen {
     fn drop(&mut self) {
         if let Err(error) = restore() {
-            tracing::warn!(%error, "the terminal could not be given back");
+            tracing::warn!(%error, "cannot restore the terminal");
         }
     }
 }
@@ -160,7 +162,7 @@ fn restore() -> io::Result<()> {
     disable_raw_mode().and(ended).and(shown).and(mouse)
 }
 
-/// Runs the console's own code, so that a panic in it gives the terminal back first.
+/// Runs console code. If it panics, the terminal is restored before the panic is reported.
 pub(crate) fn guarded<T>(work: impl FnOnce() -> T) -> T {
     struct Mark(bool);
     impl Drop for Mark {
@@ -177,11 +179,11 @@ fn install_hook() {
     panic::set_hook(Box::new(move |info| {
         let ours = IN_CONSOLE.get();
         if ACTIVE.load(Ordering::SeqCst) && !ours {
-            tracing::error!(panic = %info, "a task panicked while the console was up");
+            tracing::error!(panic = %info, "a task panicked while the console was open");
             return;
         }
         if let Err(error) = restore() {
-            tracing::error!(%error, "the terminal could not be given back");
+            tracing::error!(%error, "cannot restore the terminal");
         }
         report(info);
     }));
@@ -207,7 +209,7 @@ mod tests {
     const CHILD: &str = "LEVELHEAD_TEST_ON_A_TERMINAL";
     const NAME: &str = "console::terminal::guard::tests::a_panic_on_a_terminal";
 
-    /// The other side of the next test, in a process of its own; in any other process there is nothing to see.
+    /// The child process of the next test. Does nothing when run directly.
     #[test]
     fn a_panic_on_a_terminal() {
         if std::env::var_os(CHILD).is_none() {
@@ -219,9 +221,10 @@ mod tests {
         guarded(|| panic!("the console broke"));
     }
 
-    /// Whatever was set is taken back before the report, which stands on the screen that was there before.
+    /// Every mode is reset before the panic message, so that the message appears on the main
+    /// screen.
     #[test]
-    fn a_panic_gives_the_terminal_back_before_it_is_told() {
+    fn panic_restores_the_terminal_before_the_message() {
         let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
         grantpt(&master).unwrap();
         unlockpt(&master).unwrap();
@@ -238,10 +241,10 @@ mod tests {
         assert!(modes.contains(LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG));
         fcntl_setfl(&master, OFlags::NONBLOCK).unwrap();
         let mut bytes = Vec::new();
-        // It ends when there is no more, because this side of the terminal stays open.
+        // The slave stays open, so this ends with `WouldBlock` once the output is drained.
         drop(File::from(master).read_to_end(&mut bytes));
         let text = String::from_utf8_lossy(&bytes);
-        let told = text.find("the console broke").unwrap();
+        let message_at = text.find("the console broke").unwrap();
         for (set, unset) in [
             ("\u{1b}[?1049h", "\u{1b}[?1049l"),
             ("\u{1b}[?25l", "\u{1b}[?25h"),
@@ -249,7 +252,7 @@ mod tests {
         ] {
             let at =
                 |what: &str| text.find(what).unwrap_or_else(|| panic!("no {what:?} in {text}"));
-            assert!(at(set) < at(unset) && at(unset) < told, "{unset:?}: {text}");
+            assert!(at(set) < at(unset) && at(unset) < message_at, "{unset:?}: {text}");
         }
     }
 }

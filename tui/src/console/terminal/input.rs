@@ -1,7 +1,8 @@
-//! The thread that reads keys.
+//! The thread that reads keyboard and mouse input.
 //!
-//! It waits in poll(2) on the terminal itself, because the library's own wait misses a hang-up and then spins,
-//! and reads no more than what the terminal has ready. After a hang-up it never touches the library again.
+//! It calls poll(2) on the terminal itself and uses crossterm only when input is ready, because
+//! crossterm's own wait misses a hangup and then spins. After a hangup it never calls crossterm
+//! again.
 
 use std::{
     fs::File,
@@ -25,24 +26,26 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use super::guard::guarded;
 use crate::console::message::Key;
 
-/// What the thread reports.
+/// An event from the input thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyEvent {
-    /// A key, and when it was read.
+    /// A key press, and the time it was read.
     Key(Key, Instant),
-    /// A click on a cell.
+    /// A click, as column and row.
     Click(u16, u16),
-    /// The terminal is gone; nothing follows.
+    /// The terminal was closed. This is the last event.
     Hangup,
 }
 
-/// How long to ask the library for more. With a wait of zero it never reads, and if its thread is not run for as
-/// long as it may wait, it says that there is nothing although it holds keys. So it is asked for long, and twice;
-/// that delays no key, because it answers as soon as it has one.
+/// The timeout for polling crossterm for more events.
+///
+/// With a zero timeout crossterm never reads, and if the thread is descheduled for the whole
+/// timeout it reports no events even when it has some buffered. So the timeout is generous and the
+/// poll is repeated. This adds no latency, because the poll returns as soon as there is an event.
 const DRAIN: Duration = Duration::from_millis(20);
 const DRAIN_TIMES: u8 = 2;
 
-/// The running thread.
+/// A handle to the input thread. Dropping it stops the thread.
 pub(crate) struct Input {
     events: UnboundedReceiver<KeyEvent>,
     stop: Option<OwnedFd>,
@@ -50,7 +53,6 @@ pub(crate) struct Input {
 }
 
 impl Input {
-    /// Starts reading.
     pub(crate) fn start() -> io::Result<Self> {
         let tty = Tty::open()?;
         let (stopped, stop) = pipe_with(PipeFlags::CLOEXEC)?;
@@ -61,17 +63,17 @@ impl Input {
         Ok(Self { events, stop: Some(stop), thread: Some(thread) })
     }
 
-    /// The next event; nothing once the thread has ended.
+    /// Waits for the next event. Returns `None` once the thread has exited.
     pub(crate) async fn next(&mut self) -> Option<KeyEvent> {
         self.events.recv().await
     }
 
-    /// How many events wait.
+    /// The number of queued events.
     pub(crate) fn len(&self) -> usize {
         self.events.len()
     }
 
-    /// An event that is there already.
+    /// Takes a queued event without waiting.
     pub(crate) fn waiting(&mut self) -> Option<KeyEvent> {
         self.events.try_recv().ok()
     }
@@ -81,12 +83,12 @@ impl Drop for Input {
     fn drop(&mut self) {
         drop(self.stop.take());
         if let Some(Err(_panic)) = self.thread.take().map(JoinHandle::join) {
-            tracing::error!("the thread that reads keys had panicked");
+            tracing::error!("the input thread panicked");
         }
     }
 }
 
-/// The terminal that the library reads from, by the library's own rule.
+/// The terminal that crossterm reads: stdin if that is a terminal, otherwise `/dev/tty`.
 enum Tty {
     Stdin(io::Stdin),
     Opened(File),
@@ -120,7 +122,7 @@ fn read_all(tty: &Tty, stopped: &OwnedFd, sender: &UnboundedSender<KeyEvent>) {
             Ok(true) => {}
             Ok(false) => return,
             Err(error) => {
-                tracing::debug!(%error, "no more keys");
+                tracing::debug!(%error, "terminal input closed");
                 if sender.send(KeyEvent::Hangup).is_err() {
                     tracing::debug!("the console ended before its terminal did");
                 }
@@ -155,7 +157,7 @@ fn wait(tty: &Tty, stopped: &OwnedFd) -> Wake {
     }
 }
 
-/// Reads what is ready; false if nobody listens any more.
+/// Forwards all available events. Returns false if the receiver is gone.
 fn drain(sender: &UnboundedSender<KeyEvent>) -> io::Result<bool> {
     let mut quiet = 0_u8;
     while quiet < DRAIN_TIMES {
@@ -164,7 +166,7 @@ fn drain(sender: &UnboundedSender<KeyEvent>) -> io::Result<bool> {
             continue;
         }
         quiet = 0;
-        if let Some(event) = used(&event::read()?)
+        if let Some(event) = convert(&event::read()?)
             && sender.send(event).is_err()
         {
             return Ok(false);
@@ -173,8 +175,8 @@ fn drain(sender: &UnboundedSender<KeyEvent>) -> io::Result<bool> {
     Ok(true)
 }
 
-/// What an event of the library means here; the wheel moves like the arrows.
-fn used(event: &Event) -> Option<KeyEvent> {
+/// Converts a crossterm event. The mouse wheel acts as the arrow keys.
+fn convert(event: &Event) -> Option<KeyEvent> {
     let pressed = |key| KeyEvent::Key(key, Instant::now());
     let Event::Mouse(mouse) = event else { return key(event).map(pressed) };
     match mouse.kind {
@@ -190,18 +192,18 @@ fn used(event: &Event) -> Option<KeyEvent> {
     }
 }
 
-/// The console's key for an event of the library. Sizes come by signal, everything else is not used.
+/// Converts a crossterm key event. Resize events are ignored, because SIGWINCH reports them.
 fn key(event: &Event) -> Option<Key> {
     let Event::Key(event) = event else { return None };
     if event.kind == KeyEventKind::Release {
         return None;
     }
-    let held = event.modifiers.difference(KeyModifiers::SHIFT);
-    if held == KeyModifiers::CONTROL {
+    let modifiers = event.modifiers.difference(KeyModifiers::SHIFT);
+    if modifiers == KeyModifiers::CONTROL {
         let KeyCode::Char(letter) = event.code else { return None };
         return Some(Key::Ctrl(letter.to_ascii_lowercase()));
     }
-    if !held.is_empty() {
+    if !modifiers.is_empty() {
         return None;
     }
     plain(event.code)

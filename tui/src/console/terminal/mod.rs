@@ -1,4 +1,4 @@
-//! The terminal itself: who owns its modes, who reads its keys. The only place that knows the library for it.
+//! Terminal modes, input and signals. No other module uses crossterm.
 
 mod clipboard;
 mod guard;

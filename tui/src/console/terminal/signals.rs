@@ -1,4 +1,4 @@
-//! The signals that concern a full-screen program.
+//! Signal handling for the full-screen console.
 
 use std::io;
 
@@ -6,7 +6,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::console::message::Msg;
 
-/// The signals that are listened to.
 pub(crate) struct Signals {
     term: Signal,
     hup: Signal,
@@ -21,7 +20,7 @@ const STOP: i32 = 20;
 const CONT: i32 = 18;
 
 impl Signals {
-    /// Starts listening.
+    /// Installs the signal handlers.
     pub(crate) fn listen() -> io::Result<Self> {
         Ok(Self {
             term: signal(SignalKind::terminate())?,
@@ -34,30 +33,29 @@ impl Signals {
         })
     }
 
-    /// The next signal as a message; a new size is asked for by the caller.
+    /// Waits for the next signal.
     pub(crate) async fn next(&mut self) -> Caught {
         tokio::select! {
-            _ = self.term.recv() => ends(SignalKind::terminate()),
-            _ = self.hup.recv() => ends(SignalKind::hangup()),
-            _ = self.quit.recv() => ends(SignalKind::quit()),
-            _ = self.int.recv() => ends(SignalKind::interrupt()),
-            _ = self.stop.recv() => Caught::Told(Msg::Stop),
+            _ = self.term.recv() => terminate(SignalKind::terminate()),
+            _ = self.hup.recv() => terminate(SignalKind::hangup()),
+            _ = self.quit.recv() => terminate(SignalKind::quit()),
+            _ = self.int.recv() => terminate(SignalKind::interrupt()),
+            _ = self.stop.recv() => Caught::Message(Msg::Stop),
             _ = self.cont.recv() => Caught::Continued,
             _ = self.size.recv() => Caught::Resized,
         }
     }
 }
 
-const fn ends(kind: SignalKind) -> Caught {
-    Caught::Told(Msg::Terminate(kind.as_raw_value()))
+const fn terminate(kind: SignalKind) -> Caught {
+    Caught::Message(Msg::Terminate(kind.as_raw_value()))
 }
 
-/// What a signal means.
+/// A received signal.
 pub(crate) enum Caught {
-    /// A message.
-    Told(Msg),
-    /// The process goes on.
+    Message(Msg),
+    /// SIGCONT.
     Continued,
-    /// The screen has another size.
+    /// SIGWINCH. The caller queries the new size.
     Resized,
 }

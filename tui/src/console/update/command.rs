@@ -1,4 +1,4 @@
-//! A command that was typed by its name, and what can follow as it is typed.
+//! Runs and completes `:` commands.
 
 use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
 
@@ -11,14 +11,14 @@ use super::{
 use crate::console::{
     keymap::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named},
     message::Cmd,
-    model::{Model, RowId, action, action::UPDATE_WAYS, filter::Filter, sort::SortKey},
+    model::{Model, RowId, action, action::UPDATE_ACTIONS, filter::Filter, sort::SortKey},
     style::layout::Pane,
 };
 
-/// Names that the footer has room for.
+/// The maximum number of completions shown in the footer.
 const SHOWN_MAX: usize = 12;
 
-/// Carries out what was typed.
+/// Runs a command line.
 pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     let (name, rest) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
     let rest = rest.trim();
@@ -27,7 +27,7 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     }
     let Some(command) = named(name) else {
         let help = model.keys("?");
-        model.flash(format!("there is no command {name}; {help} lists the keys, Tab completes"));
+        model.flash(format!("unknown command {name}; press {help} for help, or Tab to complete"));
         return Vec::new();
     };
     if command.in_shell {
@@ -35,14 +35,14 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     }
     match (rest.is_empty(), command.bare, command.takes) {
         (true, Some(intent), _) => return browse::act(model, intent),
-        (true, None, takes) => model.flash(format!("{} {takes}", command.name)),
-        (false, _, "") => model.flash(format!("nothing follows {}", command.name)),
-        (false, ..) => return with(model, command.name, rest),
+        (true, None, takes) => model.flash(format!("usage: {} {takes}", command.name)),
+        (false, _, "") => model.flash(format!("{} takes no arguments", command.name)),
+        (false, ..) => return run_with_args(model, command.name, rest),
     }
     Vec::new()
 }
 
-fn with(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
+fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
     match name {
         "scale" => scale(model, rest),
         "filter" => {
@@ -59,31 +59,31 @@ fn with(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
                 model.order.key = key;
                 resort(model);
             }
-            None => model.flash("sort slot|stage|age|trouble"),
+            None => model.flash("usage: sort slot|stage|age|trouble"),
         },
         "pass" => match rest.parse() {
             Ok(pass) => history::enter(model, PassNumber::new(pass)),
-            Err(_) => model.flash("pass N"),
+            Err(_) => model.flash("usage: pass N"),
         },
         "go" => go(model, rest),
-        "release" => return release::of(model, rest.to_owned()),
+        "release" => return release::inspect(model, rest.to_owned()),
         "explain" => explain(model, rest),
-        verb => return ask(model, verb, rest),
+        verb => return request(model, verb, rest),
     }
     Vec::new()
 }
 
-/// Asks for the plan of what a verb does to what is named.
-fn ask(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
+/// Requests a plan for a command such as `:stop web`.
+fn request(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
     let Some(edit) = action::edit(verb, rest) else {
         let takes = named(verb).map_or("", |command| command.takes);
-        model.flash(format!("{verb} {takes}"));
+        model.flash(format!("usage: {verb} {takes}"));
         return Vec::new();
     };
-    if may_edit(model) { plan::ask_for(model, edit) } else { Vec::new() }
+    if may_edit(model) { plan::request_for(model, edit) } else { Vec::new() }
 }
 
-/// Gives out the command line of what a shell does.
+/// Copies and shows the command line of a CLI-only command.
 fn in_shell(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
     let mut words = format!("{verb} {rest}").trim_end().to_owned();
     if let ("logs", "", Some(RowId::Node(slot))) = (verb, rest, model.fleet.selected()) {
@@ -91,7 +91,7 @@ fn in_shell(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
     }
     let line = model.options.place.command(&words);
     let cmds = copy::copied(model, Some(line.clone()));
-    model.flash(format!("a shell does that, and the clipboard may have it now: {line}"));
+    model.flash(format!("run in a shell (sent to clipboard): {line}"));
     cmds
 }
 
@@ -101,22 +101,22 @@ fn scale(model: &mut Model, rest: &str) {
         [group, count] => group.parse::<GroupId>().ok().zip(count.parse::<u64>().ok()),
         _ => None,
     };
-    let Some((group, want)) = parsed else { return model.flash("scale GROUP N") };
+    let Some((group, want)) = parsed else { return model.flash("usage: scale GROUP N") };
     let Some(live) = model.live_group(&group).map(|view| view.want) else {
-        return model.flash(format!("there is no group {group}"));
+        return model.flash(format!("unknown group {group}"));
     };
     let want = match bounded(want) {
         Ok(want) => want,
-        Err(beyond) => return model.flash(beyond),
+        Err(error) => return model.flash(error),
     };
     if may_edit(model) {
         model.draft.set(&group, live, want);
         let key = model.keys("p");
-        model.flash(format!("drafted: {group} {live}->{want}; {key} shows its plan"));
+        model.flash(format!("draft: {group} {live}->{want}; press {key} to preview and apply"));
     }
 }
 
-/// Explains a slot that is named; of a group, what its heading leads to.
+/// Opens the details of a node. For a group, only selects its heading.
 fn explain(model: &mut Model, name: &str) {
     go(model, name);
     if let Some(RowId::Node(slot)) = model.fleet.selected().cloned()
@@ -126,7 +126,7 @@ fn explain(model: &mut Model, name: &str) {
     }
 }
 
-/// Selects what is named, and shows it if something hides it.
+/// Selects a node or group, resetting the filter and view if they hide it.
 pub(super) fn go(model: &mut Model, name: &str) {
     let Some(view) = model.shown.clone() else { return };
     let slot = name.parse::<LogicalNodeId>().ok().filter(|slot| model.node(slot).is_some());
@@ -135,7 +135,7 @@ pub(super) fn go(model: &mut Model, name: &str) {
     let row = match (slot, group) {
         (Some(slot), _) => RowId::Node(slot),
         (None, Some(group)) => RowId::Group(group),
-        (None, None) => return model.flash(format!("there is no {name}")),
+        (None, None) => return model.flash(format!("unknown node or group {name}")),
     };
     if model.rows.find(&view, &row).is_none() {
         model.filter = Filter::default();
@@ -145,13 +145,13 @@ pub(super) fn go(model: &mut Model, name: &str) {
         if matches!(row, RowId::Group(_)) {
             model.order = crate::console::model::sort::Order::default();
         }
-        model.relist();
+        model.rebuild_rows();
     }
     model.fleet.pick(row);
     focus(model, Pane::Fleet);
 }
 
-/// What the text can go on with, a handful at most.
+/// The possible completions of `text`.
 pub(crate) fn candidates(model: &Model, text: &str) -> Vec<String> {
     let Some((name, rest)) = text.split_once(' ') else {
         let names = COMMANDS.iter().map(|command| command.name);
@@ -159,7 +159,7 @@ pub(crate) fn candidates(model: &Model, text: &str) -> Vec<String> {
     };
     let Some(command) = named(name) else { return Vec::new() };
     let all: Vec<String> = match (command.takes, rest.rsplit_once(' ')) {
-        (UPDATE, Some((group, _))) => UPDATE_WAYS.map(|way| format!("{group} {way}")).into(),
+        (UPDATE, Some((group, _))) => UPDATE_ACTIONS.map(|way| format!("{group} {way}")).into(),
         (COUNT | GROUP | UPDATE, None) => groups(model).collect(),
         (SUBJECT, None) => groups(model).chain(nodes(model)).collect(),
         (takes, None) if takes.contains('|') => takes.split('|').map(str::to_owned).collect(),
@@ -179,7 +179,8 @@ fn nodes(model: &Model) -> impl Iterator<Item = String> {
     view.into_iter().flat_map(|view| &view.nodes).map(|node| node.slot.to_string())
 }
 
-/// The text as far as every way to go on with it agrees; with a space once it is one alone that takes more.
+/// Extends `text` to the common prefix of its completions. Adds a space after a unique completion
+/// that takes more arguments.
 pub(super) fn completed(model: &Model, text: &str) -> String {
     let all = candidates(model, text);
     let Some(first) = all.first() else { return text.to_owned() };

@@ -1,4 +1,4 @@
-//! One arm per message.
+//! Routes each message to its handler.
 
 use ratatui::layout::Rect;
 
@@ -19,19 +19,19 @@ use crate::console::{
     style::layout::Tier,
 };
 
-/// Folds a message into the model; what it returns is to be done in order.
+/// Applies a message to the model, and returns the commands to perform in order.
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
-    let mut cmds = folded(model, msg);
+    let mut cmds = dispatch(model, msg);
     cmds.extend(explain::due(model));
     cmds
 }
 
-fn folded(model: &mut Model, msg: Msg) -> Vec<Cmd> {
+fn dispatch(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     match msg {
         Msg::Tick(now) => tick(model, now),
         Msg::Painted(now) => painted(model, now),
         Msg::Key(key, at) => {
-            // It was read before now.
+            // The key may have been read before the last tick; time must not go backwards.
             if at.mono > model.now.mono {
                 tick(model, at);
             }
@@ -46,12 +46,12 @@ fn folded(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             model.dirty = true;
             model.flash(match saved {
                 Ok(files) => format!("wrote {files}"),
-                Err(why) => format!("not written: {why}"),
+                Err(why) => format!("export failed: {why}"),
             });
         }
         Msg::Resize { width, height } => {
             model.screen = Rect::new(0, 0, width, height);
-            model.settle();
+            model.sync_cursors();
             model.dirty = true;
         }
         Msg::Connecting => {
@@ -68,7 +68,7 @@ fn folded(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             model.dirty = true;
             replied(model, reply);
         }
-        // It is shown with the next frame: a frame for what the last one cost would never end.
+        // Do not mark the screen dirty, or each frame would trigger another.
         Msg::Perf(perf) => model.perf = model.perf.map(|_| perf),
         Msg::Hangup => return vec![Cmd::Quit(Farewell::HungUp)],
         Msg::Terminate(signal) => return vec![Cmd::Quit(Farewell::Signal(signal))],
@@ -92,15 +92,15 @@ fn replied(model: &mut Model, reply: Reply) {
     }
 }
 
-/// Time went on: the screen is stale only if something on it reads differently by now.
+/// Advances the clock, and requests a redraw only if visible text changes.
 fn tick(model: &mut Model, now: Moment) {
-    let steady = now.since(model.now.mono);
+    let elapsed = now.since(model.now.mono);
     let wall = now.wall.since(model.now.wall);
     let back = now.wall < model.now.wall;
-    let stale = redraw_timer::next_wake(model).is_some_and(|due| back || steady.max(wall) >= due);
+    let stale = redraw_timer::next_wake(model).is_some_and(|due| back || elapsed.max(wall) >= due);
     model.now = now;
     if model.rows_due.is_some_and(|due| back || now.wall >= due) {
-        model.relist();
+        model.rebuild_rows();
     }
     if model.flash.as_ref().is_some_and(|flash| now.mono > flash.until) {
         model.flash = None;
@@ -109,7 +109,7 @@ fn tick(model: &mut Model, now: Moment) {
     model.dirty |= stale;
 }
 
-/// A screen that is too small for a plan has not shown it.
+/// Tells an open prompt that it has been drawn, unless the screen is too small to show it.
 fn painted(model: &mut Model, now: Moment) {
     if model.layout().tier == Tier::TooSmall {
         return;

@@ -1,4 +1,4 @@
-//! What the driver says of the node whose box is open: asked for whenever the node is another than when it was asked.
+//! Fetches the driver's explanation for the detail popup, and refreshes it when the node changes.
 
 use driver::view::{ExplainView, NodeView, Refusal};
 
@@ -7,41 +7,42 @@ use crate::console::{
     model::{Model, popup::Popup},
 };
 
-/// The question, if it is due: one at a time, so that a slow driver is not asked faster than it answers.
+/// Returns a request if the explanation is out of date. At most one is in flight, so that a slow
+/// driver is not flooded.
 pub(super) fn due(model: &mut Model) -> Option<Cmd> {
-    if !model.is_linked() {
+    if !model.is_connected() {
         return None;
     }
-    let Some(Popup::Detail { slot, told, .. }) = &model.popup else { return None };
+    let Some(Popup::Detail { slot, explanation, .. }) = &model.popup else { return None };
     let node = model.node(slot).map(without_ribbon)?;
-    if told.asked.is_some() || told.of.as_ref() == Some(&node) {
+    if explanation.request.is_some() || explanation.node.as_ref() == Some(&node) {
         return None;
     }
     let subject = slot.clone();
     let id = model.take_id();
-    let Some(Popup::Detail { told, .. }) = &mut model.popup else { return None };
-    (told.asked, told.of) = (Some(id), Some(node));
+    let Some(Popup::Detail { explanation, .. }) = &mut model.popup else { return None };
+    (explanation.request, explanation.node) = (Some(id), Some(node));
     Some(Cmd::Explain { id, subject })
 }
 
-/// Passes go by without changing anything of it but its ribbon.
+/// The ribbon changes with every pass, so it is ignored when comparing nodes.
 fn without_ribbon(node: &NodeView) -> NodeView {
     NodeView { ribbon: String::new(), ..node.clone() }
 }
 
-/// It came.
+/// Stores the driver's reply.
 pub(super) fn reply(model: &mut Model, id: u64, answer: Result<Box<ExplainView>, Refusal>) {
-    if let Some(Popup::Detail { told, .. }) = &mut model.popup
-        && told.asked == Some(id)
+    if let Some(Popup::Detail { explanation, .. }) = &mut model.popup
+        && explanation.request == Some(id)
     {
-        told.asked = None;
-        told.answer = Some(answer);
+        explanation.request = None;
+        explanation.answer = Some(answer);
     }
 }
 
-/// The link is gone, and so is who was asked; what was said last stays.
+/// Forgets the request in flight after the connection is lost. The last reply stays visible.
 pub(super) fn interrupt(model: &mut Model) {
-    if let Some(Popup::Detail { told, .. }) = &mut model.popup {
-        (told.asked, told.of) = (None, None);
+    if let Some(Popup::Detail { explanation, .. }) = &mut model.popup {
+        (explanation.request, explanation.node) = (None, None);
     }
 }

@@ -1,4 +1,4 @@
-//! What is looked at: the pane that has the keys, the snapshot that is shown, its order and its filter.
+//! Helpers that change the focused pane, displayed snapshot, sort order and filter.
 
 use std::sync::Arc;
 
@@ -10,36 +10,35 @@ use crate::console::{
     style::layout::Pane,
 };
 
-/// Where an order is asked for, it is to be seen.
+/// Applies a new sort order and shows the node list.
 pub(super) fn resort(model: &mut Model) {
     model.overview = false;
     focus(model, Pane::Fleet);
-    model.relist();
+    model.rebuild_rows();
 }
 
-/// Gives the keys to a pane.
 pub(super) fn focus(model: &mut Model, pane: Pane) {
     model.pane = pane;
-    model.settle();
+    model.sync_cursors();
 }
 
-/// Shows a snapshot, or what was made of one.
+/// Displays a live or reconstructed snapshot.
 pub(super) fn show(model: &mut Model, view: Option<Arc<RunView>>) {
     model.shown = view;
-    model.relist();
+    model.rebuild_rows();
 }
 
 pub(super) fn filter_by(model: &mut Model, filter: Filter) {
     model.filter = filter;
-    model.relist();
+    model.rebuild_rows();
 }
 
-/// Opens what there is to know of a node.
+/// Opens the detail popup for a node.
 pub(super) fn detail(model: &mut Model, slot: LogicalNodeId) {
     if model.past.is_some() {
         let key = model.keys("Esc");
-        model.flash(format!("details are of the present: {key} leads there"));
+        model.flash(format!("details are not available in history; press {key} to return"));
         return;
     }
-    model.popup = Some(Popup::Detail { slot, told: Box::default(), raw: false, top: 0 });
+    model.popup = Some(Popup::Detail { slot, explanation: Box::default(), raw: false, top: 0 });
 }

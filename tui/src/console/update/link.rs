@@ -1,4 +1,4 @@
-//! What comes over the link without being asked for, and the link's loss.
+//! Handles snapshots and the loss of the connection.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::console::{
     runtime::connection::Lost,
 };
 
-/// A newer snapshot; while paused it is kept but not shown.
+/// Stores a new snapshot, and displays it unless the view is paused or in history mode.
 pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     model.link = Link::Live;
     model.dirty = true;
@@ -24,7 +24,7 @@ pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     if other_run {
         model.draft.clear();
         model.past = None;
-        model.flash("this is another run: the draft was dropped");
+        model.flash("connected to a different run; the draft was discarded");
     }
     if let Some(pid) = takeover(model, &view) {
         model.flash(format!("another driver took over: pid {pid}"));
@@ -38,27 +38,27 @@ pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     model.skipped = model.skipped.saturating_add(apart.saturating_sub(1));
     let gone = model.draft.follow(&view);
     if let Some(group) = gone.first() {
-        model.flash(format!("{group} is gone: its draft was dropped"));
+        model.flash(format!("group {group} was removed; its draft was discarded"));
     }
     model.live = Some(view);
     let frozen = model.paused || model.past.is_some();
     if !frozen || model.shown.is_none() {
         model.shown.clone_from(&model.live);
-        model.relist();
+        model.rebuild_rows();
     }
 }
 
-/// The driver that drives instead of the one that was seen before.
+/// The pid of the new driver, if a different one has taken over.
 fn takeover(model: &Model, view: &RunView) -> Option<u32> {
     let before = model.live.as_ref()?.driver.as_ref()?;
     let after = view.driver.as_ref()?;
     (before.fence != after.fence || before.pid != after.pid).then_some(after.pid)
 }
 
-/// The link is gone: what was under way becomes unknown, what was only asked for has failed.
+/// Handles a lost connection: plan requests fail, and the outcome of an apply becomes unknown.
 pub(super) fn lost(model: &mut Model, lost: Lost) {
     model.dirty = true;
-    // Of the tries that follow, nothing is under way any more.
+    // Failed reconnect attempts have no requests to interrupt.
     if !matches!(model.link, Link::Lost(_)) {
         interrupt(model, &lost.why);
         release::interrupt(model, &lost.why);
@@ -68,19 +68,19 @@ pub(super) fn lost(model: &mut Model, lost: Lost) {
     model.link = Link::Lost(lost);
 }
 
-/// Nobody who was asked answers any longer.
+/// Updates the plan popup when its request can no longer be answered.
 fn interrupt(model: &mut Model, why: &str) {
     let detached = model.is_applying();
     let Some(Popup::Plan { stage, .. }) = &mut model.popup else {
         if detached {
-            model.flash("an apply was under way when the driver was lost: its outcome is unknown");
+            model.flash("lost the driver during an apply; its outcome is unknown");
         }
         return;
     };
     let next = match stage.as_ref() {
-        PlanStage::Asking { .. } => Some(PlanStage::Failed(Refusal {
+        PlanStage::Requested { .. } => Some(PlanStage::Failed(Refusal {
             kind: RefusalKind::Unavailable,
-            message: format!("no plan came: {why}"),
+            message: format!("cannot get a plan: {why}"),
             moved: Vec::new(),
             hint: None,
         })),

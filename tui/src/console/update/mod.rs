@@ -1,4 +1,4 @@
-//! The fold of the console: a message changes the model and yields commands. Pure, and total.
+//! Applies messages to the model and returns commands. Performs no I/O and never fails.
 
 pub(crate) mod change;
 mod command;

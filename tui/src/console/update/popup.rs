@@ -1,41 +1,43 @@
-//! Keys in views to read, and leaving.
+//! Handles keys in read-only popups and in the quit prompt.
 
 use super::{
     history,
     input::{copy, scroll::scroll},
 };
 use crate::console::{
-    keymap::{Intent, Look, Say},
+    keymap::{Intent, Response, View},
     message::{Cmd, Farewell},
     model::{Model, popup::Popup},
 };
 
-/// Acts on what a key means.
+/// Performs the action of a key.
 pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     match (&model.popup, intent) {
-        (Some(Popup::Quit), Intent::Say(Say::Yes)) => return vec![Cmd::Quit(Farewell::Asked)],
-        (_, Intent::Say(Say::Back)) => model.popup = None,
-        (_, Intent::Look(Look::Copy)) => return copy::of_popup(model),
-        (Some(Popup::Pass { .. }), Intent::Look(Look::Backward)) => {
-            history::step(model, history::Way::Backward);
+        (Some(Popup::Quit), Intent::Response(Response::Yes)) => {
+            return vec![Cmd::Quit(Farewell::Asked)];
         }
-        (Some(Popup::Pass { .. }), Intent::Look(Look::Forward)) => {
-            history::step(model, history::Way::Forward);
+        (_, Intent::Response(Response::Back)) => model.popup = None,
+        (_, Intent::View(View::Copy)) => return copy::of_popup(model),
+        (Some(Popup::Pass { .. }), Intent::View(View::Backward)) => {
+            history::step(model, history::Direction::Backward);
         }
-        (Some(Popup::Detail { .. }), Intent::Look(Look::Raw)) => turn(model),
+        (Some(Popup::Pass { .. }), Intent::View(View::Forward)) => {
+            history::step(model, history::Direction::Forward);
+        }
+        (Some(Popup::Detail { .. }), Intent::View(View::Raw)) => toggle_raw(model),
         (_, _) => scroll(model, intent),
     }
     Vec::new()
 }
 
-/// Shows a node in words, or as its lines of the fleet text.
-fn turn(model: &mut Model) {
+/// Toggles between a node's details and its raw record.
+fn toggle_raw(model: &mut Model) {
     if let Some(Popup::Detail { raw, top, .. }) = &mut model.popup {
         (*raw, *top) = (!*raw, 0);
     }
 }
 
-/// Ends, or asks first where more than the view ends with it.
+/// Quits, but asks first if there is an embedded driver, an apply in flight or a draft.
 pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
     if !model.options.embedded && !model.is_applying() && model.draft.is_empty() {
         return vec![Cmd::Quit(Farewell::Asked)];

@@ -1,26 +1,22 @@
-//! What a box over the panes shows: a title, lines that scroll, and a foot that stays.
+//! The contents of a popup.
 
 use super::paint::Line;
 use crate::console::{keymap::Context, model::Model, style::palette::Role};
 
-/// What a box shows.
 pub(crate) struct Content {
-    /// Its title.
     pub(super) title: String,
-    /// What scrolls.
+    /// The scrollable lines.
     pub(super) body: Vec<Line>,
-    /// What stays.
+    /// The lines that are always visible at the bottom.
     pub(super) foot: Vec<Line>,
 }
 
-/// A blank line and one that names keys.
-///
-/// They are given as they are bound usually, and told as they are bound here.
+/// A blank line followed by key hints. Pass the default keys; overrides are applied here.
 pub(super) fn keys(model: &Model, keys: &[(&str, &str)]) -> Vec<Line> {
     let mut line = Line::default();
     let context = Context::of(model);
     for (key, what) in keys {
-        let key = model.options.keys.told(context, key);
+        let key = model.options.keys.label(context, key);
         line = line.and(Role::Strong, key).and(Role::Plain, format!(" {what}   "));
     }
     vec![Line::default(), line]

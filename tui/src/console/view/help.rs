@@ -1,4 +1,4 @@
-//! The help, written by the table of keys itself, the focused pane first.
+//! The help popup, generated from the key bindings. Those of the focused pane come first.
 
 use super::{
     content::{Content, keys},
@@ -10,7 +10,6 @@ use crate::console::{
     style::{palette::Role, text},
 };
 
-/// The box of the help.
 pub(super) fn content(model: &Model) -> Content {
     let here = Context::Browse(model.pane).scopes();
     let rest = Scope::ALL.iter().filter(|scope| !here.contains(scope));
@@ -27,26 +26,52 @@ pub(super) fn content(model: &Model) -> Content {
             body.push(Line::of(Role::Strong, before));
         }
         for binding in shown {
-            let keys = format!("  {}", text::cell(&binding.shown, 14));
-            body.push(Line::of(Role::Strong, keys).and(Role::Plain, binding.of.what));
+            body.push(row(&binding.shown, binding.of.what));
         }
     }
     body.extend(legend());
     Content {
-        title: format!("Keys in pane {}", model.pane.title()),
+        title: format!("Help: {}", model.pane.title()),
         body,
         foot: keys(model, &[("?", "close"), ("j k", "scroll")]),
     }
 }
 
-fn legend() -> Vec<Line> {
-    let rows = [
-        "N new  L lease  E endpoint  B bootstrap  H handed off  d dormant",
-        "F failed  ? held  X being deleted  . not there",
-        "the track is N-L-E-B-H; the ribbon has one letter per pass, the newest last;",
-        "letters that may not follow each other are underlined",
-    ];
-    let head = Line::of(Role::Strong, "Letters");
-    let rows = rows.into_iter().map(|row| Line::of(Role::Plain, format!("  {row}")));
-    std::iter::once(head).chain(rows).collect()
+const STATUSES: &[(&str, &str)] = &[
+    ("Pending", "waiting for a lease or a dependency"),
+    ("Starting", "the workload is starting"),
+    ("Running", "running and ready"),
+    ("NotReady", "running, but the readiness probe does not pass"),
+    ("Completed", "the job exited successfully"),
+    ("Stopped", "stopped on request"),
+    ("Backoff", "failed, and will be retried automatically"),
+    ("Held", "needs an operator (see pane 5)"),
+    ("Terminating", "being stopped or deleted"),
+];
+
+const FILTERS: &[(&str, &str)] = &[
+    ("TEXT re:REGEX", "search names, statuses, reasons and errors"),
+    ("status:held", "by status; also group:web stage:boot hold:yes"),
+    ("age>5m age<30s", "by time in the current stage"),
+    ("!TERM", "exclude matches"),
+];
+
+const STAGES: &[(&str, &str)] = &[
+    ("PROGRESS", "five steps: new, lease, endpoint, bootstrap, handoff"),
+    ("HISTORY", "one stage letter per pass, newest last:"),
+    ("", "N new  L lease  E endpoint  B bootstrap  H handed off"),
+    ("", "d dormant (stable)  F failed  ? held  X deleting"),
+    ("", ". absent; an unexpected transition is underlined"),
+];
+
+fn legend() -> impl Iterator<Item = Line> {
+    let sections = [("Node status", STATUSES), ("Filters", FILTERS), ("Stages", STAGES)];
+    sections.into_iter().flat_map(|(title, rows)| {
+        let rows = rows.iter().map(|(label, description)| row(label, description));
+        std::iter::once(Line::of(Role::Strong, title)).chain(rows)
+    })
+}
+
+fn row(label: &str, description: &str) -> Line {
+    Line::of(Role::Strong, format!("  {} ", text::cell(label, 14))).and(Role::Plain, description)
 }

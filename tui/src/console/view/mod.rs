@@ -1,4 +1,4 @@
-//! The picture of a model. Pure: it reads the model and paints a frame of any size.
+//! Renders the model at any screen size. Performs no I/O.
 
 mod content;
 mod help;

@@ -1,4 +1,4 @@
-//! The few ways in which text reaches a frame; all of them clean it and stay inside their area.
+//! Drawing primitives. All of them sanitise text and clip it to their area.
 
 use ratatui::{
     buffer::Buffer,
@@ -7,6 +7,7 @@ use ratatui::{
     widgets::{Block, Widget},
 };
 
+use crate::console::style::badge::Badge;
 use crate::console::{
     model::Model,
     style::{
@@ -16,16 +17,14 @@ use crate::console::{
     },
 };
 
-/// Palette and glyphs of a console.
+/// The console's palette and glyphs.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ink {
-    /// The colours.
+pub(crate) struct Theme {
     pub(super) palette: Palette,
-    /// The signs.
     pub(super) glyphs: Glyphs,
 }
 
-impl Ink {
+impl Theme {
     pub(super) const fn of(model: &Model) -> Self {
         Self { palette: model.palette(), glyphs: model.glyphs() }
     }
@@ -34,121 +33,129 @@ impl Ink {
         self.palette.of(role)
     }
 
-    /// Cleans text from outside.
+    /// Sanitises untrusted text.
     pub(super) fn clean(&self, text: &str) -> String {
         text::clean(text, self.glyphs.ascii)
     }
 }
 
-/// A line of text in pieces.
+/// A line of styled spans.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Line(pub(super) Vec<(Role, String)>);
 
 impl Line {
-    /// A line of one piece.
+    /// Creates a line with one span.
     pub(super) fn of(role: Role, text: impl Into<String>) -> Self {
         Self(vec![(role, text.into())])
     }
 
-    /// This line and one more piece.
+    /// Appends a span.
     pub(super) fn and(mut self, role: Role, text: impl Into<String>) -> Self {
         self.0.push((role, text.into()));
         self
     }
 }
 
-/// Writes along one row, from left to right, and never beyond its end.
+/// Writes text along one row from left to right, clipping at its end.
 pub(crate) struct Pen<'a> {
     buf: &'a mut Buffer,
-    ink: Ink,
+    theme: Theme,
     row: Rect,
     x: u16,
 }
 
 impl<'a> Pen<'a> {
-    /// A pen at the start of the row `at` of an area; nothing if the area has no such row.
-    pub(super) fn new(buf: &'a mut Buffer, ink: Ink, area: Rect, at: usize) -> Option<Self> {
+    /// Starts at row `at` of `area`. Returns `None` if the area has no such row.
+    pub(super) fn new(buf: &'a mut Buffer, theme: Theme, area: Rect, at: usize) -> Option<Self> {
         let area = area.intersection(buf.area);
         let down = u16::try_from(at).ok().filter(|at| *at < area.height)?;
         let row = Rect { y: area.y.saturating_add(down), height: 1, ..area };
-        Some(Self { buf, ink, row, x: row.x })
+        Some(Self { buf, theme, row, x: row.x })
     }
 
-    /// The columns that are left.
+    /// The number of columns remaining.
     pub(super) fn room(&self) -> usize {
         usize::from(self.row.right().saturating_sub(self.x))
     }
 
-    /// Writes a text, cut where the row ends.
+    /// Writes text, truncated at the end of the row.
     pub(super) fn put(&mut self, role: Role, content: &str) {
-        self.styled(self.ink.style(role), content);
+        self.styled(self.theme.style(role), content);
     }
 
-    /// Writes a text underlined.
     pub(super) fn underlined(&mut self, role: Role, content: &str) {
-        self.styled(self.ink.style(role).add_modifier(Modifier::UNDERLINED), content);
+        self.styled(self.theme.style(role).add_modifier(Modifier::UNDERLINED), content);
     }
 
     fn styled(&mut self, style: Style, content: &str) {
-        let shown = text::fit(&self.ink.clean(content), self.room());
+        let shown = text::fit(&self.theme.clean(content), self.room());
         let (x, _) = self.buf.set_stringn(self.x, self.row.y, shown, self.room(), style);
         self.x = x;
     }
 
-    /// Writes a text in exactly `width` columns, and a space.
+    /// Writes a left-aligned cell of `width` columns, followed by a space.
     pub(super) fn cell(&mut self, role: Role, content: &str, width: usize) {
-        let shown = text::cell(&self.ink.clean(content), width);
+        let shown = text::cell(&self.theme.clean(content), width);
         self.put(role, &shown);
         self.put(Role::Plain, " ");
     }
 
-    /// Writes a text in exactly `width` columns, to the right, and a space.
+    /// Writes a right-aligned cell of `width` columns, followed by a space.
     pub(super) fn number(&mut self, role: Role, content: &str, width: usize) {
-        let shown = text::right(&self.ink.clean(content), width);
+        let shown = text::right(&self.theme.clean(content), width);
         self.put(role, &shown);
         self.put(Role::Plain, " ");
     }
 
-    /// Writes a line.
+    /// Writes node counts such as `1 Held  3 Running`.
+    pub(super) fn counts(&mut self, counts: &[(Badge, usize)]) {
+        for (index, (badge, count)) in counts.iter().enumerate() {
+            if index > 0 {
+                self.put(Role::Plain, "  ");
+            }
+            self.put(badge.role, &format!("{count} {}", badge.name));
+        }
+    }
+
     pub(super) fn line(&mut self, line: &Line) {
         for (role, content) in &line.0 {
             self.put(*role, content);
         }
     }
 
-    /// Lays a role over the whole row.
+    /// Applies a style to the whole row.
     pub(super) fn cover(&mut self, role: Role) {
-        self.buf.set_style(self.row, self.ink.style(role));
+        self.buf.set_style(self.row, self.theme.style(role));
     }
 }
 
 /// Draws lines from the top of an area, as many as fit.
-pub(super) fn lines(buf: &mut Buffer, ink: Ink, area: Rect, lines: &[Line]) {
+pub(super) fn lines(buf: &mut Buffer, theme: Theme, area: Rect, lines: &[Line]) {
     for (at, line) in lines.iter().enumerate().take(usize::from(area.height)) {
-        if let Some(mut pen) = Pen::new(buf, ink, area, at) {
+        if let Some(mut pen) = Pen::new(buf, theme, area, at) {
             pen.line(line);
         }
     }
 }
 
-/// Draws a frame with its title.
-pub(super) fn frame(buf: &mut Buffer, ink: Ink, area: Rect, title: &str, focused: bool) {
+/// Draws a border with a title.
+pub(super) fn frame(buf: &mut Buffer, theme: Theme, area: Rect, title: &str, focused: bool) {
     let area = area.intersection(buf.area);
     if area.is_empty() {
         return;
     }
     let role = if focused { Role::Focus } else { Role::Plain };
     let room = usize::from(area.width).saturating_sub(4);
-    let title = text::fit(&ink.clean(title), room);
+    let title = text::fit(&theme.clean(title), room);
     Block::bordered()
-        .border_set(ink.glyphs.frame)
-        .border_style(ink.style(role))
+        .border_set(theme.glyphs.frame)
+        .border_style(theme.style(role))
         .title(title)
-        .title_style(ink.style(role))
+        .title_style(theme.style(role))
         .render(area, buf);
 }
 
-/// Empties an area, whatever was there.
+/// Clears an area.
 pub(super) fn blank(buf: &mut Buffer, area: Rect) {
     ratatui::widgets::Clear.render(area.intersection(buf.area), buf);
 }

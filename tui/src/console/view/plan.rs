@@ -1,32 +1,31 @@
-//! A plan before it is confirmed: its hash, what it changes, and what must be said to apply it (P3).
+//! The plan popup: the changes, the hash, and the confirmation required.
 
 use driver::view::{ChangeKind, ChangeView, PlanGroupView, PlanView};
 
 use super::{
     content::Content,
-    paint::{Ink, Line},
+    paint::{Line, Theme},
 };
 use crate::console::{
     keymap::Context,
     model::{
         Model, action,
-        confirm::{Button, Ladder, Prompt},
+        confirm::{Button, Confirmation, Prompt},
     },
     style::{layout::Tier, palette::Role, text},
 };
 
-/// More changes than these are counted but not listed: nobody reads them one by one.
+/// The maximum number of changes listed. The rest are only counted.
 const CHANGES_MAX: usize = 1_000;
 
-/// The box of a plan.
 pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
-    let ink = Ink::of(model);
+    let theme = Theme::of(model);
     let plan = &prompt.plan;
     let mut body = summary(plan, width);
     body.extend(identity(model, plan, width));
-    body.extend(demanded(ink, plan, width));
+    body.extend(guardrails(theme, plan, width));
     let mut room = CHANGES_MAX;
-    body.extend(changed_keys(ink, &plan.config_changes(None), width));
+    body.extend(changed_keys(theme, &plan.config_changes(None), width));
     for group in &plan.groups {
         let keys = plan.config_changes(Some(&group.group));
         if group.from == group.to && group.changes.is_empty() && keys.is_empty() {
@@ -34,12 +33,12 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
         }
         body.push(Line::default());
         body.push(heading(group));
-        body.extend(changed_keys(ink, &keys, width));
+        body.extend(changed_keys(theme, &keys, width));
         if let Some(impact) = &group.impact {
             let lines = text::wrap(&impact.summary, width.saturating_sub(2));
             body.extend(lines.into_iter().map(|it| Line::of(Role::Plain, format!("  {it}"))));
         }
-        body.extend(group.changes.iter().take(room).map(|it| change(ink, it, width)));
+        body.extend(group.changes.iter().take(room).map(|it| change(theme, it, width)));
         if let Some(more) = group.changes.len().checked_sub(room).filter(|more| *more > 0) {
             body.push(Line::of(Role::Strong, format!("  and {more} more")));
         }
@@ -49,7 +48,7 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
 }
 
 fn title(prompt: &Prompt) -> String {
-    if let Some(asked) = action::told(prompt.edit()) {
+    if let Some(asked) = action::describe(prompt.edit()) {
         return format!("Apply plan?  {asked}");
     }
     let plan = &prompt.plan;
@@ -64,7 +63,7 @@ fn identity(model: &Model, plan: &PlanView, width: usize) -> Vec<Line> {
     let run = view.map(|view| view.run.to_string()).unwrap_or_default();
     let seen = view.map(|view| view.pass.get()).unwrap_or_default();
     let head = format!(
-        "run {run}   gen {} -> {}   seen at pass {seen}   {} steps",
+        "run {run}   gen {} -> {}   pass {seen}   {} steps",
         plan.base,
         plan.target,
         plan.steps.len()
@@ -75,7 +74,7 @@ fn identity(model: &Model, plan: &PlanView, width: usize) -> Vec<Line> {
     out
 }
 
-/// What it does in numbers, as many to a line as fit.
+/// The number of changes of each kind, wrapped to `width`.
 fn summary(plan: &PlanView, width: usize) -> Vec<Line> {
     let counts = [
         (Role::Bad, "- destroy", plan.destroy),
@@ -105,17 +104,17 @@ fn summary(plan: &PlanView, width: usize) -> Vec<Line> {
     out
 }
 
-/// Why guardrails want more than the hash, in the words of the file.
-fn demanded(ink: Ink, plan: &PlanView, width: usize) -> Vec<Line> {
+/// The reasons of the guardrails that apply, as written in the cluster file.
+fn guardrails(theme: Theme, plan: &PlanView, width: usize) -> Vec<Line> {
     let reasons = plan.demand.iter().flat_map(|demand| &demand.reasons);
-    let text = |reason: &String| text::wrap(&format!("guardrail: {}", ink.clean(reason)), width);
+    let text = |reason: &String| text::wrap(&format!("guardrail: {}", theme.clean(reason)), width);
     reasons.flat_map(text).map(|line| Line::of(Role::Strong, line)).collect()
 }
 
 /// The changed config keys, wrapped so that the new value is never cut off.
-fn changed_keys(ink: Ink, keys: &[String], width: usize) -> Vec<Line> {
+fn changed_keys(theme: Theme, keys: &[String], width: usize) -> Vec<Line> {
     let lines = keys.iter().flat_map(|key| {
-        text::wrap(&ink.clean(key), width.saturating_sub(4)).into_iter().enumerate()
+        text::wrap(&theme.clean(key), width.saturating_sub(4)).into_iter().enumerate()
     });
     let indent = |row| if row == 0 { "  " } else { "    " };
     lines.map(|(row, line)| Line::of(Role::Draft, format!("{}{line}", indent(row)))).collect()
@@ -132,7 +131,7 @@ fn heading(group: &PlanGroupView) -> Line {
         .and(Role::Faint, format!("   {} unchanged", group.unchanged))
 }
 
-fn change(ink: Ink, change: &ChangeView, width: usize) -> Line {
+fn change(theme: Theme, change: &ChangeView, width: usize) -> Line {
     let (role, sign, word) = match change.kind {
         ChangeKind::Create => (Role::Good, '+', "create"),
         ChangeKind::Replace => (Role::Draft, '~', "replace"),
@@ -147,23 +146,25 @@ fn change(ink: Ink, change: &ChangeView, width: usize) -> Line {
     let ready = if change.ready { " (ready)" } else { "" };
     let head = format!("  {sign} {word:7}  {}{ready}", change.slot);
     let room = width.saturating_sub(text::columns(&head)).saturating_sub(2);
-    Line::of(role, head).and(Role::Faint, format!("  {}", text::fit(&ink.clean(&change.why), room)))
+    Line::of(role, head)
+        .and(Role::Faint, format!("  {}", text::fit(&theme.clean(&change.why), room)))
 }
 
-/// What must be said, and the two buttons; short, because it always has to be seen.
+/// The confirmation prompt and buttons. Kept short, because it is always visible.
 fn foot(model: &Model, prompt: &Prompt, width: usize) -> Vec<Line> {
     let base = prompt.plan.base;
     let live = model.live.as_ref().map(|view| view.generation).filter(|live| *live != base);
     let mut out = if model.layout().tier == Tier::Minimal { vec![] } else { vec![Line::default()] };
     if let Some(live) = live {
         let key = key_of(model, if prompt.wants_name() { "Ctrl-R" } else { "r" });
-        let text = format!("STALE: the shape moved from gen {base} to {live}. {key} plans again.");
+        let text =
+            format!("STALE: the run changed from gen {base} to {live}. Press {key} to plan again.");
         out.extend(text::wrap(&text, width).into_iter().map(|line| Line::of(Role::Bad, line)));
         return out;
     }
     let demand = text::wrap(&demand(model, prompt), width);
     out.extend(demand.into_iter().map(|line| Line::of(Role::Strong, line)));
-    if let Ladder::Name(name) = &prompt.ladder {
+    if let Confirmation::Name(name) = &prompt.confirmation {
         let shown = text::cell(&format!("{}_", prompt.typed), name.len().saturating_add(1));
         let field = Line::of(Role::Plain, "Type ").and(Role::Strong, name).and(Role::Plain, ": [");
         out.push(field.and(Role::Draft, shown).and(Role::Plain, "]"));
@@ -173,7 +174,7 @@ fn foot(model: &Model, prompt: &Prompt, width: usize) -> Vec<Line> {
 }
 
 fn key_of(model: &Model, usual: &str) -> String {
-    model.options.keys.told(Context::of(model), usual)
+    model.options.keys.label(Context::of(model), usual)
 }
 
 fn demand(model: &Model, prompt: &Prompt) -> String {
@@ -181,21 +182,23 @@ fn demand(model: &Model, prompt: &Prompt) -> String {
     let (apply, yes) = (key_of(model, "a"), key_of(model, "y"));
     let changes = plan.groups.iter().flat_map(|group| &group.changes);
     let ready = changes.filter(|it| it.kind == ChangeKind::Destroy && it.ready).count();
-    match &prompt.ladder {
-        Ladder::Nothing => "Nothing to apply: what exists is what is wanted.".to_owned(),
-        Ladder::Press => format!("Destroys nothing. Press {apply} to apply."),
-        Ladder::Yes if plan.destroy == 0 => {
-            format!("A guardrail asks for a yes. Press {yes} to apply.")
+    match &prompt.confirmation {
+        Confirmation::Nothing => {
+            "No changes. The run already matches the desired state.".to_owned()
         }
-        Ladder::Yes => {
+        Confirmation::Press => format!("Destroys nothing. Press {apply} to apply."),
+        Confirmation::Yes if plan.destroy == 0 => {
+            format!("A guardrail requires confirmation. Press {yes} to apply.")
+        }
+        Confirmation::Yes => {
             format!("Destroys {}, none of them ready. Press {yes} to apply.", plan.destroy)
         }
-        Ladder::Name(_) => grave(plan, ready),
+        Confirmation::Name(_) => disruption(plan, ready),
     }
 }
 
-/// What a plan takes from what may serve.
-fn grave(plan: &PlanView, ready: usize) -> String {
+/// Summarises the disruption that a plan causes.
+fn disruption(plan: &PlanView, ready: usize) -> String {
     let mut parts = Vec::new();
     if plan.destroy > 0 {
         parts.push(format!("destroys {} ({ready} ready)", plan.destroy));
@@ -208,12 +211,16 @@ fn grave(plan: &PlanView, ready: usize) -> String {
         }
     }
     if parts.is_empty() && plan.demand.is_some() {
-        return "A guardrail asks for a name.".to_owned();
+        return "A guardrail requires confirmation by name.".to_owned();
     }
     if parts.is_empty() {
-        return "Leaves a group without any node.".to_owned();
+        return "Scales a group to zero.".to_owned();
     }
-    let end = if plan.destroy.max(plan.replace) > 0 { "that is not undone" } else { "leases stay" };
+    let end = if plan.destroy.max(plan.replace) > 0 {
+        "this cannot be undone"
+    } else {
+        "leases are kept"
+    };
     let text = format!("{}; {end}.", parts.join(", "));
     let mut chars = text.chars();
     chars.next().map_or(String::new(), |first| first.to_uppercase().chain(chars).collect())
@@ -222,11 +229,11 @@ fn grave(plan: &PlanView, ready: usize) -> String {
 fn buttons(model: &Model, prompt: &Prompt) -> Line {
     let cancel = key_of(model, "Esc");
     let mark = |here: bool| if here { "*" } else { " " };
-    let (key, ready) = match &prompt.ladder {
-        Ladder::Nothing => return Line::of(Role::Strong, format!("[ Close {cancel} ]")),
-        Ladder::Press => ("a", true),
-        Ladder::Yes => ("y", true),
-        Ladder::Name(name) => ("Enter", prompt.typed == *name),
+    let (key, ready) = match &prompt.confirmation {
+        Confirmation::Nothing => return Line::of(Role::Strong, format!("[ Close {cancel} ]")),
+        Confirmation::Press => ("a", true),
+        Confirmation::Yes => ("y", true),
+        Confirmation::Name(name) => ("Enter", prompt.typed == *name),
     };
     let on_apply = if prompt.wants_name() { ready } else { prompt.button == Button::Apply };
     let role = if ready { Role::Strong } else { Role::Faint };

@@ -1,11 +1,11 @@
-//! What lies over the panes: a box with a title, lines that scroll, and a foot that stays.
+//! Lays out and draws popups: a title, a scrollable body and a fixed footer.
 
 use ratatui::{buffer::Buffer, layout::Rect};
 
 use super::{
     content::{Content, keys},
     help, operations, outcome,
-    paint::{Ink, Line, Pen, blank, frame, lines},
+    paint::{Line, Pen, Theme, blank, frame, lines},
     panes::detail,
     pass, plan, release,
 };
@@ -19,32 +19,32 @@ use crate::console::{
 
 const WIDTH_MAX: u16 = 98;
 
-/// How many lines the top view has, and how many it shows at once.
+/// The total and visible number of body lines in the open popup.
 pub(crate) fn size(model: &Model) -> (usize, usize) {
-    let Some((content, place)) = lay_out(model, model.screen) else { return (0, 1) };
-    (content.body.len(), usize::from(parts(place, &content).0.height).max(1))
+    let Some((content, area)) = lay_out(model, model.screen) else { return (0, 1) };
+    (content.body.len(), usize::from(parts(area, &content).0.height).max(1))
 }
 
-/// Draws the top view, if there is one.
-pub(super) fn draw(model: &Model, buf: &mut Buffer, ink: Ink, screen: Rect) {
-    let Some((content, place)) = lay_out(model, screen) else { return };
-    blank(buf, place);
-    frame(buf, ink, place, &content.title, true);
-    let (body, foot) = parts(place, &content);
+/// Draws the open popup, if any.
+pub(super) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, screen: Rect) {
+    let Some((content, area)) = lay_out(model, screen) else { return };
+    blank(buf, area);
+    frame(buf, theme, area, &content.title, true);
+    let (body, foot) = parts(area, &content);
     let height = usize::from(body.height);
     let wanted = scrolled(model, usize::from(body.width), height);
     let top = wanted.min(content.body.len().saturating_sub(height));
-    lines(buf, ink, body, content.body.get(top..).unwrap_or_default());
-    lines(buf, ink, foot, &content.foot);
+    lines(buf, theme, body, content.body.get(top..).unwrap_or_default());
+    lines(buf, theme, foot, &content.foot);
     let more = content.body.len().saturating_sub(top.saturating_add(height));
     if (more > 0 || top > 0)
-        && let Some(mut pen) = Pen::new(buf, ink, edge(place), 0)
+        && let Some(mut pen) = Pen::new(buf, theme, edge(area), 0)
     {
         pen.put(Role::Strong, &format!(" {more} more lines below "));
     }
 }
 
-/// The first line that is shown: as it was scrolled to, or so that what is chosen is seen.
+/// The first visible line: the scroll position, or whatever keeps the selection in view.
 fn scrolled(model: &Model, width: usize, height: usize) -> usize {
     match &model.popup {
         Some(
@@ -62,7 +62,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
     }
 }
 
-/// The text of the top view, line by line.
+/// The body of the open popup as plain text.
 pub(crate) fn text(model: &Model) -> String {
     let Some((content, _)) = lay_out(model, model.screen) else { return String::new() };
     let line = |line: &Line| line.0.iter().map(|(_, text)| text.as_str()).collect::<String>();
@@ -70,12 +70,12 @@ pub(crate) fn text(model: &Model) -> String {
     lines.join("\n")
 }
 
-/// The lower edge of the box, where it says how much is left.
-fn edge(place: Rect) -> Rect {
+/// The bottom border, which shows how many lines remain.
+fn edge(area: Rect) -> Rect {
     Rect {
-        x: place.x.saturating_add(2),
-        y: place.bottom().saturating_sub(1),
-        width: place.width.saturating_sub(4),
+        x: area.x.saturating_add(2),
+        y: area.bottom().saturating_sub(1),
+        width: area.width.saturating_sub(4),
         height: 1,
     }
 }
@@ -89,13 +89,14 @@ fn lay_out(model: &Model, screen: Rect) -> Option<(Content, Rect)> {
     Some((content, layout::centred(screen, WIDTH_MAX, height)))
 }
 
-/// The foot has the first claim on rows: it says how to confirm and how to leave.
-fn parts(place: Rect, content: &Content) -> (Rect, Rect) {
+/// Splits a popup into body and footer. The footer has priority, because it shows how to confirm
+/// and cancel.
+fn parts(area: Rect, content: &Content) -> (Rect, Rect) {
     let inside = Rect {
-        x: place.x.saturating_add(2),
-        y: place.y.saturating_add(1),
-        width: place.width.saturating_sub(4),
-        height: place.height.saturating_sub(2),
+        x: area.x.saturating_add(2),
+        y: area.y.saturating_add(1),
+        width: area.width.saturating_sub(4),
+        height: area.height.saturating_sub(2),
     };
     let foot = u16::try_from(content.foot.len()).unwrap_or(u16::MAX);
     split(inside, inside.height.saturating_sub(foot))
@@ -104,7 +105,9 @@ fn parts(place: Rect, content: &Content) -> (Rect, Rect) {
 fn content(model: &Model, popup: &Popup, width: usize) -> Content {
     match popup {
         Popup::Help { .. } => help::content(model),
-        Popup::Detail { slot, told, raw, .. } => detail::content(model, slot, told, *raw, width),
+        Popup::Detail { slot, explanation, raw, .. } => {
+            detail::content(model, slot, explanation, *raw, width)
+        }
         Popup::Pass { pass, .. } => pass::content(model, *pass, width),
         Popup::Release { subject, stage, .. } => release::content(model, subject, stage, width),
         Popup::Operations(list) => operations::content(model, list, width),
@@ -112,7 +115,7 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
         Popup::Quit => quit(model, width),
         Popup::Plan { stage, .. } => match stage.as_ref() {
             PlanStage::Prompt(prompt) => plan::content(model, prompt, width),
-            PlanStage::Asking { since, .. } => outcome::asking(model, *since),
+            PlanStage::Requested { since, .. } => outcome::planning(model, *since),
             PlanStage::Waiting { since, .. } => outcome::waiting(model, *since),
             PlanStage::Stale(refusal) => outcome::stale(model, refusal, width),
             PlanStage::Refused(refusal) => outcome::refused(model, "Refused", refusal, width),
@@ -125,40 +128,41 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
 fn write_back(model: &Model, width: usize) -> Content {
     let file = model.live.as_deref().and_then(|live| live.file.as_ref());
     let path = file.map(|file| file.path.clone()).unwrap_or_default();
-    let mut body: Vec<Line> = words::wrap(&Ink::of(model).clean(&path), width)
+    let mut body: Vec<Line> = words::wrap(&Theme::of(model).clean(&path), width)
         .into_iter()
         .map(|line| Line::of(Role::Strong, line))
         .collect();
     for (group, in_file, live) in file.into_iter().flat_map(|file| &file.differs) {
         body.push(Line::of(Role::Plain, format!("  {group}  count = {in_file} -> {live}")));
     }
-    let told = "Only these digits change; comments and layout stay.";
-    body.extend(words::wrap(told, width).into_iter().map(|line| Line::of(Role::Plain, line)));
+    let notes = "Only these numbers change. Comments and formatting are kept.";
+    body.extend(words::wrap(notes, width).into_iter().map(|line| Line::of(Role::Plain, line)));
     Content {
-        title: "Write the live counts into the file?".to_owned(),
+        title: "Save the live counts to the cluster file?".to_owned(),
         body,
-        foot: keys(model, &[("y", "write"), ("Esc", "leave the file alone")]),
+        foot: keys(model, &[("y", "write"), ("Esc", "cancel")]),
     }
 }
 
 fn quit(model: &Model, width: usize) -> Content {
-    let embedded = "The driver lives in this process. Nodes keep running; nobody keeps them until a driver runs.";
-    let applying = "An apply has no answer yet. It goes on without the console.";
+    let embedded = "Quitting also stops the driver. The nodes keep running but are not supervised. \
+        Run `levelhead up -d` to supervise them in the background.";
+    let applying = "An apply is in progress. It continues after you quit.";
     let edits: Vec<String> =
         model.draft.iter().map(|(group, it)| format!("{group} {}->{}", it.base, it.want)).collect();
-    let draft = format!("The draft is lost: {}. Only this console knows it.", edits.join(", "));
-    let told = [
+    let draft = format!("The draft will be discarded: {}.", edits.join(", "));
+    let notes = [
         (Role::Plain, model.options.embedded, embedded),
         (Role::Plain, model.is_applying(), applying),
         (Role::Draft, !edits.is_empty(), draft.as_str()),
     ];
-    let told = told.into_iter().filter(|(_, holds, _)| *holds);
-    let body = told.flat_map(|(role, _, what)| {
+    let notes = notes.into_iter().filter(|(_, applies, _)| *applies);
+    let body = notes.flat_map(|(role, _, what)| {
         words::wrap(what, width).into_iter().map(move |line| Line::of(role, line))
     });
     Content {
         title: "Quit?".to_owned(),
         body: body.collect(),
-        foot: keys(model, &[("y", "quit"), ("Esc", "stay")]),
+        foot: keys(model, &[("y", "quit"), ("Esc", "cancel")]),
     }
 }

@@ -1,10 +1,10 @@
-//! The screen as a whole: which parts are there at its size, and what lies over them.
+//! Draws the whole screen: header, tabs, panes, footer and popup.
 
 use ratatui::{Frame, buffer::Buffer, layout::Rect};
 
 use super::{
     holds,
-    paint::{Ink, Line, blank, frame, lines},
+    paint::{Line, Theme, blank, frame, lines},
     panes::{events, fleet, footer, groups, header, passes},
     popup,
 };
@@ -16,42 +16,42 @@ use crate::console::{
     },
 };
 
-/// Paints the model; total at every size.
+/// Draws the model. Works at any screen size.
 pub fn draw(model: &Model, target: &mut Frame<'_>) {
     let screen = target.area();
     paint(model, target.buffer_mut(), screen);
 }
 
 fn paint(model: &Model, buf: &mut Buffer, screen: Rect) {
-    let ink = Ink::of(model);
+    let theme = Theme::of(model);
     let layout = Layout::of(screen);
     if layout.tier == Tier::TooSmall {
-        return too_small(model, buf, ink, screen);
+        return too_small(model, buf, theme, screen);
     }
-    header::draw(model, buf, ink, &layout);
-    tabs(model, buf, ink, &layout);
+    header::draw(model, buf, theme, &layout);
+    tabs(model, buf, theme, &layout);
     for pane in Pane::ALL {
         if let Some(area) = layout.pane(pane, model.pane) {
             draw_pane(model, buf, &layout, pane, area);
         }
     }
-    if !model.is_linked() {
-        buf.set_style(layout.body.intersection(buf.area), ink.style(Role::Faint));
+    if !model.is_connected() {
+        buf.set_style(layout.body.intersection(buf.area), theme.style(Role::Faint));
     }
-    footer::draw(model, buf, ink, &layout);
-    popup::draw(model, buf, ink, screen);
+    footer::draw(model, buf, theme, &layout);
+    popup::draw(model, buf, theme, screen);
 }
 
 fn draw_pane(model: &Model, buf: &mut Buffer, layout: &Layout, pane: Pane, area: Rect) {
-    let ink = Ink::of(model);
+    let theme = Theme::of(model);
     let inside = layout.inside(area);
     if layout.tier != Tier::Minimal {
         let title = title(model, pane);
-        frame(buf, ink, area, &title, pane == model.pane);
+        frame(buf, theme, area, &title, pane == model.pane);
     }
     let Some(view) = model.shown.as_deref() else {
         let text = if pane == Pane::Fleet { " waiting for the first snapshot" } else { "" };
-        return lines(buf, ink, inside, &[Line::of(Role::Faint, text)]);
+        return lines(buf, theme, inside, &[Line::of(Role::Faint, text)]);
     };
     match pane {
         Pane::Groups => groups::draw(model, view, buf, inside),
@@ -74,7 +74,7 @@ fn title(model: &Model, pane: Pane) -> String {
     }
 }
 
-fn tabs(model: &Model, buf: &mut Buffer, ink: Ink, layout: &Layout) {
+fn tabs(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
     let mut line = Line::default();
     for pane in Pane::ALL {
         let held = model.shown.as_deref().is_some_and(|view| !view.holds.is_empty());
@@ -86,18 +86,18 @@ fn tabs(model: &Model, buf: &mut Buffer, ink: Ink, layout: &Layout) {
             line.and(Role::Plain, format!("  {name} "))
         };
     }
-    lines(buf, ink, layout.tabs, &[line]);
+    lines(buf, theme, layout.tabs, &[line]);
 }
 
-/// A screen too small for a pane still says how the run stands and how to leave.
-fn too_small(model: &Model, buf: &mut Buffer, ink: Ink, screen: Rect) {
+/// Shows the run's state and the quit key on a screen too small for a pane.
+fn too_small(model: &Model, buf: &mut Buffer, theme: Theme, screen: Rect) {
     blank(buf, screen);
     let (width, height) = MINIMAL;
     let size = format!("{}x{} is too small; need {width}x{height}.", screen.width, screen.height);
     let card = [
         Line::of(Role::Strong, size),
         header::brief(model),
-        Line::of(Role::Plain, "q quit  (levelhead status works)"),
+        Line::of(Role::Plain, "q quit  (or use levelhead status)"),
     ];
-    lines(buf, ink, screen, &card);
+    lines(buf, theme, screen, &card);
 }

@@ -1,6 +1,6 @@
-//! `levelhead explain`: why a slot is where it is, what was read to decide that, and what it waits for.
+//! `levelhead explain`: shows why a node is in its current state and what it is waiting for.
 //!
-//! The words come from the decider; only how they stand on the screen is decided here.
+//! The explanation comes from the reconciler. This module only formats it.
 
 use driver::{
     Offline, StartMode,
@@ -18,9 +18,10 @@ use crate::{
         session::context::Context,
     },
     explain_rows,
+    node_status::NodeStatus,
 };
 
-/// Explains a slot, or every slot of a group; with `short`, in one line each.
+/// Explains a node, or every node of a group. With `short`, prints one line per node.
 pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcome {
     let views = explained(context, subject).await?;
     let views: Vec<ExplainView> =
@@ -72,18 +73,19 @@ fn lines(view: &ExplainView) -> Vec<String> {
     let node = &view.node;
     let mut lines = vec![format!("{}: {}", node.slot, node.reason)];
     let mut add = |name: &str, value: &str| lines.push(format!("  {name:<19} {value}"));
+    add("status", NodeStatus::of(node).as_str());
     for (name, value) in explain_rows::facts(view, style::time) {
         add(name, &value);
     }
     add("ready", if node.ready { "yes" } else { "no" });
-    let beside = [
+    let extra = [
         ("endpoint", node.endpoint.clone()),
         ("last error", node.last_error.clone()),
         ("due", node.due.map(style::time)),
     ];
-    let told = |name: &str| view.facts.iter().any(|fact| fact.name == name);
-    for (name, value) in beside {
-        if let Some(value) = value.filter(|_| !told(name)) {
+    let is_listed = |name: &str| view.facts.iter().any(|fact| fact.name == name);
+    for (name, value) in extra {
+        if let Some(value) = value.filter(|_| !is_listed(name)) {
             add(name, &value);
         }
     }

@@ -1,4 +1,7 @@
-//! `levelhead status`: how the run stands, from the driver or, without one, from the journal and a quick inspection.
+//! `levelhead status`: shows the state of a run.
+//!
+//! The state comes from the driver. If none is running, it comes from the journal and a quick
+//! inspection of the nodes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,26 +22,30 @@ use driver::{
 use reconciler_core::{
     desired::ClusterShape,
     drift::DriftKind,
+    hold::HoldCode,
     id::{GroupId, LogicalNodeId},
     observed::StageName,
 };
 use serde::Serialize;
 
-use crate::cli::{
-    output::{
-        exit::{Exit, Failure, Outcome},
-        print, style,
+use crate::{
+    cli::{
+        output::{
+            exit::{Exit, Failure, Outcome},
+            print, style,
+        },
+        session::{
+            context::Context,
+            signals::{StopSignals, exit_of},
+        },
     },
-    session::{
-        context::Context,
-        signals::{StopSignals, exit_of},
-    },
+    node_status::NodeStatus,
 };
 
-/// Least time between two pictures.
+/// The minimum interval between updates of `--watch`.
 const PERIOD: Duration = Duration::from_millis(250);
 
-/// Shows the run; with `problems`, only what is not as it should be; with `again`, whenever it is new.
+/// Prints the status. `problems` hides healthy nodes, and `again` reprints on every change.
 pub(crate) async fn run(
     context: &Context,
     as_fixture: bool,
@@ -63,19 +70,19 @@ pub(crate) async fn run(
     Ok(Exit::Done)
 }
 
-/// Shows the run whenever it is new, until interrupted or until the driver is gone.
+/// Prints the status on every change, until interrupted or the driver exits.
 async fn watch(context: &Context, problems: bool) -> Outcome {
     let Some(link) = context.attached().await? else { return Err(nothing_happens()) };
     let on_screen = std::io::stdout().is_terminal() && !context.global.json;
     let mut stops = StopSignals::listen()?;
-    let mut looker = link.look();
+    let mut updates = link.look();
     let mut is_first = true;
     loop {
         let seen = tokio::select! {
-            seen = looker.next() => seen?,
+            seen = updates.next() => seen?,
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
-        // What was missed is of no interest to who looks at the present.
+        // Only the current state matters, so skip notices of missed updates.
         let Seen::View(view) = seen else { continue };
         let view = completed(context, Arc::unwrap_or_clone(view));
         if context.global.json {
@@ -98,12 +105,13 @@ async fn watch(context: &Context, problems: bool) -> Outcome {
     }
 }
 
-/// What is told where no driver runs that could be watched.
+/// The error for commands that need a running driver to watch.
 pub(crate) fn nothing_happens() -> Failure {
-    Failure::new(Exit::Unavailable, "no driver runs, so nothing happens").hint("levelhead driver")
+    Failure::new(Exit::Unavailable, "cannot watch the run: no driver is running")
+        .hint("levelhead driver")
 }
 
-/// Shows the records of the journal as text, for whoever looks into the decider.
+/// Prints the journal's records in the test fixture format, for debugging the reconciler.
 fn fixture(context: &Context) -> Outcome {
     let shape = &context.loaded.shape;
     let offline = Offline::open(&context.paths)?;
@@ -112,7 +120,7 @@ fn fixture(context: &Context) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// `status --json`: the run, and the slots that only the journal vouches for.
+/// The output of `status --json`. `stale` lists the slots that could not be inspected.
 #[derive(Serialize)]
 struct StatusJson<'a> {
     #[serde(flatten)]
@@ -121,12 +129,12 @@ struct StatusJson<'a> {
     stale: &'a BTreeSet<LogicalNodeId>,
 }
 
-/// The run as it is seen now.
+/// Returns the current state of the run.
 pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
     Ok(Arc::new(inspected(context).await?.0))
 }
 
-/// The run as its driver reports it. Without a driver, also the slots that could not be inspected.
+/// Returns the current state and, if no driver is running, the slots that could not be inspected.
 async fn inspected(context: &Context) -> Result<(RunView, BTreeSet<LogicalNodeId>), Failure> {
     if let Some(view) = context.query_driver(async |link| link.view(None).await).await? {
         return Ok((completed(context, Arc::unwrap_or_clone(view?)), BTreeSet::new()));
@@ -138,14 +146,14 @@ async fn inspected(context: &Context) -> Result<(RunView, BTreeSet<LogicalNodeId
     Ok((completed(context, view), inspected.stale))
 }
 
-/// Says in a node's reason that it was not inspected, if its slot is in `stale`.
+/// Notes in the node's reason that it was not inspected, if its slot is in `stale`.
 pub(crate) fn mark_stale(node: &mut NodeView, stale: &BTreeSet<LogicalNodeId>) {
     if stale.contains(&node.slot) {
         node.reason = format!("stale, not inspected: {}", node.reason);
     }
 }
 
-/// The run as the journal has it.
+/// Returns the state recorded in the journal, without inspecting any node.
 pub(crate) fn journaled(context: &Context) -> Result<Arc<RunView>, Failure> {
     let offline = Offline::open(&context.paths)?;
     let shape = &context.loaded.shape;
@@ -153,7 +161,8 @@ pub(crate) fn journaled(context: &Context) -> Result<Arc<RunView>, Failure> {
     Ok(Arc::new(completed(context, view)))
 }
 
-/// A view with commands as they are run from here, and with what the file says where the driver follows none.
+/// Completes the view's suggested commands, and compares it with the cluster file if the driver
+/// does not watch one.
 fn completed(context: &Context, view: RunView) -> RunView {
     let mut view = context.hints.run(view);
     if view.file.is_some() {
@@ -169,7 +178,7 @@ fn completed(context: &Context, view: RunView) -> RunView {
     view
 }
 
-/// Where the file and the live shape differ in a number of each group.
+/// Lists the groups for which a count differs between the file and the live state.
 fn differs(
     context: &Context,
     view: &RunView,
@@ -183,7 +192,7 @@ fn differs(
     config::differs(&in_file(&context.loaded.shape), &live)
 }
 
-/// Where the nodes of a group are something else than the file says.
+/// Lists the groups whose live revision differs from the file's.
 fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> {
     if context.loaded.digest.is_empty() {
         return Vec::new();
@@ -201,36 +210,8 @@ fn show(context: &Context, view: &RunView, problems: bool) {
         "{}  generation {}  pass {}  {driver}",
         view.run, view.generation, view.pass
     ));
-    print::line(format!(
-        "{:<20} {:>6} {:>6} {:>6} {:>8}  provider",
-        "GROUP", "WANT", "READY", "HELD", "DELETING"
-    ));
-    for group in &view.groups {
-        print::line(format!(
-            "{:<20} {:>6} {:>6} {:>6} {:>8}  {}{}",
-            group.group,
-            group.want,
-            group.ready,
-            group.held,
-            group.deleting,
-            group.provider,
-            asides(group)
-        ));
-    }
-    let shown: Vec<&NodeView> =
-        view.nodes.iter().filter(|node| !problems || !as_wanted(node)).collect();
-    if !shown.is_empty() {
-        print::line(format!(
-            "\n{:<20} {:<18} {:>4} {:<24} WHY",
-            "NODE", "STATUS", "TRY", "ENDPOINT"
-        ));
-    }
-    for node in shown {
-        print::line(node_line(view, node));
-        if let Some(beside) = &node.second {
-            print::line(format!("{:<20} {}", "  beside it:", second(beside)));
-        }
-    }
+    print_groups(view);
+    print_nodes(view, problems);
     for line in remarks(view) {
         print::line(line);
     }
@@ -242,51 +223,91 @@ fn show(context: &Context, view: &RunView, problems: bool) {
     };
     print::line(format!("{word}: {} of {} nodes ready", view.ready, view.want));
     if view.state == RunState::Unattended {
-        // A driver neither undoes `down` nor settles a rolled-back update.
+        // Starting a driver neither undoes `down` nor retries a rolled-back update.
         let is_down = view.want == 0 && view.file.iter().any(|file| !file.differs.is_empty());
         let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
         print::line(format!("next: {}", context.command(if needs_up { "up" } else { "driver" })));
     }
 }
 
-/// True if a node serves, or rests as it is to.
-fn as_wanted(node: &NodeView) -> bool {
+/// True if the node is ready, or is stopped on request.
+fn is_healthy(node: &NodeView) -> bool {
     let leased = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
-    let rests = leased.contains(&node.stage) && node.hold.is_none();
-    if node.off { rests || node.completed } else { node.ready }
+    let is_stopped = leased.contains(&node.stage) && node.hold.is_none();
+    if node.off { is_stopped || node.completed } else { node.ready }
 }
 
-/// What is to be said of a group beside its counts.
-fn asides(group: &GroupView) -> String {
-    let off = (group.off > 0).then(|| format!(", {} off", group.off));
+/// The stopped and completed counts of a group, where they apply.
+fn group_notes(group: &GroupView) -> String {
+    let off = (group.off > 0).then(|| format!(", {} stopped", group.off));
     let done = group.completed.map(|n| format!(", job: {n} of {} completed", group.want));
     format!("{}{}", off.unwrap_or_default(), done.unwrap_or_default())
 }
 
-fn node_line(view: &RunView, node: &NodeView) -> String {
+fn print_groups(view: &RunView) {
+    let width = column_width("GROUP", view.groups.iter().map(|group| group.group.as_str().len()));
+    print::line(format!("{:<width$}  WANT  READY  HELD  DELETING  PROVIDER", "GROUP"));
+    for group in &view.groups {
+        let GroupView { group: name, want, ready, held, deleting, provider, .. } = group;
+        let (name, notes) = (name.as_str(), group_notes(group));
+        print::line(format!(
+            "{name:<width$}  {want:>4}  {ready:>5}  {held:>4}  {deleting:>8}  {provider}{notes}"
+        ));
+    }
+}
+
+fn print_nodes(view: &RunView, problems: bool) {
+    let nodes: Vec<&NodeView> =
+        view.nodes.iter().filter(|node| !problems || !is_healthy(node)).collect();
+    if nodes.is_empty() {
+        return;
+    }
+    let names = column_width("NODE", nodes.iter().map(|node| node.slot.to_string().len()));
+    let statuses =
+        column_width("STATUS", nodes.iter().map(|node| NodeStatus::of(node).as_str().len()));
+    let endpoints =
+        column_width("ENDPOINT", nodes.iter().flat_map(|node| &node.endpoint).map(String::len));
+    let row = |[name, status, attempt, endpoint, reason]: [&str; 5]| {
+        print::line(format!(
+            "{name:<names$}  {status:<statuses$}  {attempt:>7}  {endpoint:<endpoints$}  {reason}"
+        ));
+    };
+    print::line("");
+    row(["NODE", "STATUS", "ATTEMPT", "ENDPOINT", "REASON"]);
+    for node in nodes {
+        row([
+            &node.slot.to_string(),
+            NodeStatus::of(node).as_str(),
+            &node.attempt.to_string(),
+            node.endpoint.as_deref().unwrap_or("-"),
+            &reason(view, node),
+        ]);
+        if let Some(surge) = &node.second {
+            print::line(format!("  {}", second(surge)));
+        }
+    }
+}
+
+fn column_width(heading: &str, cells: impl Iterator<Item = usize>) -> usize {
+    cells.fold(heading.len(), usize::max)
+}
+
+fn reason(view: &RunView, node: &NodeView) -> String {
     let due = node.due.filter(|_| next_retry(node).is_none());
     let wait = due.map(|at| format!(" ({} left)", style::length(at.since(view.at).get())));
-    let mark = if node.deleting { "deleting, " } else { "" };
-    // Without a driver a failed node stays as it is, and its cause is in no event.
+
+    // Without a driver no event reports the failure, so show its cause here.
     let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();
     let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
-    format!(
-        "{:<20} {:<18} {:>4} {:<24} {mark}{}{}",
-        node.slot,
-        crate::node_status::NodeStatus::of(node),
-        node.attempt,
-        node.endpoint.as_deref().unwrap_or("-"),
-        node.reason,
-        cause.or(wait).unwrap_or_default()
-    )
+    format!("{}{}", node.reason, cause.or(wait).unwrap_or_default())
 }
 
-/// When a slot that is held for a crash loop is next retried.
+/// The time of the next retry of a node in a crash loop.
 fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
-    node.due.filter(|_| node.hold.is_some() && node.reason.starts_with("held"))
+    node.due.filter(|_| node.hold.is_some() && node.reason.contains(HoldCode::CrashLoop.as_str()))
 }
 
-/// Says when a held slot is retried, if it is.
+/// Describes the next retry of a held node, if one is scheduled.
 pub(crate) fn retry_line(view: &RunView, subject: &str) -> Option<String> {
     let mut held = view.nodes.iter().filter(|node| node.hold.is_some());
     let at = next_retry(held.find(|node| node.slot.to_string() == subject)?)?;
@@ -294,52 +315,51 @@ pub(crate) fn retry_line(view: &RunView, subject: &str) -> Option<String> {
     Some(format!("{subject} is retried in {left} if a driver is running; release it to retry now"))
 }
 
-/// A slot's other attempt in one line.
+/// Describes a slot's surge attempt.
 pub(crate) fn second(second: &SurgeView) -> String {
-    let going = if second.deleting { "gives way, " } else { "" };
-    let stage = second.stage.as_str();
-    format!("attempt {}, {stage}: {going}{}", second.attempt, second.reason)
+    let role = if second.deleting { "being replaced" } else { "replacement" };
+    format!("attempt {} ({role}): {}", second.attempt, second.reason)
 }
 
-/// An update in one line.
+/// Describes the progress of an update.
 fn update(view: &RunView, group: &GroupView, update: &UpdateView) -> String {
     let what = match &update.prior {
-        _ if update.reverts => format!("goes back to {}", update.target),
-        Some(prior) => format!("update from {prior} to {}", update.target),
-        None => format!("update to {}", update.target),
+        _ if update.reverts => format!("rolling back to {}", update.target),
+        Some(prior) => format!("updating from {prior} to {}", update.target),
+        None => format!("updating to {}", update.target),
     };
-    // Time without a driver is not counted.
+    // The deadline does not run while there is no driver.
     let deadline = update.deadline.filter(|_| view.driver.is_some());
     let left = deadline.map(|at| style::length(at.since(view.at).get()));
-    let left = left.map_or_else(String::new, |left| format!(", {left} left for the next"));
+    let left = left.map_or_else(String::new, |left| format!(", progress deadline in {left}"));
     let paused = if update.paused { ", paused" } else { "" };
-    format!("{}: {what}: {} of {} are ready{left}{paused}", group.group, update.ready, group.want)
+    format!("{}: {what}: {} of {} ready{left}{paused}", group.group, update.ready, group.want)
 }
 
-/// Groups with nodes that wait for other groups, a line each.
-pub(crate) fn gated(view: &RunView) -> impl Iterator<Item = String> {
+/// One line for each group that is waiting for its dependencies.
+fn gated(view: &RunView) -> impl Iterator<Item = String> {
     let waiting = view.groups.iter().filter(|group| !group.waits_for.is_empty());
-    waiting.map(|group| format!("{} waits for {}", group.group, group.waits_for.join(", ")))
+    waiting.map(|group| format!("{} is waiting for {}", group.group, group.waits_for.join(", ")))
 }
 
-/// What is worth a line beside the tables.
+/// The lines below the tables: updates, drift, holds and differences from the file.
 fn remarks(view: &RunView) -> Vec<String> {
     let updates = view.groups.iter().filter_map(|group| Some((group, group.update.as_ref()?)));
     let mut lines: Vec<String> = updates.map(|(group, it)| update(view, group, it)).collect();
-    // Without a driver nobody looks, which the last line says.
-    let looked = view.state != RunState::Unattended;
-    let told = |drift: &&DriftView| {
+    // Without a driver nothing is observed, which the header already says.
+    let supervised = view.state != RunState::Unattended;
+    let is_reported = |drift: &&DriftView| {
         let held = view.holds.iter().any(|hold| hold.subject == drift.subject);
-        drift.needs_a_person() && !held && (looked || drift.kind != DriftKind::Unobserved)
+        drift.needs_a_person() && !held && (supervised || drift.kind != DriftKind::Unobserved)
     };
-    for drift in view.drift.iter().filter(told) {
+    for drift in view.drift.iter().filter(is_reported) {
         lines.push(format!("drift: {}", drift.line()));
     }
-    // Where a driver looks, the drift tells them.
-    for orphan in view.orphans.iter().filter(|_| !looked) {
+    // With a driver, orphans are reported as drift.
+    for orphan in view.orphans.iter().filter(|_| !supervised) {
         let place = orphan.place.as_ref().map_or_else(String::new, |place| format!(" ({place})"));
         lines.push(format!(
-            "orphan {}: {} holds {}{place}, as a driver told last; no record accounts for it",
+            "orphan {}: provider {} was last seen with untracked resource {}{place}",
             orphan.slot, orphan.provider, orphan.lease
         ));
     }
@@ -353,16 +373,15 @@ fn remarks(view: &RunView) -> Vec<String> {
     }
     if let Some(file) = &view.file {
         for (group, in_file, live) in &file.differs {
-            lines.push(format!("{group}: {} says {in_file}, live is {live}", file.path));
+            lines.push(format!("{group}: count {in_file} in {}, {live} live", file.path));
         }
         for (group, in_file, live) in &file.off_differs {
             let path = &file.path;
-            lines
-                .push(format!("{group}: {path} has {in_file} nodes switched off, live are {live}"));
+            lines.push(format!("{group}: {in_file} stopped in {path}, {live} stopped live"));
         }
         for (group, declared, live) in &file.revised {
             let path = &file.path;
-            lines.push(format!("{group}: {path} says revision {declared}, live is {live}"));
+            lines.push(format!("{group}: revision {declared} in {path}, {live} live"));
         }
         if let Some(problem) = &file.problem {
             lines.push(format!("{}: {problem}", file.path));

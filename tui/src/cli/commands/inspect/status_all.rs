@@ -1,4 +1,4 @@
-//! `levelhead status --all`: every run whose state stands in the usual place, a line each.
+//! `levelhead status --all`: lists every run in the default state directory.
 
 use std::{fs, time::Duration};
 
@@ -17,24 +17,24 @@ use crate::cli::{
     session::ping::is_stopped,
 };
 
-/// How long a driver may take to say how it stands; all are asked at once.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The timeout for each driver's response. Drivers are queried concurrently.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// One run, as far as it can be seen.
+/// One row of the table.
 struct Line {
     run: String,
     uuid: String,
     driver: Option<u32>,
     state: String,
     counts: Option<(u32, u32, usize)>,
-    /// True if no driver vouches for a count of ready nodes.
+    /// True if the ready count comes from the journal and was not confirmed by a driver.
     stale: bool,
     dir: String,
-    /// Why it cannot be read.
+    /// The error, if the run cannot be read.
     problem: Option<String>,
 }
 
-/// Shows all runs; one that cannot be read is a line like the others, and hides none of them.
+/// Lists all runs. A run that cannot be read gets a row too, and does not fail the command.
 pub(crate) async fn run(global: &Global) -> Outcome {
     let home = StatePaths::home().map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
     let mut dirs = match fs::read_dir(&home) {
@@ -47,12 +47,12 @@ pub(crate) async fn run(global: &Global) -> Outcome {
     };
     dirs.retain(|dir| dir.is_dir());
     dirs.sort();
-    let mut asked = tokio::task::JoinSet::new();
-    for (place, dir) in dirs.into_iter().enumerate() {
-        asked.spawn(async move { (place, line(&StatePaths::new(dir)).await) });
+    let mut queries = tokio::task::JoinSet::new();
+    for (index, dir) in dirs.into_iter().enumerate() {
+        queries.spawn(async move { (index, line(&StatePaths::new(dir)).await) });
     }
-    let mut lines = asked.join_all().await;
-    lines.sort_by_key(|(place, _)| *place);
+    let mut lines = queries.join_all().await;
+    lines.sort_by_key(|(index, _)| *index);
     let lines: Vec<Line> = lines.into_iter().map(|(_, line)| line).collect();
     if global.json {
         let runs: Vec<Value> = lines.iter().map(Line::json).collect();
@@ -77,7 +77,7 @@ pub(crate) async fn run(global: &Global) -> Outcome {
 
 async fn line(paths: &StatePaths) -> Line {
     let dir = paths.dir().display().to_string();
-    let unread = |state: &str, problem| {
+    let unreadable = |state: &str, problem| {
         let (run, uuid) = ("?".to_owned(), String::new());
         Line {
             run,
@@ -92,21 +92,21 @@ async fn line(paths: &StatePaths) -> Line {
     };
     let offline = match Offline::open(paths) {
         Ok(offline) => offline,
-        Err(error) => return unread(in_a_word(&error), Some(chain(&error))),
+        Err(error) => return unreadable(error_state(&error), Some(chain(&error))),
     };
-    let Some((run, uuid)) = offline.identity() else { return unread("no shape yet", None) };
+    let Some((run, uuid)) = offline.identity() else { return unreadable("no shape yet", None) };
     let driven = Offline::is_driven(paths).unwrap_or(false);
     let owner = offline.recovery(driven).owner.filter(|owner| owner.drives).map(|owner| owner.pid);
     let stopped = owner.is_some_and(is_stopped);
-    let live = if driven && !stopped { asked(paths).await } else { None };
-    let view = live.unwrap_or_else(|| seen(&offline, &run, uuid));
+    let live = if driven && !stopped { live_view(paths).await } else { None };
+    let view = live.unwrap_or_else(|| journal_view(&offline, &run, uuid));
     let state = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
         RunState::Held => "held",
-        // Its lock is held, and nobody lets its process run.
+        // The driver holds the lock, but its process is suspended.
         RunState::Unattended if stopped => "stopped",
-        // Its lock is held, and its socket does not answer.
+        // The driver holds the lock, but does not respond on its socket.
         RunState::Unattended if driven => "silent",
         RunState::Unattended => "unattended",
     };
@@ -122,8 +122,8 @@ async fn line(paths: &StatePaths) -> Line {
     }
 }
 
-/// Why a run cannot be read, as it fits a column.
-const fn in_a_word(error: &OfflineError) -> &'static str {
+/// A one-word form of the error, for the STATE column.
+const fn error_state(error: &OfflineError) -> &'static str {
     match error {
         OfflineError::Journal(OpenError::Damaged { .. }) => "damaged",
         OfflineError::Journal(OpenError::NewerSchema { .. }) => "newer-schema",
@@ -134,13 +134,13 @@ const fn in_a_word(error: &OfflineError) -> &'static str {
     }
 }
 
-/// What the driver says of itself, if it says it soon.
-async fn asked(paths: &StatePaths) -> Option<driver::view::RunView> {
+/// Fetches the driver's view, or `None` if it does not respond in time.
+async fn live_view(paths: &StatePaths) -> Option<driver::view::RunView> {
     let client = Client::new(paths.socket());
-    tokio::time::timeout(PATIENCE, client.snapshot(None)).await.ok()?.ok()
+    tokio::time::timeout(TIMEOUT, client.snapshot(None)).await.ok()?.ok()
 }
 
-fn seen(offline: &Offline, run: &RunName, uuid: Uuid) -> driver::view::RunView {
+fn journal_view(offline: &Offline, run: &RunName, uuid: Uuid) -> driver::view::RunView {
     offline.published(run, uuid, system_clock()()).view()
 }
 

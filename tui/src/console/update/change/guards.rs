@@ -1,18 +1,16 @@
-//! Whether edits may be made now.
+//! Checks whether changes are currently allowed.
 
 use crate::console::model::Model;
 
-/// False, and says why, if nothing may be edited.
+/// Returns true if changes are allowed. Otherwise shows the reason in the footer.
 pub(crate) fn may_edit(model: &mut Model) -> bool {
     if model.options.read_only {
-        model.flash("read-only: this console was started so");
+        model.flash("this console is read-only");
     } else if model.past.is_some() {
         let key = model.keys("Esc");
-        model.flash(format!(
-            "this is the past: nothing changes from here; {key} leads to the present"
-        ));
-    } else if !model.is_linked() {
-        model.flash("no link to the driver: edits wait, the draft is kept");
+        model.flash(format!("cannot make changes while viewing history; press {key} to return"));
+    } else if !model.is_connected() {
+        model.flash("not connected to the driver; changes are disabled and the draft is kept");
     } else {
         return true;
     }

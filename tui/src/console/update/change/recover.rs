@@ -1,10 +1,10 @@
-//! Open operations and the ways on with them: each leads to a plan that is confirmed like any other.
+//! The open operations popup. Choosing a recovery action leads to a plan to confirm.
 
 use driver::view::{Edit, RecoveryOperationView, Refusal};
 
 use super::{guards::may_edit, plan};
 use crate::console::{
-    keymap::{Intent, Say},
+    keymap::{Intent, Response},
     message::Cmd,
     model::{
         Model,
@@ -13,27 +13,27 @@ use crate::console::{
     update::input::scroll::moved,
 };
 
-/// Ways that a page up or down passes by.
+/// The number of entries that Page Up and Page Down move by.
 const PAGE: usize = 8;
 
-/// Asks what is open.
+/// Opens the popup and requests the open operations.
 pub(crate) fn begin(model: &mut Model) -> Vec<Cmd> {
     if !may_edit(model) {
         return Vec::new();
     }
     let id = model.take_id();
-    model.popup = Some(Popup::Operations(Box::new(Operations::Asking { id })));
+    model.popup = Some(Popup::Operations(Box::new(Operations::Requested { id })));
     vec![Cmd::Operations { id }]
 }
 
-/// They came.
+/// Handles the driver's reply.
 pub(crate) fn reply(
     model: &mut Model,
     id: u64,
     answer: Result<Vec<RecoveryOperationView>, Refusal>,
 ) {
     let Some(Popup::Operations(operations)) = &mut model.popup else { return };
-    if !matches!(operations.as_ref(), Operations::Asking { id: own } if *own == id) {
+    if !matches!(operations.as_ref(), Operations::Requested { id: own } if *own == id) {
         return;
     }
     **operations = match answer {
@@ -42,31 +42,33 @@ pub(crate) fn reply(
     };
 }
 
-/// Acts on what a key means.
+/// Handles a key.
 pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     let Some(Popup::Operations(operations)) = &mut model.popup else { return Vec::new() };
-    let ways = operations.ways();
+    let actions = operations.actions();
     match (operations.as_mut(), intent) {
-        (Operations::Choice { at, .. }, Intent::Move(by)) => *at = moved(by, *at, PAGE, ways.len()),
-        (Operations::Choice { at, .. }, Intent::Say(Say::Accept)) => {
-            let Some((operation, verb)) = ways.get(*at).copied() else {
+        (Operations::Choice { at, .. }, Intent::Move(by)) => {
+            *at = moved(by, *at, PAGE, actions.len())
+        }
+        (Operations::Choice { at, .. }, Intent::Response(Response::Accept)) => {
+            let Some((operation, verb)) = actions.get(*at).copied() else {
                 model.popup = None;
                 return Vec::new();
             };
             if may_edit(model) {
-                return plan::ask_for(model, Edit::Recover { operation, verb });
+                return plan::request_for(model, Edit::Recover { operation, verb });
             }
         }
-        (_, Intent::Say(Say::Back | Say::Accept)) => model.popup = None,
+        (_, Intent::Response(Response::Back | Response::Accept)) => model.popup = None,
         (_, _) => {}
     }
     Vec::new()
 }
 
-/// The link is gone, and so is who was asked.
+/// Closes the popup if the connection was lost before the reply.
 pub(crate) fn interrupt(model: &mut Model) {
     if let Some(Popup::Operations(operations)) = &model.popup
-        && matches!(operations.as_ref(), Operations::Asking { .. })
+        && matches!(operations.as_ref(), Operations::Requested { .. })
     {
         model.popup = None;
     }

@@ -1,10 +1,10 @@
-//! From a hold to its end: a fresh look, its hash, and a name that is typed.
+//! The release popup: inspect a held subject, then confirm by typing its name.
 
 use driver::view::{Refusal, ReleaseView};
 
 use super::guards::may_edit;
 use crate::console::{
-    keymap::{Intent, Say, Typing},
+    keymap::{Intent, Response, Typing},
     message::{Cmd, Moment},
     model::{
         Model,
@@ -17,25 +17,25 @@ use crate::console::{
 
 const SUBJECT_LEN_MAX: usize = 80;
 
-/// Looks anew at the selected hold.
+/// Starts releasing the selected hold.
 pub(crate) fn begin(model: &mut Model) -> Vec<Cmd> {
     let view = model.shown.as_deref();
     let subject =
         view.and_then(|view| view.holds.get(model.holds.at())).map(|it| it.subject.clone());
     let Some(subject) = subject else {
-        model.flash("nothing is held");
+        model.flash("there are no holds");
         return Vec::new();
     };
-    of(model, subject)
+    inspect(model, subject)
 }
 
-/// Looks anew at what is named.
-pub(crate) fn of(model: &mut Model, subject: String) -> Vec<Cmd> {
+/// Starts releasing `subject` by requesting an inspection.
+pub(crate) fn inspect(model: &mut Model, subject: String) -> Vec<Cmd> {
     if !may_edit(model) {
         return Vec::new();
     }
     let id = model.take_id();
-    show(model, subject.clone(), ReleaseStage::Looking { id, since: model.now });
+    show(model, subject.clone(), ReleaseStage::Inspecting { id, since: model.now });
     vec![Cmd::Survey { id, subject }]
 }
 
@@ -43,13 +43,15 @@ fn show(model: &mut Model, subject: String, stage: ReleaseStage) {
     model.popup = Some(Popup::Release { subject, stage: Box::new(stage), top: 0 });
 }
 
-/// An answer came; one that nobody waits for any longer is told in the footer.
+/// Handles the driver's reply. If the popup no longer awaits it, the result goes to the footer.
 pub(crate) fn reply(model: &mut Model, id: u64, answer: Result<Box<ReleaseView>, Refusal>) {
     let Some(Popup::Release { subject, stage, .. }) = &model.popup else {
         return late(model, answer);
     };
     let awaited = match stage.as_ref() {
-        ReleaseStage::Looking { id: own, .. } | ReleaseStage::Waiting { id: own, .. } => *own == id,
+        ReleaseStage::Inspecting { id: own, .. } | ReleaseStage::Waiting { id: own, .. } => {
+            *own == id
+        }
         ReleaseStage::Prompt(_) | ReleaseStage::Refused(_) | ReleaseStage::Unknown(_) => false,
     };
     if !awaited {
@@ -59,7 +61,7 @@ pub(crate) fn reply(model: &mut Model, id: u64, answer: Result<Box<ReleaseView>,
     match answer {
         Ok(view) if view.released => {
             model.popup = None;
-            model.flash(format!("released {subject}; the driver goes on with it"));
+            model.flash(format!("released {subject}"));
         }
         Ok(view) => {
             show(model, subject, ReleaseStage::Prompt(Box::new(ReleasePrompt::new(*view))));
@@ -76,29 +78,29 @@ fn late(model: &mut Model, answer: Result<Box<ReleaseView>, Refusal>) {
     }
 }
 
-/// Keys at a release that waits for its confirmation.
+/// Handles a key while the release awaits confirmation.
 pub(crate) fn prompted(model: &mut Model, intent: Intent, at: Moment) -> Vec<Cmd> {
     let hidden = model.layout().tier == Tier::TooSmall;
     let Some(Popup::Release { subject, stage, .. }) = &mut model.popup else { return Vec::new() };
     let ReleaseStage::Prompt(prompt) = stage.as_mut() else { return Vec::new() };
     let subject = subject.clone();
-    // What was typed while it could not be seen was not meant for it; leaving is always meant.
-    if (hidden || !prompt.saw(at)) && intent != Intent::Say(Say::Back) {
+    // Ignore keys pressed while the prompt was not visible, except for cancelling.
+    if (hidden || !prompt.was_visible(at)) && intent != Intent::Response(Response::Back) {
         return Vec::new();
     }
     match intent {
-        Intent::Say(Say::Back) => model.popup = None,
-        Intent::Say(Say::Replan) => return of(model, subject),
-        Intent::Say(Say::Accept) => return confirm(model, at),
+        Intent::Response(Response::Back) => model.popup = None,
+        Intent::Response(Response::Replan) => return inspect(model, subject),
+        Intent::Response(Response::Accept) => return confirm(model, at),
         Intent::Text(Typing::Char(c)) if prompt.typed.len() < SUBJECT_LEN_MAX => {
             prompt.typed.push(c);
         }
         Intent::Text(Typing::Erase) => drop(prompt.typed.pop()),
         Intent::Text(Typing::Clear) => prompt.typed.clear(),
         Intent::Move(_) => scroll(model, intent),
-        Intent::Say(Say::Apply | Say::Yes | Say::Switch)
+        Intent::Response(Response::Apply | Response::Yes | Response::Switch)
         | Intent::Text(_)
-        | Intent::Look(_)
+        | Intent::View(_)
         | Intent::Edit(_)
         | Intent::App(_) => {}
     }
@@ -114,33 +116,37 @@ fn confirm(model: &mut Model, at: Moment) -> Vec<Cmd> {
     let ReleaseStage::Prompt(prompt) = stage.as_ref() else { return Vec::new() };
     let subject = subject.clone();
     let Some(confirmed) = prompt.confirm(id, at) else {
-        model.flash(format!("type {subject} to enable the release"));
+        model.flash(format!("type {subject} to confirm"));
         return Vec::new();
     };
     show(model, subject, ReleaseStage::Waiting { id, since: model.now });
     vec![Cmd::Release(confirmed)]
 }
 
-/// Keys while it is looked or released, and after.
+/// Handles a key while a request is in flight or its result is shown.
 pub(crate) fn answered(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     let Some(Popup::Release { subject, stage, .. }) = &model.popup else { return Vec::new() };
-    let over = matches!(stage.as_ref(), ReleaseStage::Refused(_) | ReleaseStage::Unknown(_));
+    let finished = matches!(stage.as_ref(), ReleaseStage::Refused(_) | ReleaseStage::Unknown(_));
     let subject = subject.clone();
     match intent {
-        Intent::Say(Say::Back) => model.popup = None,
-        Intent::Say(Say::Accept) if over => model.popup = None,
-        Intent::Say(Say::Replan) if over => return of(model, subject),
+        Intent::Response(Response::Back) => model.popup = None,
+        Intent::Response(Response::Accept) if finished => model.popup = None,
+        Intent::Response(Response::Replan) if finished => return inspect(model, subject),
         Intent::Move(_) => scroll(model, intent),
-        Intent::Say(_) | Intent::Text(_) | Intent::Look(_) | Intent::Edit(_) | Intent::App(_) => {}
+        Intent::Response(_)
+        | Intent::Text(_)
+        | Intent::View(_)
+        | Intent::Edit(_)
+        | Intent::App(_) => {}
     }
     Vec::new()
 }
 
-/// The link is gone: a look has failed, and what became of a release is not known.
+/// Marks a request in flight as unknown after the connection is lost.
 pub(crate) fn interrupt(model: &mut Model, why: &str) {
     let Some(Popup::Release { stage, .. }) = &mut model.popup else { return };
     match stage.as_ref() {
-        ReleaseStage::Looking { .. } | ReleaseStage::Waiting { .. } => {
+        ReleaseStage::Inspecting { .. } | ReleaseStage::Waiting { .. } => {
             **stage = ReleaseStage::Unknown(why.to_owned());
         }
         ReleaseStage::Prompt(_) | ReleaseStage::Refused(_) | ReleaseStage::Unknown(_) => {}

@@ -1,4 +1,4 @@
-//! What is shown, as files: all that is known as data, and the focused pane as text.
+//! Exports the current view: the whole snapshot as JSON, and the focused pane as text.
 
 use driver::view::{EventView, GroupView, HoldView, NodeView, PassView, RunView};
 use reconciler_core::time::Timestamp;
@@ -6,28 +6,28 @@ use reconciler_core::time::Timestamp;
 use crate::console::{
     message::Cmd,
     model::Model,
-    style::{layout::Pane, stage, text},
+    style::{badge::Badge, layout::Pane, text},
 };
 
-/// Writes the run as it is shown.
+/// Exports the displayed snapshot.
 pub(crate) fn shown(model: &mut Model) -> Vec<Cmd> {
     let Some(view) = model.shown.clone() else {
-        model.flash("there is nothing to write yet");
+        model.flash("there is nothing to export yet");
         return Vec::new();
     };
-    // A view is plain data, which always has a text.
+    // Serialising a view cannot fail.
     let data = serde_json::to_string_pretty(view.as_ref()).unwrap_or_default();
     let stem = format!("levelhead-{}-pass{}", view.run, view.pass);
     vec![Cmd::Save { stem, parts: vec![("json", data), ("txt", lines(model, &view))] }]
 }
 
-/// Writes a text that is too long for a clipboard.
+/// Saves text that is too long for the clipboard.
 pub(crate) fn text(model: &Model, text: String) -> Vec<Cmd> {
     let run = model.shown.as_deref().map(|view| view.run.to_string()).unwrap_or_default();
     vec![Cmd::Save { stem: format!("levelhead-{run}-copy"), parts: vec![("txt", text)] }]
 }
 
-/// The list of the focused pane, all of it, a line each; times in UTC.
+/// Formats every row of the focused pane, with times in UTC.
 fn lines(model: &Model, view: &RunView) -> String {
     let mut lines = vec![format!(
         "{} of {} ready, generation {}, pass {}",
@@ -41,12 +41,12 @@ fn lines(model: &Model, view: &RunView) -> String {
             view.groups.iter().map(row).collect()
         }
         Pane::Fleet => {
-            let now = model.told_at();
+            let now = model.shown_time();
             let row = |node: &NodeView| {
-                let word = stage::name_of(node);
+                let word = Badge::of(node, model.past.is_some()).name;
                 format!("{}  {word}  {}  {}", node.slot, node.ribbon, node.reason)
             };
-            view.nodes.iter().filter(|node| model.filter.lets(node, now)).map(row).collect()
+            view.nodes.iter().filter(|node| model.filter.matches(node, now)).map(row).collect()
         }
         Pane::Passes => {
             let row = |pass: &PassView| {
@@ -74,7 +74,7 @@ fn lines(model: &Model, view: &RunView) -> String {
     clean.collect::<Vec<_>>().concat()
 }
 
-/// A moment in UTC, as programs read it.
+/// Formats a timestamp as RFC 3339 in UTC.
 fn when(at: Timestamp) -> String {
     let millis = i64::try_from(at.as_millis()).unwrap_or(i64::MAX);
     jiff::Timestamp::from_millisecond(millis).unwrap_or(jiff::Timestamp::MAX).to_string()

@@ -1,4 +1,4 @@
-//! Live counts into the desired-state file (D14): shown, asked, and done by who has the file.
+//! The prompt that writes the live counts to the cluster file.
 
 use std::collections::BTreeMap;
 
@@ -7,39 +7,39 @@ use reconciler_core::id::GroupId;
 
 use super::guards::may_edit;
 use crate::console::{
-    keymap::{Intent, Say},
+    keymap::{Intent, Response},
     message::Cmd,
     model::{Model, popup::Popup},
 };
 
-/// Asks, if there is a file that says otherwise.
+/// Opens the prompt if the file's counts differ from the live ones.
 pub(crate) fn begin(model: &mut Model) {
     if !may_edit(model) {
         return;
     }
     let file = model.live.as_deref().and_then(|live| live.file.as_ref());
     match file {
-        None => model.flash("no file is followed"),
+        None => model.flash("the driver is not watching a cluster file"),
         Some(file) if file.differs.is_empty() => {
-            model.flash("the file has the live counts already");
+            model.flash("the cluster file already has the live counts");
         }
         Some(_) => model.popup = Some(Popup::WriteBack),
     }
 }
 
-/// Acts on what a key means.
+/// Handles a key.
 pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     match intent {
-        Intent::Say(Say::Back) => model.popup = None,
-        Intent::Say(Say::Yes) => {
+        Intent::Response(Response::Back) => model.popup = None,
+        Intent::Response(Response::Yes) => {
             model.popup = None;
             if may_edit(model) {
                 return send(model);
             }
         }
-        Intent::Say(_)
+        Intent::Response(_)
         | Intent::Text(_)
-        | Intent::Look(_)
+        | Intent::View(_)
         | Intent::Edit(_)
         | Intent::Move(_)
         | Intent::App(_) => {}
@@ -53,16 +53,16 @@ fn send(model: &mut Model) -> Vec<Cmd> {
     let counts: BTreeMap<GroupId, u32> =
         differs.map(|(group, _, live)| (group.clone(), *live)).collect();
     if counts.is_empty() {
-        model.flash("the file has the live counts already");
+        model.flash("the cluster file already has the live counts");
         return Vec::new();
     }
     vec![Cmd::WriteBack { id: model.take_id(), counts }]
 }
 
-/// What became of it.
+/// Shows the result in the footer.
 pub(crate) fn reply(model: &mut Model, answer: Result<String, Refusal>) {
     match answer {
-        Ok(file) => model.flash(format!("wrote the live counts into {file}")),
-        Err(refusal) => model.flash(format!("not written: {}", refusal.message)),
+        Ok(file) => model.flash(format!("saved the live counts to {file}")),
+        Err(refusal) => model.flash(format!("cannot save the counts: {}", refusal.message)),
     }
 }

@@ -1,4 +1,4 @@
-//! Keys over the panes: moving, filtering, drafting.
+//! Handles keys while a pane has focus.
 
 use reconciler_core::{
     id::{GroupId, LogicalNodeId},
@@ -7,7 +7,7 @@ use reconciler_core::{
 
 use super::{copy, scroll::moved};
 use crate::console::{
-    keymap::{Intent, Look, Say, Verb},
+    keymap::{Intent, Response, Verb, View},
     message::{Cmd, Perf},
     model::{
         Model, RowId,
@@ -23,94 +23,100 @@ use crate::console::{
     },
 };
 
-/// Acts on what a key means.
+/// Performs the action of a key.
 pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     match intent {
         Intent::Move(by) => {
-            let (at, len) = model.focus_place();
+            let (at, len) = model.focus_position();
             let page = model.list_height(model.pane).max(1);
-            model.steer(model.pane, Some(moved(by, at, page, len)));
+            model.move_cursor(model.pane, Some(moved(by, at, page, len)));
         }
-        Intent::Look(look) => return look_at(model, look),
+        Intent::View(action) => return change_view(model, action),
         Intent::Edit(Verb::Preview) => return preview(model),
         Intent::Edit(Verb::Release) => return release::begin(model),
         Intent::Edit(Verb::Recover) => return recover::begin(model),
         Intent::Edit(Verb::WriteBack) => write_back::begin(model),
         Intent::Edit(Verb::Down) if may_edit(model) => {
-            return plan::ask_for(model, driver::view::Edit::Down);
+            return plan::request_for(model, driver::view::Edit::Down);
         }
         Intent::Edit(verb) => edit(model, verb),
-        Intent::Say(Say::Back) => back(model),
-        Intent::Say(Say::Apply | Say::Yes | Say::Accept | Say::Switch | Say::Replan)
+        Intent::Response(Response::Back) => back(model),
+        Intent::Response(
+            Response::Apply
+            | Response::Yes
+            | Response::Accept
+            | Response::Switch
+            | Response::Replan,
+        )
         | Intent::Text(_)
         | Intent::App(_) => {}
     }
     Vec::new()
 }
 
-fn look_at(model: &mut Model, look: Look) -> Vec<Cmd> {
-    match look {
-        Look::Pane(pane) => focus(model, pane),
-        Look::NextPane => focus(model, model.pane.step(1)),
-        Look::PriorPane => focus(model, model.pane.step(Pane::ALL.len().saturating_sub(1))),
-        Look::Open => open(model),
-        Look::Filter => type_filter(model),
-        Look::Command => model.type_in(Entry::Command { text: String::new() }),
-        Look::Copy => return copy::selected(model),
-        Look::Backward => history::step(model, history::Way::Backward),
-        Look::Forward => history::step(model, history::Way::Forward),
-        Look::Reconnect => {
-            model.flash("asking the driver anew");
+fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
+    match action {
+        View::Pane(pane) => focus(model, pane),
+        View::NextPane => focus(model, model.pane.step(1)),
+        View::PreviousPane => focus(model, model.pane.step(Pane::ALL.len().saturating_sub(1))),
+        View::Open => open(model),
+        View::Filter => type_filter(model),
+        View::Command => model.open_entry(Entry::Command { text: String::new() }),
+        View::Copy => return copy::selected(model),
+        View::Backward => history::step(model, history::Direction::Backward),
+        View::Forward => history::step(model, history::Direction::Forward),
+        View::Reconnect => {
+            model.flash("reconnecting to the driver");
             return vec![Cmd::Reconnect];
         }
-        Look::Save => return save::shown(model),
-        Look::Follow => follow(model),
-        Look::NextMatch => matching(model, 1),
-        Look::PriorMatch => matching(model, -1),
-        Look::Wrap => {
+        View::Save => return save::shown(model),
+        View::Follow => follow(model),
+        View::NextMatch => select_match(model, 1),
+        View::PreviousMatch => select_match(model, -1),
+        View::Wrap => {
             model.wraps = !model.wraps;
             focus(model, Pane::Events);
         }
-        Look::Zone => {
+        View::Zone => {
             model.utc = !model.utc;
-            model.flash(format!("times of day are those of {}", model.zone().name()));
+            model.flash(format!("showing times in {}", model.zone().name()));
         }
-        Look::Mouse => {
+        View::Mouse => {
             model.mouse = !model.mouse;
             model.flash(if model.mouse {
-                "the mouse selects rows and scrolls; Shift and drag selects text"
+                "mouse on; Shift-drag selects text"
             } else {
-                "the mouse is the terminal's"
+                "mouse off"
             });
         }
-        Look::Sort => {
+        View::Sort => {
             model.order.key = model.order.key.next();
             resort(model);
         }
-        Look::Reverse => {
+        View::Reverse => {
             model.order.reversed = !model.order.reversed;
             resort(model);
         }
-        Look::Overview => {
+        View::Overview => {
             model.overview = !model.overview;
             focus(model, Pane::Fleet);
-            model.relist();
+            model.rebuild_rows();
         }
-        Look::Problems => {
+        View::Problems => {
             model.problems = !model.problems;
-            model.relist();
+            model.rebuild_rows();
         }
-        Look::Pause => pause(model),
-        // Only the box of a node has two ways to be read.
-        Look::Raw => {}
-        Look::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
-        Look::Help => model.popup = Some(Popup::Help { top: 0 }),
-        Look::Quit => return popup::quit(model),
+        View::Pause => pause(model),
+        // Applies only to the detail popup.
+        View::Raw => {}
+        View::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
+        View::Help => model.popup = Some(Popup::Help { top: 0 }),
+        View::Quit => return popup::quit(model),
     }
     Vec::new()
 }
 
-/// Stays with the newest of a list that grows at its head, or with what is selected there.
+/// Toggles between following the newest entry and keeping the current selection.
 fn follow(model: &mut Model) {
     let view = model.shown.clone();
     match model.pane {
@@ -124,28 +130,28 @@ fn follow(model: &mut Model) {
                 model.events.pick(event.seq);
             }
         }
-        Pane::Passes | Pane::Events => model.steer(model.pane, Some(0)),
+        Pane::Passes | Pane::Events => model.move_cursor(model.pane, Some(0)),
         Pane::Groups | Pane::Fleet | Pane::Holds => {
-            model.flash("passes and events are what is followed");
+            model.flash("follow works only in the Passes and Events panes");
         }
     }
 }
 
-/// Selects the next node in the list of those that match, one way or the other.
-fn matching(model: &mut Model, way: isize) {
+/// Selects the next matching node. `step` is 1 or -1.
+fn select_match(model: &mut Model, step: isize) {
     if model.filter.is_empty() && !model.problems {
         let key = model.keys("/");
-        return model.flash(format!("there is no filter: {key} types one"));
+        return model.flash(format!("no filter is set; press {key} to enter one"));
     }
     focus(model, Pane::Fleet);
     let mut at = model.fleet.at();
-    while let Some(next) = at.checked_add_signed(way).filter(|next| *next < model.rows.len()) {
+    while let Some(next) = at.checked_add_signed(step).filter(|next| *next < model.rows.len()) {
         at = next;
         if let [Row::Node(_)] = model.rows.window(at, 1) {
-            return model.steer(Pane::Fleet, Some(at));
+            return model.move_cursor(Pane::Fleet, Some(at));
         }
     }
-    model.flash("there is no other match that way");
+    model.flash("no more matches");
 }
 
 fn open(model: &mut Model) {
@@ -159,7 +165,7 @@ fn open(model: &mut Model) {
         Pane::Fleet => match model.fleet.selected().cloned() {
             Some(RowId::Group(_)) if model.overview => {
                 model.overview = false;
-                model.relist();
+                model.rebuild_rows();
             }
             Some(RowId::Group(group)) => fold(model, group),
             Some(RowId::Node(slot)) => detail(model, slot),
@@ -182,33 +188,33 @@ fn fold(model: &mut Model, group: GroupId) {
     if !model.folded.remove(&group) {
         model.folded.insert(group);
     }
-    model.relist();
+    model.rebuild_rows();
 }
 
 fn detail_of(model: &mut Model, subject: Option<String>) {
     let slot = subject.and_then(|subject| subject.parse::<LogicalNodeId>().ok());
     match slot.filter(|slot| model.node(slot).is_some()) {
         Some(slot) => detail(model, slot),
-        None => model.flash("that is not about one node of the fleet"),
+        None => model.flash("this entry does not refer to an existing node"),
     }
 }
 
 fn back(model: &mut Model) {
     if model.past.is_some() {
-        return history::home(model);
+        return history::leave(model);
     }
     if model.filter.is_empty() && !model.problems {
         return;
     }
     model.filter = Filter::default();
     model.problems = false;
-    model.relist();
+    model.rebuild_rows();
 }
 
 fn type_filter(model: &mut Model) {
     focus(model, Pane::Fleet);
     let text = model.filter.as_str().to_owned();
-    model.type_in(Entry::Filter { before: text.clone(), text });
+    model.open_entry(Entry::Filter { before: text.clone(), text });
 }
 
 fn pause(model: &mut Model) {
@@ -225,26 +231,26 @@ fn edit(model: &mut Model, verb: Verb) {
     match verb {
         Verb::Undo => undo(model),
         Verb::Discard => model.draft.clear(),
-        Verb::Nudge(by) => {
+        Verb::Adjust(by) => {
             if let Some((group, live)) = chosen(model) {
-                model.draft.nudge(&group, live, by);
+                model.draft.adjust(&group, live, by);
                 if by > 0 && model.draft.get(&group).is_some_and(|it| it.want == GROUP_COUNT_MAX) {
-                    model.flash(format!("a group has at most {GROUP_COUNT_MAX} nodes"));
+                    model.flash(format!("a group can have at most {GROUP_COUNT_MAX} nodes"));
                 }
             }
         }
         Verb::Count => {
             if let Some((group, _)) = chosen(model) {
-                model.type_in(Entry::Count { group, text: String::new() });
+                model.open_entry(Entry::Count { group, text: String::new() });
             }
         }
         Verb::Preview | Verb::Release | Verb::Recover | Verb::WriteBack | Verb::Down => {}
     }
 }
 
-/// The group that is edited and its live count; says so if there is none.
+/// The selected group and its live count. Shows a message if no group is selected.
 fn chosen(model: &mut Model) -> Option<(GroupId, u32)> {
-    let group = model.chosen_group().cloned();
+    let group = model.selected_group().cloned();
     let live = group.as_ref().and_then(|group| model.live_group(group)).map(|view| view.want);
     let both = group.zip(live);
     if both.is_none() {
@@ -253,7 +259,7 @@ fn chosen(model: &mut Model) -> Option<(GroupId, u32)> {
     both
 }
 
-/// What comes back may be true already, or its group may be gone.
+/// The restored edit may match the live count by now, or its group may be gone.
 fn undo(model: &mut Model) {
     if !model.draft.undo() {
         model.flash("nothing to undo");
@@ -264,5 +270,5 @@ fn undo(model: &mut Model) {
 }
 
 fn preview(model: &mut Model) -> Vec<Cmd> {
-    if may_edit(model) { plan::ask(model) } else { Vec::new() }
+    if may_edit(model) { plan::request(model) } else { Vec::new() }
 }

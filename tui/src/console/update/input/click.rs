@@ -1,4 +1,4 @@
-//! A click: the pane under it gets the keys, and the row under it is selected.
+//! Handles mouse clicks.
 
 use ratatui::layout::Position;
 
@@ -8,7 +8,7 @@ use crate::console::{
     update::focus::focus,
 };
 
-/// Acts on a click on a cell. What lies over the panes is answered by keys alone.
+/// Focuses the pane and selects the row under the pointer. Popups ignore the mouse.
 pub(crate) fn on(model: &mut Model, column: u16, row: u16) {
     if !model.takes_mouse() {
         return;
@@ -25,13 +25,13 @@ pub(crate) fn on(model: &mut Model, column: u16, row: u16) {
         layout::list_part(pane, inside)
     };
     focus(model, pane);
-    // The first row has the names of the columns.
+    // The first row holds the column headings.
     let Some(down) = row.checked_sub(list.y).filter(|down| *down > 0 && *down < list.height) else {
         return;
     };
     let (top, len) = model.focus_top();
     let to = top.saturating_add(usize::from(down)).saturating_sub(1);
     if to < len {
-        model.steer(pane, Some(to));
+        model.move_cursor(pane, Some(to));
     }
 }

@@ -1,4 +1,4 @@
-//! What is copied: the name or the command of what is selected.
+//! Copies the selection to the clipboard.
 
 use crate::console::{
     message::Cmd,
@@ -12,7 +12,7 @@ use crate::console::{
     view,
 };
 
-/// Copies what is selected in the focused pane.
+/// Copies the selected row of the focused pane.
 pub(crate) fn selected(model: &mut Model) -> Vec<Cmd> {
     let shown = model.shown.clone();
     let view = shown.as_deref();
@@ -35,12 +35,12 @@ pub(crate) fn selected(model: &mut Model) -> Vec<Cmd> {
     copied(model, text)
 }
 
-/// Copies what lies over the panes: of a plan, its hash.
+/// Copies the text of the open popup, or the hash if it shows a plan.
 pub(crate) fn of_popup(model: &mut Model) -> Vec<Cmd> {
     let text = match model.plan_stage() {
         Some(PlanStage::Prompt(prompt)) => Some(prompt.plan.hash.to_string()),
         Some(
-            PlanStage::Asking { .. }
+            PlanStage::Requested { .. }
             | PlanStage::Waiting { .. }
             | PlanStage::Stale(_)
             | PlanStage::Refused(_)
@@ -58,7 +58,7 @@ pub(crate) fn of_popup(model: &mut Model) -> Vec<Cmd> {
     copied(model, text)
 }
 
-/// Copies a text, and says so.
+/// Copies `text` and reports it in the footer. Text that is too long is saved to a file instead.
 pub(crate) fn copied(model: &mut Model, text: Option<String>) -> Vec<Cmd> {
     let Some(text) = text else {
         model.flash("there is nothing to copy");
@@ -69,6 +69,6 @@ pub(crate) fn copied(model: &mut Model, text: Option<String>) -> Vec<Cmd> {
     }
     let first = text.lines().next().unwrap_or_default();
     let more = if text.lines().nth(1).is_some() { " ..." } else { "" };
-    model.flash(format!("copied, if the terminal takes it: {first}{more}"));
+    model.flash(format!("sent to clipboard: {first}{more}"));
     vec![Cmd::Copy(text)]
 }

@@ -1,7 +1,7 @@
-//! Keys while a text is typed in the footer.
+//! Handles keys while the footer's text field has focus.
 
 use crate::console::{
-    keymap::{Intent, Say, Typing},
+    keymap::{Intent, Response, Typing},
     message::Cmd,
     model::{Model, filter::Filter, popup::Entry},
     update::{
@@ -12,23 +12,25 @@ use crate::console::{
 };
 
 const FILTER_LEN_MAX: usize = 120;
-/// Digits of a count that are taken; more than any group may have, so that a larger one is refused and not cut.
+/// Longer than any valid count, so that an oversized count is rejected instead of truncated.
 const COUNT_LEN_MAX: usize = 10;
 
-/// Acts on what a key means.
+/// Performs the action of a key.
 pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     let Some(entry) = model.entry.take() else { return Vec::new() };
     match (entry, intent) {
         (Entry::Command { text }, Intent::Text(Typing::Complete)) => {
             model.entry = Some(Entry::Command { text: command::completed(model, &text) });
         }
-        (Entry::Command { text }, Intent::Say(Say::Accept)) => return command::run(model, &text),
-        // Taking back what was not typed leaves the field, as it does elsewhere.
+        (Entry::Command { text }, Intent::Response(Response::Accept)) => {
+            return command::run(model, &text);
+        }
+        // Backspace in an empty command line closes it, as in vi.
         (Entry::Command { text }, Intent::Text(Typing::Erase)) if text.is_empty() => {}
         (entry, Intent::Text(Typing::Char(c))) => model.entry = Some(typed(entry, c)),
         (entry, Intent::Text(Typing::Erase)) => model.entry = Some(edited(entry, shorten)),
         (entry, Intent::Text(Typing::Clear)) => model.entry = Some(edited(entry, String::clear)),
-        (Entry::Filter { text, before }, Intent::Say(Say::Accept)) => {
+        (Entry::Filter { text, before }, Intent::Response(Response::Accept)) => {
             let filter = Filter::new(&text);
             if let Some(problem) = filter.complaint() {
                 model.flash(problem.to_owned());
@@ -36,22 +38,22 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             }
             filter_by(model, filter);
         }
-        (Entry::Filter { before, .. }, Intent::Say(Say::Back)) => {
+        (Entry::Filter { before, .. }, Intent::Response(Response::Back)) => {
             filter_by(model, Filter::new(&before));
         }
-        (Entry::Count { group, text }, Intent::Say(Say::Accept)) => {
+        (Entry::Count { group, text }, Intent::Response(Response::Accept)) => {
             let live = model.live_group(&group).map(|view| view.want);
             match (text.parse::<u64>().map(bounded), live) {
-                (Ok(_), None) => model.flash(format!("{group} is gone")),
-                // The footer says why it is not taken.
-                (Ok(Err(_beyond)), Some(_)) => model.entry = Some(Entry::Count { group, text }),
+                (Ok(_), None) => model.flash(format!("group {group} no longer exists")),
+                // Keep the field open. The footer shows the error.
+                (Ok(Err(_error)), Some(_)) => model.entry = Some(Entry::Count { group, text }),
                 (Ok(Ok(want)), Some(live)) if may_edit(model) => {
                     model.draft.set(&group, live, want);
                 }
                 (Ok(Ok(_)), Some(_)) | (Err(_), _) => {}
             }
         }
-        (Entry::Count { .. } | Entry::Command { .. }, Intent::Say(Say::Back)) => {}
+        (Entry::Count { .. } | Entry::Command { .. }, Intent::Response(Response::Back)) => {}
         (entry, _) => model.entry = Some(entry),
     }
     if let Some(Entry::Filter { text, .. }) = &model.entry {

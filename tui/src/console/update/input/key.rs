@@ -1,10 +1,10 @@
-//! From a key to its meaning, and on to whatever has the keys.
+//! Looks up a key's action and routes it to the focused part of the screen.
 
 use reconciler_core::time::Millis;
 
 use super::{browse, entry};
 use crate::console::{
-    keymap::{App, Context, Intent, Say},
+    keymap::{App, Context, Intent, Response},
     message::{Cmd, Farewell, Key, Moment},
     model::{Model, popup::Popup},
     update::{
@@ -13,14 +13,14 @@ use crate::console::{
     },
 };
 
-/// Within which a key that asks twice must come again.
-const TWICE: Millis = Millis::new(2_000);
+/// The time within which a key must be repeated to confirm it.
+const REPEAT_WINDOW: Millis = Millis::new(2_000);
 
-/// A key that answers must come so long after the one before it. Fingers answer a question later than this; the
-/// characters of a paste, which the terminal gives as keys, come closer.
-const APART: Millis = Millis::new(50);
+/// The minimum gap between a confirming key and the previous key. Pasted text arrives faster than
+/// this, so a paste cannot confirm a prompt.
+const PASTE_GAP: Millis = Millis::new(50);
 
-/// Acts on a key.
+/// Handles a key press.
 pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
     let before = model.last_key.replace(at.mono);
     let context = Context::of(model);
@@ -32,8 +32,8 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
             App::Redraw => vec![Cmd::Redraw],
         };
     }
-    if answers(context, intent) && before.is_some_and(|before| at.since(before) < APART) {
-        model.flash(format!("a key this close behind another answers nothing: press {key} again"));
+    if confirms(context, intent) && before.is_some_and(|before| at.since(before) < PASTE_GAP) {
+        model.flash(format!("ignored as possibly pasted input; press {key} again"));
         return Vec::new();
     }
     let releases = matches!(model.popup, Some(Popup::Release { .. }));
@@ -46,35 +46,36 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
         Context::Asked => write_back::act(model, intent),
         Context::Prompt | Context::Typed => plan::prompted(model, intent, at),
         Context::Answer => plan::answered(model, intent),
-        Context::Reading | Context::Leaving => popup::act(model, intent),
+        Context::Reading | Context::Quit => popup::act(model, intent),
     }
 }
 
-/// True for what says yes to a question, however it is asked.
-const fn answers(context: Context, intent: Intent) -> bool {
+/// True if the action confirms a prompt.
+const fn confirms(context: Context, intent: Intent) -> bool {
     let typing = matches!(context, Context::Browse(_) | Context::Entry);
-    !typing && matches!(intent, Intent::Say(Say::Apply | Say::Yes | Say::Accept))
+    !typing
+        && matches!(intent, Intent::Response(Response::Apply | Response::Yes | Response::Accept))
 }
 
 fn interrupt(model: &mut Model, at: Moment) -> Vec<Cmd> {
-    if model.last_interrupt.is_some_and(|last| at.since(last) <= TWICE) {
+    if model.last_interrupt.is_some_and(|last| at.since(last) <= REPEAT_WINDOW) {
         return vec![Cmd::Quit(Farewell::Asked)];
     }
     model.last_interrupt = Some(at.mono);
-    model.flash("Ctrl-C again within 2 s quits");
+    model.flash("press Ctrl-C again to quit");
     Vec::new()
 }
 
-/// A driver in this process stops with it, so that must be said twice.
+/// Suspends the process. With an embedded driver this needs two presses, because it suspends the
+/// driver too.
 fn suspend(model: &mut Model, at: Moment) -> Vec<Cmd> {
-    let again = model.last_suspend.is_some_and(|last| at.since(last) <= TWICE);
+    let again = model.last_suspend.is_some_and(|last| at.since(last) <= REPEAT_WINDOW);
     if !model.options.embedded || again {
         model.last_suspend = None;
         return vec![Cmd::Suspend];
     }
     model.last_suspend = Some(at.mono);
     let key = model.keys("Ctrl-Z");
-    model
-        .flash(format!("the driver lives in this process and would stop too; {key} again does it"));
+    model.flash(format!("this also suspends the driver; press {key} again to confirm"));
     Vec::new()
 }

@@ -1,4 +1,4 @@
-//! Where a movement leads, in a list and in a view that is longer than its box.
+//! Cursor movement in lists and scrolling in popups.
 
 use crate::console::{
     keymap::{Intent, Move},
@@ -6,7 +6,7 @@ use crate::console::{
     view,
 };
 
-/// Where a movement leads from place `at` of `len`.
+/// The index reached by moving from `at` in a list of `len` items.
 pub(crate) fn moved(by: Move, at: usize, page: usize, len: usize) -> usize {
     let half = (page / 2).max(1);
     let to = match by {
@@ -22,12 +22,12 @@ pub(crate) fn moved(by: Move, at: usize, page: usize, len: usize) -> usize {
     to.min(len.saturating_sub(1))
 }
 
-/// Scrolls the top view, as far as it has lines.
+/// Scrolls the open popup.
 pub(crate) fn scroll(model: &mut Model, intent: Intent) {
     let Intent::Move(by) = intent else { return };
     let (lines, page) = view::popup_size(model);
-    let places = lines.saturating_sub(page).saturating_add(1);
+    let positions = lines.saturating_sub(page).saturating_add(1);
     if let Some(top) = model.popup.as_mut().and_then(Popup::top_mut) {
-        *top = moved(by, (*top).min(places.saturating_sub(1)), page, places);
+        *top = moved(by, (*top).min(positions.saturating_sub(1)), page, positions);
     }
 }

@@ -1,44 +1,47 @@
-//! Everything that is known of one slot, why it is where it is first (P7).
+//! The popup with the details of one node.
 
 use driver::view::NodeView;
 use reconciler_core::{id::LogicalNodeId, time::Timestamp};
 
 use crate::{
-    console::{
-        model::{Model, popup::Told},
-        style::{clock, palette::Role, stage, text},
-        view::{
-            content::{Content, keys},
-            paint::{Ink, Line},
+    node_status::NodeStatus,
+    {
+        console::{
+            model::{Model, popup::Explanation},
+            style::{clock, palette::Role, stage, text},
+            view::{
+                content::{Content, keys},
+                paint::{Line, Theme},
+            },
         },
+        explain_rows,
     },
-    explain_rows,
 };
 
 const NAME_WIDTH: usize = 11;
-/// Names of facts are longer.
+/// The label width for the driver's explanation, whose labels are longer.
 const FACT_WIDTH: usize = 17;
 
-/// The box of a slot: as it is shown, then what the driver says of it in full; or its lines of the fleet text.
+/// Shows the node's fields followed by the driver's explanation, or with `raw` its raw record.
 pub(crate) fn content(
     model: &Model,
     slot: &LogicalNodeId,
-    told: &Told,
+    explanation: &Explanation,
     raw: bool,
     width: usize,
 ) -> Content {
-    let other = if raw { "in words" } else { "fleet text" };
+    let other = if raw { "details" } else { "raw record" };
     let foot = keys(model, &[("Esc", "close"), ("j k", "scroll"), ("d", other), ("c", "copy")]);
     let title = format!("Node {slot}");
     if raw {
-        return Content { title, body: lines_of(model, told, width), foot };
+        return Content { title, body: raw_record(model, explanation, width), foot };
     }
     let Some(node) = model.node(slot) else {
-        let body = vec![Line::of(Role::Faint, "this slot is gone")];
+        let body = vec![Line::of(Role::Faint, "this node no longer exists")];
         return Content { title, body, foot };
     };
     let mut body = listed(model, facts(model, node), NAME_WIDTH, width);
-    match &told.answer {
+    match &explanation.answer {
         Some(Ok(view)) => {
             let zone = model.zone();
             let view = model.options.place.explained(view.as_ref().clone());
@@ -50,24 +53,24 @@ pub(crate) fn content(
         }
         Some(Err(refusal)) => {
             body.push(Line::default());
-            body.extend(listed(model, [("not told", refusal.message.clone())], NAME_WIDTH, width));
+            body.extend(listed(model, [("error", refusal.message.clone())], NAME_WIDTH, width));
         }
         None => {}
     }
     Content { title, body, foot }
 }
 
-/// Names and values, each as wide as there is room.
+/// Formats label and value pairs, wrapping the values.
 fn listed<N: AsRef<str>>(
     model: &Model,
     rows: impl IntoIterator<Item = (N, String)>,
     names: usize,
     width: usize,
 ) -> Vec<Line> {
-    let ink = Ink::of(model);
+    let theme = Theme::of(model);
     let mut body = Vec::new();
     for (name, value) in rows {
-        let lines = text::wrap(&ink.clean(&value), width.saturating_sub(names));
+        let lines = text::wrap(&theme.clean(&value), width.saturating_sub(names));
         for (at, line) in lines.into_iter().enumerate() {
             let name = text::cell(if at == 0 { name.as_ref() } else { "" }, names);
             body.push(Line::of(Role::Faint, name).and(Role::Plain, line));
@@ -76,16 +79,16 @@ fn listed<N: AsRef<str>>(
     body
 }
 
-/// Everything that decides, in the form that tests and traces are written in.
-fn lines_of(model: &Model, told: &Told, width: usize) -> Vec<Line> {
-    let ink = Ink::of(model);
-    let text = match &told.answer {
+/// The node's record in the text format that tests and traces use.
+fn raw_record(model: &Model, explanation: &Explanation, width: usize) -> Vec<Line> {
+    let theme = Theme::of(model);
+    let text = match &explanation.answer {
         Some(Ok(view)) if !view.text.is_empty() => view.text.clone(),
-        Some(Ok(_)) => vec!["there is no record of it yet".to_owned()],
+        Some(Ok(_)) => vec!["this node has no record yet".to_owned()],
         Some(Err(refusal)) => vec![refusal.message.clone()],
-        None => vec!["the driver has not answered yet".to_owned()],
+        None => vec!["waiting for the driver".to_owned()],
     };
-    let wrapped = text.iter().flat_map(|line| text::wrap(&ink.clean(line), width));
+    let wrapped = text.iter().flat_map(|line| text::wrap(&theme.clean(line), width));
     wrapped.map(|line| Line::of(Role::Plain, line)).collect()
 }
 
@@ -100,7 +103,8 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
         None => "now".to_owned(),
     });
     let mut facts = vec![
-        ("why", model.options.place.text(&node.reason)),
+        ("status", NodeStatus::of(node).to_string()),
+        ("reason", model.options.place.text(&node.reason)),
         ("stage", format!("{track}  {} (reached {})", node.stage.as_str(), node.reached.as_str())),
         (
             "since",
@@ -111,7 +115,7 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
                 clock::length(now.since(node.since))
             ),
         ),
-        ("ribbon", node.ribbon.clone()),
+        ("history", node.ribbon.clone()),
         ("ready", yes(node.ready)),
         ("deleting", yes(node.deleting)),
         ("hold", node.hold.map_or_else(nothing, |code| code.as_str().to_owned())),
@@ -124,10 +128,10 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
         ("lease", node.lease.clone().unwrap_or_else(nothing)),
     ];
     if let Some(second) = &node.second {
-        let going = if second.deleting { "gives way, " } else { "" };
+        let kind = if second.deleting { "being replaced" } else { "replacement" };
         let stage = second.stage.as_str();
-        let text = format!("attempt {}, {stage}: {going}{}", second.attempt, second.reason);
-        facts.push(("beside", text));
+        let text = format!("attempt {} ({kind}, {stage}): {}", second.attempt, second.reason);
+        facts.push(("surge", text));
     }
     facts
 }

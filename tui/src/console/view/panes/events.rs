@@ -1,4 +1,4 @@
-//! The last events.
+//! The Events pane.
 
 use driver::view::{EventView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
@@ -6,16 +6,15 @@ use ratatui::{buffer::Buffer, layout::Rect};
 use crate::console::{
     model::Model,
     style::{clock::Zone, layout::Pane, palette::Role, text},
-    view::paint::{Ink, Pen},
+    view::paint::{Pen, Theme},
 };
 
-/// Where the lines of a whole text begin.
+/// The indentation of an event's wrapped text.
 const INDENT: usize = 4;
 
-/// Draws the pane.
 pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
-    let ink = Ink::of(model);
-    if let Some(mut pen) = Pen::new(buf, ink, area, 0) {
+    let theme = Theme::of(model);
+    if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
         pen.put(Role::Strong, " ");
         let zone = model.zone();
         pen.cell(Role::Strong, if zone == Zone::default() { "TIME UTC" } else { "TIME" }, 8);
@@ -25,14 +24,15 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
         pen.put(Role::Strong, "EVENT");
     }
     let height = usize::from(area.height.saturating_sub(1));
-    let whole = whole(model, view, usize::from(area.width));
-    // The lines below the selected row push up what would leave no room for them.
-    let below = model.events.at().saturating_sub(model.events.top()).saturating_add(whole.len());
+    let full_text = full_text(model, view, usize::from(area.width));
+    // Scroll further if needed to make room for the wrapped text below the selected row.
+    let below =
+        model.events.at().saturating_sub(model.events.top()).saturating_add(full_text.len());
     let pushed = below.saturating_add(1).saturating_sub(height);
     let top = model.events.top().saturating_add(pushed).min(model.events.at());
     let mut line = 1_usize;
     for (at, event) in view.events.iter().enumerate().skip(top) {
-        let Some(mut pen) = Pen::new(buf, ink, area, line) else { break };
+        let Some(mut pen) = Pen::new(buf, theme, area, line) else { break };
         row(&mut pen, event, model.zone());
         line = line.saturating_add(1);
         if at != model.events.at() {
@@ -41,19 +41,19 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
         if model.pane == Pane::Events {
             pen.cover(Role::Selected);
         }
-        for text in &whole {
-            let Some(mut pen) = Pen::new(buf, ink, area, line) else { break };
+        for text in &full_text {
+            let Some(mut pen) = Pen::new(buf, theme, area, line) else { break };
             pen.put(Role::Plain, &format!("{:INDENT$}{text}", ""));
             line = line.saturating_add(1);
         }
     }
 }
 
-/// The whole text of the selected event, if it is asked for.
-fn whole(model: &Model, view: &RunView, width: usize) -> Vec<String> {
+/// The wrapped text of the selected event, or nothing if wrapping is off.
+fn full_text(model: &Model, view: &RunView, width: usize) -> Vec<String> {
     let event = view.events.get(model.events.at()).filter(|_| model.wraps);
     event.map_or_else(Vec::new, |event| {
-        let text = Ink::of(model).clean(&model.options.place.text(&event.text));
+        let text = Theme::of(model).clean(&model.options.place.text(&event.text));
         text::wrap(&text, width.saturating_sub(INDENT).max(1))
     })
 }

@@ -1,4 +1,4 @@
-//! The footer: what is being typed or drafted, and the keys that work now.
+//! The footer: a line for text input or messages, and a line of key hints.
 
 use ratatui::buffer::Buffer;
 
@@ -9,15 +9,16 @@ use crate::console::{
     style::{
         layout::{Layout, Tier},
         palette::Role,
+        text,
     },
     update::{bounded, candidates},
-    view::paint::{Ink, Line, lines},
+    view::paint::{Line, Theme, lines},
 };
 
-/// Draws the footer; where there is one line only, a message outweighs the keys.
-pub(crate) fn draw(model: &Model, buf: &mut Buffer, ink: Ink, layout: &Layout) {
+/// Draws the footer. If it has only one line, a message replaces the key hints.
+pub(crate) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
     let message = message(model);
-    let keys = keys(model);
+    let keys = keys(model, usize::from(layout.footer.width));
     let shown = match (layout.tier, message) {
         (Tier::Minimal, Some(message)) => vec![message],
         (Tier::Minimal, None) => vec![keys],
@@ -25,11 +26,11 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, ink: Ink, layout: &Layout) {
             vec![message.unwrap_or_default(), keys]
         }
     };
-    lines(buf, ink, layout.footer, &shown);
+    lines(buf, theme, layout.footer, &shown);
 }
 
 fn message(model: &Model) -> Option<Line> {
-    // What is being typed is seen, whatever there is to tell.
+    // An open text field takes precedence over messages.
     match &model.entry {
         Some(Entry::Filter { text, .. }) => {
             let line = Line::of(Role::Strong, format!(" /{text}_"));
@@ -38,19 +39,19 @@ fn message(model: &Model) -> Option<Line> {
         }
         Some(Entry::Command { text }) => return Some(command(model, text)),
         Some(Entry::Count { group, text }) => {
-            let line = Line::of(Role::Strong, format!(" want of {group}: {text}_"));
-            let beyond = text.parse().ok().and_then(|count| bounded(count).err());
-            let problem = beyond.map(|it| format!("  {it}")).unwrap_or_default();
+            let line = Line::of(Role::Strong, format!(" scale {group} to: {text}_"));
+            let error = text.parse().ok().and_then(|count| bounded(count).err());
+            let problem = error.map(|it| format!("  {it}")).unwrap_or_default();
             return Some(line.and(Role::Bad, problem));
         }
         None => {}
     }
     let flash = model.flash.as_ref();
-    let told = flash.map(|flash| Line::of(Role::Draft, format!(" {}", flash.text)));
-    told.or_else(|| perf(model)).or_else(|| draft(model)).or_else(|| file(model))
+    let flash_line = flash.map(|flash| Line::of(Role::Draft, format!(" {}", flash.text)));
+    flash_line.or_else(|| perf(model)).or_else(|| draft(model)).or_else(|| file(model))
 }
 
-/// A command as it is typed, and what it can go on with.
+/// The command line and its completions.
 fn command(model: &Model, text: &str) -> Line {
     let line = Line::of(Role::Strong, format!(" :{text}_  "));
     let names = candidates(model, text);
@@ -61,11 +62,11 @@ fn command(model: &Model, text: &str) -> Line {
     line.and(Role::Faint, takes.map(|takes| format!(" {takes}")).unwrap_or_default())
 }
 
-/// What the last frame cost.
+/// The frame statistics.
 fn perf(model: &Model) -> Option<Line> {
     let perf = model.perf?;
     let text = format!(
-        " frame {}.{:03} ms  {} bytes  {} passes unseen  waiting: {} keys, {} answers",
+        " frame {}.{:03} ms  {} bytes  {} passes skipped  queued: {} keys, {} replies",
         perf.micros / 1_000,
         perf.micros % 1_000,
         perf.bytes,
@@ -91,8 +92,7 @@ fn draft(model: &Model) -> Option<Line> {
         });
     }
     let key = model.keys("p");
-    let text =
-        format!(" draft: {}. Nothing changes until you plan ({key}) and apply.", parts.join(", "));
+    let text = format!(" draft: {}. Press {key} to preview and apply.", parts.join(", "));
     Some(Line::of(Role::Draft, text))
 }
 
@@ -105,7 +105,7 @@ fn file(model: &Model) -> Option<Line> {
     let counts = file
         .differs
         .iter()
-        .map(|(group, in_file, live)| (group, in_file.to_string(), live.to_string()));
+        .map(|(group, in_file, live)| (group, format!("count {in_file}"), live.to_string()));
     let revisions = file
         .revised
         .iter()
@@ -117,21 +117,24 @@ fn file(model: &Model) -> Option<Line> {
         1 => "; 1 more group differs".to_owned(),
         more => format!("; {more} more groups differ"),
     };
-    let text = format!(" {} says {group} {in_file}, live is {live}{more}", file.path);
+    let text = format!(" {group}: {in_file} in {}, {live} live{more}", file.path);
     Some(Line::of(Role::Faint, text))
 }
 
-fn keys(model: &Model) -> Line {
-    let mut line = Line::of(Role::Plain, " ");
-    let looks_only = model.options.read_only || model.past.is_some();
-    for scope in Context::of(model).scopes() {
-        for bound in model.options.keys.bindings(*scope, looks_only) {
-            if !bound.of.hint.is_empty() {
-                line = line
-                    .and(Role::Strong, &bound.shown)
-                    .and(Role::Plain, format!(" {}  ", bound.of.hint));
-            }
-        }
+/// The key hints for the current context. Hints that do not fit in `width` are left out.
+fn keys(model: &Model, width: usize) -> Line {
+    let mut line = Line::default();
+    let mut room = width;
+    let read_only = model.options.read_only || model.past.is_some();
+    let scopes = Context::of(model).scopes().iter();
+    let bindings = scopes.flat_map(|scope| model.options.keys.bindings(*scope, read_only));
+    for bound in bindings.filter(|bound| !bound.of.hint.is_empty()) {
+        let gap = if line.0.is_empty() { " " } else { "  " };
+        let (key, hint) = (format!("{gap}{}", bound.shown), format!(" {}", bound.of.hint));
+        let needed = text::columns(&key).saturating_add(hint.len());
+        let Some(left) = room.checked_sub(needed) else { break };
+        room = left;
+        line = line.and(Role::Strong, key).and(Role::Plain, hint);
     }
     line
 }

@@ -1,4 +1,4 @@
-//! The groups: what is wanted and drafted, what is there, and the shape of the selected one.
+//! The Groups pane: desired, drafted and ready counts, and the settings of the selected group.
 
 use driver::view::{GroupView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
@@ -7,52 +7,64 @@ use crate::console::{
     keymap::Context,
     model::Model,
     style::{layout, layout::Pane, palette::Role, text},
-    view::paint::{Ink, Line, Pen, lines},
+    view::paint::{Line, Pen, Theme, lines},
 };
 
-/// Draws the pane.
+/// The minimum width for the NODES column.
+const WIDE: u16 = 56;
+const WANT: usize = 8;
+const READY: usize = 9;
+
 pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
-    let ink = Ink::of(model);
+    let theme = Theme::of(model);
     let (list, below) = layout::list_part(Pane::Groups, area);
-    let name = usize::from(list.width / 3).clamp(12, 30);
-    if let Some(mut pen) = Pen::new(buf, ink, list, 0) {
+    // The narrow side pane leaves statuses to the Fleet pane next to it.
+    let wide = list.width >= WIDE;
+    let name = usize::from(if wide { list.width / 4 } else { list.width.saturating_sub(21) })
+        .clamp(12, 30);
+    if let Some(mut pen) = Pen::new(buf, theme, list, 0) {
         pen.put(Role::Strong, " ");
         pen.cell(Role::Strong, "GROUP", name);
-        pen.cell(Role::Strong, "WANT", 7);
-        pen.cell(Role::Strong, "READY", 6);
-        pen.put(Role::Strong, "STAGES");
+        pen.cell(Role::Strong, "WANT", WANT);
+        pen.cell(Role::Strong, "READY", READY);
+        if wide {
+            pen.put(Role::Strong, "NODES");
+        }
     }
     let top = model.groups.top();
     let height = usize::from(list.height.saturating_sub(1));
     for (row, group) in view.groups.iter().skip(top).take(height).enumerate() {
-        let Some(mut pen) = Pen::new(buf, ink, list, row.saturating_add(1)) else { break };
+        let Some(mut pen) = Pen::new(buf, theme, list, row.saturating_add(1)) else { break };
         let here = top.saturating_add(row) == model.groups.at();
         pen.put(Role::Plain, if here { ">" } else { " " });
         pen.cell(Role::Plain, group.group.as_str(), name);
         counts(&mut pen, model, group);
-        pen.put(Role::Plain, &model.census.text(&group.group));
+        if wide {
+            pen.counts(model.counts.of(&group.group));
+        }
         if here && model.pane == Pane::Groups {
             pen.cover(Role::Selected);
         }
     }
     let selected = view.groups.get(model.groups.at());
-    lines(buf, ink, below, &explain(model, selected, usize::from(below.width)));
+    lines(buf, theme, below, &explain(model, selected, usize::from(below.width)));
 }
 
 fn counts(pen: &mut Pen<'_>, model: &Model, group: &GroupView) {
     if model.past.is_some() {
-        // What was wanted then, nobody kept.
-        pen.cell(Role::Faint, "-", 7);
-        return pen.cell(Role::Plain, &group.ready.to_string(), 6);
+        // Past desired counts are not recorded.
+        pen.cell(Role::Faint, "-", WANT);
+        return pen.cell(Role::Plain, &group.ready.to_string(), READY);
     }
     let (role, want) = want(model, group);
-    pen.cell(role, &want, 7);
+    pen.cell(role, &want, WANT);
     let on = group.want.saturating_sub(group.off);
     let ready = if group.ready == on { Role::Good } else { Role::Busy };
-    pen.cell(ready, &format!("{}/{on}", group.ready), 6);
+    pen.cell(ready, &format!("{}/{on}", group.ready), READY);
 }
 
-/// The wanted count, the draft beside it: `12>15*`, or `12>15!` where the live count moved under it.
+/// The desired count. With a draft it reads `12>15*`, or `12>15!` if the live count has since
+/// changed.
 fn want(model: &Model, group: &GroupView) -> (Role, String) {
     let live = model.live_group(&group.group).map_or(group.want, |view| view.want);
     match model.draft.get(&group.group) {
@@ -69,9 +81,9 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
         out.push(Line::of(Role::Faint, " no draft"));
     } else {
         let plural = if edits == 1 { "edit" } else { "edits" };
-        let key = |usual| model.options.keys.told(Context::of(model), usual);
+        let key = |usual| model.options.keys.label(Context::of(model), usual);
         let (plan, undo, discard) = (key("p"), key("u"), key("U"));
-        let text = format!(" draft: {edits} {plural}   {plan} plan  {undo} undo  {discard} drop");
+        let text = format!(" {edits} {plural}: {plan} plan  {undo} undo  {discard} discard");
         out.push(Line::of(Role::Draft, text));
     }
     out.push(Line::default());
@@ -79,7 +91,7 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
     let fact = |name: &str, value: String| {
         Line::of(Role::Faint, format!(" {}", text::cell(name, 9))).and(Role::Plain, value)
     };
-    out.push(Line::of(Role::Strong, format!(" SHAPE    {}", group.group)));
+    out.push(Line::of(Role::Strong, format!(" group    {}", group.group)));
     out.push(fact("role", group.role.clone()));
     out.push(fact("provider", group.provider.to_string()));
     let revision = match &group.update {

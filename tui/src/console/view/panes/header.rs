@@ -1,4 +1,4 @@
-//! The header: which run, who drives it, how it stands, and whether what is seen is fresh.
+//! The header: the run, its driver, its overall state and the connection state.
 
 use driver::view::{RunState, RunView};
 use ratatui::buffer::Buffer;
@@ -12,19 +12,18 @@ use crate::console::{
         layout::{Layout, Tier},
         palette::Role,
     },
-    view::paint::{Ink, Line, lines},
+    view::paint::{Line, Theme, lines},
 };
 
-/// Draws the header.
-pub(crate) fn draw(model: &Model, buf: &mut Buffer, ink: Ink, layout: &Layout) {
+pub(crate) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
     if layout.tier == Tier::Minimal {
-        return lines(buf, ink, layout.header, &[brief(model)]);
+        return lines(buf, theme, layout.header, &[brief(model)]);
     }
     let gap = if layout.tier == Tier::Full { "   " } else { "  " };
-    lines(buf, ink, layout.header, &[identity(model, gap), standing(model, gap)]);
+    lines(buf, theme, layout.header, &[identity(model, gap), run_state(model, gap)]);
 }
 
-/// When the countdown of the header ends: only a run that moves shows one.
+/// The end of the header's countdown, which is shown only while the run is converging.
 pub(crate) fn due(view: &RunView) -> Option<Timestamp> {
     view.due.filter(|_| view.state == RunState::Converging)
 }
@@ -41,13 +40,13 @@ fn identity(model: &Model, gap: &str) -> Line {
         None => format!("{gap}no driver"),
     };
     let (role, word) = freshness(model);
-    let place = format!("{gap}gen {}{gap}pass {}", view.generation, view.pass);
-    let place = if model.past.is_some() { String::new() } else { place };
+    let position = format!("{gap}gen {}{gap}pass {}", view.generation, view.pass);
+    let position = if model.past.is_some() { String::new() } else { position };
     line.and(Role::Strong, format!("{gap}{}", view.run))
         .and(Role::Strong, format!("{gap}{rights}"))
         .and(Role::Plain, gap)
         .and(role, word)
-        .and(Role::Plain, place)
+        .and(Role::Plain, position)
         .and(Role::Plain, format!("{driver}{gap}{}", model.options.who))
 }
 
@@ -74,7 +73,7 @@ fn freshness(model: &Model) -> (Role, String) {
     }
 }
 
-fn standing(model: &Model, gap: &str) -> Line {
+fn run_state(model: &Model, gap: &str) -> Line {
     let Some(view) = model.shown.as_deref() else { return disconnected(model, Line::default()) };
     let mut line = Line::of(Role::Plain, " ");
     if matches!(model.link, Link::Lost(_)) {
@@ -104,28 +103,28 @@ fn standing(model: &Model, gap: &str) -> Line {
         line = line.and(Role::Plain, format!("{gap}next in {left}"));
     }
     if view.file.as_ref().is_some_and(|file| !file.revised.is_empty()) {
-        line = line.and(Role::Draft, format!("{gap}not as the file says"));
+        line = line.and(Role::Draft, format!("{gap}differs from file"));
     }
     let troubled = view.providers.iter().filter(|provider| provider.trouble.is_some());
     for provider in troubled {
-        line = line.and(Role::Bad, format!("{gap}{} unseen", provider.name));
+        line = line.and(Role::Bad, format!("{gap}{} unreachable", provider.name));
     }
     line
 }
 
-/// What stands where the state of the run does, while the past is shown.
+/// Replaces the run's state in history mode.
 fn as_of(model: &Model, view: &RunView) -> String {
-    let woken = view.passes.first().map(|pass| format!(", woken by {}", pass.trigger));
-    let woken = woken.unwrap_or_default();
+    let trigger = view.passes.first().map(|pass| format!(", trigger: {}", pass.trigger));
+    let trigger = trigger.unwrap_or_default();
     let (time, zone) = (model.zone().of_day(view.at), model.zone().name());
-    let (on, home) = (model.keys("[ ]"), model.keys("Esc"));
-    format!(" as of {time} {zone}{woken}: {on} go on, {home} the present ")
+    let (step, leave) = (model.keys("[ ]"), model.keys("Esc"));
+    format!(" as of {time} {zone}{trigger}. {step} step, {leave} live view ")
 }
 
 fn badge(line: Line, view: &RunView, gap: &str) -> Line {
     match view.holds.len() {
         0 => line,
-        open => line.and(Role::Plain, gap).and(Role::Hold, format!("HOLD {open} (5)")),
+        open => line.and(Role::Plain, gap).and(Role::Hold, format!("holds {open} [5]")),
     }
 }
 
@@ -140,20 +139,19 @@ fn disconnected(model: &Model, line: Line) -> Line {
     let from = match &model.shown {
         Some(view) => {
             let (time, zone) = (model.zone().of_day(view.at), model.zone().name());
-            format!(". What is shown is from {time} {zone}")
+            format!(". Showing data from {time} {zone}")
         }
         None => String::new(),
     };
-    line.and(Role::Bad, word)
-        .and(Role::Plain, format!("  {retry}{why}{from}. Edits wait; the draft is kept."))
+    line.and(Role::Bad, word).and(Role::Plain, format!("  {retry}{why}{from}. The draft is kept."))
 }
 
-/// How the run stands, in one short line.
+/// A one-line summary for small screens.
 pub(crate) fn brief(model: &Model) -> Line {
     let (fresh, word) = freshness(model);
     let Some(view) = model.shown.as_deref() else { return Line::of(fresh, word) };
     if model.past.is_some() {
-        // How the run stood then, nobody kept.
+        // Past run states are not recorded.
         return badge(Line::of(fresh, word), view, " ");
     }
     let (role, name) = state(view.state);

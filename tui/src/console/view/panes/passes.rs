@@ -1,4 +1,4 @@
-//! The last passes that did something.
+//! The Passes pane: recent passes that changed something.
 
 use driver::view::RunView;
 use ratatui::{buffer::Buffer, layout::Rect};
@@ -6,17 +6,16 @@ use ratatui::{buffer::Buffer, layout::Rect};
 use crate::console::{
     model::Model,
     style::{layout::Pane, palette::Role},
-    view::paint::{Ink, Pen},
+    view::paint::{Pen, Theme},
 };
 
-/// A pane from this width on shows the time and the transitions too.
+/// The minimum width for the time and transitions columns.
 const WIDE: usize = 56;
 
-/// Draws the pane.
 pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
-    let ink = Ink::of(model);
+    let theme = Theme::of(model);
     let wide = usize::from(area.width) >= WIDE;
-    if let Some(mut pen) = Pen::new(buf, ink, area, 0) {
+    if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
         let names = ["PASS", "EFF", "OBS", "FAIL", "MS"].map(str::to_owned);
         let extra = wide.then(|| ["TRN".to_owned(), "TIME".to_owned()]);
         row(&mut pen, [Role::Strong; 2], &names, extra.as_ref());
@@ -25,7 +24,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
     let top = model.passes.top();
     let height = usize::from(area.height.saturating_sub(1));
     for (at, pass) in view.passes.iter().skip(top).take(height).enumerate() {
-        let Some(mut pen) = Pen::new(buf, ink, area, at.saturating_add(1)) else { break };
+        let Some(mut pen) = Pen::new(buf, theme, area, at.saturating_add(1)) else { break };
         let names = [
             pass.pass.to_string(),
             pass.effects.to_string(),
@@ -57,7 +56,7 @@ fn row(pen: &mut Pen<'_>, roles: [Role; 2], cells: &[String; 5], extra: Option<&
     pen.number(role, millis, 5);
 }
 
-/// Milliseconds with one digit after the point, counted in whole numbers.
+/// Formats microseconds as milliseconds with one decimal.
 fn millis(micros: u64) -> String {
     format!("{}.{}", micros / 1_000, micros % 1_000 / 100)
 }

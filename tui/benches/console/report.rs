@@ -1,12 +1,12 @@
-//! One figure, as a row of a table and as a line of JSON.
+//! Prints results as table rows and JSON lines.
 
 use std::{
     io::{self, Write as _},
     time::Duration,
 };
 
-/// Tells a figure, and whether it is within its gate.
-pub(crate) fn tell(case: &str, value: f64, unit: &str, must: Option<f64>) -> io::Result<()> {
+/// Prints a result, and whether it is within the limit `must`.
+pub(crate) fn report(case: &str, value: f64, unit: &str, must: Option<f64>) -> io::Result<()> {
     let (gate, mark) = match must {
         Some(must) if value > must => (format!("<= {must}"), "MISSED"),
         Some(must) => (format!("<= {must}"), "ok"),
@@ -21,20 +21,20 @@ pub(crate) fn tell(case: &str, value: f64, unit: &str, must: Option<f64>) -> io:
     )
 }
 
-/// The figure below which this share (in hundredths) of all lies.
-pub(crate) fn share(all: &mut [f64], hundredths: usize) -> f64 {
+/// The given percentile of `all`.
+pub(crate) fn percentile(all: &mut [f64], hundredths: usize) -> f64 {
     all.sort_by(f64::total_cmp);
     let at = (all.len() * hundredths / 100).min(all.len().saturating_sub(1));
     all.get(at).copied().unwrap_or_default()
 }
 
-/// Milliseconds.
+/// Converts a duration to milliseconds.
 pub(crate) fn ms(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 
-/// A number of bytes or the like as a figure.
-#[expect(clippy::cast_precision_loss, reason = "a figure of a report")]
+/// Converts a count to a result value.
+#[expect(clippy::cast_precision_loss, reason = "the value is only reported")]
 pub(crate) fn figure(n: usize) -> f64 {
     n as f64
 }

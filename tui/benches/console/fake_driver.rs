@@ -1,4 +1,4 @@
-//! A socket behind which a made-up fleet moves: the two calls that an attached console needs, and nothing else.
+//! A fake driver that serves a synthetic fleet, with only the two routes that a console needs.
 
 use std::{
     io::{self, BufRead as _, BufReader, Write as _},
@@ -16,18 +16,18 @@ use driver::view::{Difference, RunView, WatchLine, diff};
 
 use crate::fleet::moved;
 
-/// Time between two passes.
+/// The interval between passes.
 const PASS: Duration = Duration::from_millis(100);
 
-/// A fleet that is served.
-pub(crate) struct Served {
-    /// Where.
+/// A running fake driver.
+pub(crate) struct FakeDriver {
+    /// The control socket.
     pub(crate) socket: PathBuf,
     every: Arc<AtomicUsize>,
 }
 
-impl Served {
-    /// Serves `view`; it stands still at first.
+impl FakeDriver {
+    /// Starts serving `view`, initially without changes.
     pub(crate) fn begin(dir: &Path, view: RunView) -> io::Result<Self> {
         let socket = dir.join("control.sock");
         let listener = UnixListener::bind(&socket)?;
@@ -36,14 +36,14 @@ impl Served {
         thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let (view, moving) = (view.clone(), Arc::clone(&moving));
-                // A console that went away ends its connection.
+                // An error only means that the console disconnected.
                 thread::spawn(move || drop(answer(stream, view, &moving)));
             }
         });
         Ok(Self { socket, every })
     }
 
-    /// From now on each pass moves every `every`th node; zero stops the passes.
+    /// Makes each pass change every `every`th node. Zero stops the passes.
     pub(crate) fn moves(&self, every: usize) {
         self.every.store(every, Ordering::Relaxed);
     }

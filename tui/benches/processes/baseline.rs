@@ -1,4 +1,4 @@
-//! What the machine can do at all: plain spawns of the same program, and one durable append.
+//! Baselines without Levelhead: plain process spawns and synced appends.
 
 use std::{
     fs::File,
@@ -19,11 +19,11 @@ use crate::{
     stub::{Stamps, Stub},
 };
 
-/// The file that the nodes of the floors stamp.
-const STAMPS: &str = "floor-stamps";
+/// The file in which the baseline's processes record their start.
+const STAMPS: &str = "baseline-stamps";
 const SYNCS: usize = 60;
 const RESTARTS: usize = 40;
-/// How long a sleeper sleeps before it is killed.
+/// The time a process runs before it is killed.
 const REST: Duration = Duration::from_millis(3);
 
 fn plain(stub: &Stub, dir: &Path) -> Command {
@@ -41,7 +41,7 @@ fn end(children: Vec<Child>) -> io::Result<()> {
     Ok(())
 }
 
-/// Milliseconds for `n` spawns in a row, all left running, until the last spawn returned.
+/// Returns the milliseconds to spawn `n` processes in sequence, leaving all of them running.
 pub(crate) fn spawns(stub: &Stub, dir: &Path, n: usize) -> io::Result<f64> {
     let stamps = Stamps(dir.join(STAMPS));
     let had = stamps.count()?;
@@ -49,15 +49,16 @@ pub(crate) fn spawns(stub: &Stub, dir: &Path, n: usize) -> io::Result<f64> {
     let children: Vec<Child> =
         (0..n).map(|_| plain(stub, dir).spawn()).collect::<io::Result<_>>()?;
     let taken = begun.elapsed().as_secs_f64() * 1e3;
-    // None is ended before it came up: the next case would pay for it.
+    // Wait for all to start before killing them, or the cost would fall on the next case.
     stamps.wait_for(had + n)?;
     end(children)?;
     Ok(taken)
 }
 
-/// Milliseconds from the kill of a sleeping program over the notice of its end and its reaping to the return of the
-/// spawn of another; the median. The least that any supervisor can take, as SP3 defines it: the
-/// figure beside it ends later, when the new program has stamped its start.
+/// Returns the median milliseconds to kill a process, reap it and spawn another.
+///
+/// This is a lower bound for any supervisor. Levelhead's measurement ends later, when the new
+/// process has recorded its start.
 pub(crate) fn restart() -> io::Result<f64> {
     let sleeper = || {
         let mut command = Command::new("/bin/sleep");
@@ -81,9 +82,9 @@ pub(crate) fn restart() -> io::Result<f64> {
     Ok(median(all))
 }
 
-/// Milliseconds of each of some appends that are synced one by one.
+/// Returns the milliseconds of each of several synced appends.
 pub(crate) fn syncs(dir: &Path) -> io::Result<Vec<f64>> {
-    let mut file = File::create(dir.join("floor-sync"))?;
+    let mut file = File::create(dir.join("baseline-sync"))?;
     let mut once = || {
         let begun = Instant::now();
         file.write_all(&[0x5a; 256])?;
@@ -93,7 +94,7 @@ pub(crate) fn syncs(dir: &Path) -> io::Result<Vec<f64>> {
     (0..SYNCS).map(|_| once()).collect()
 }
 
-/// Those times as text.
+/// Formats the times of [`syncs`].
 pub(crate) fn sync_text(dir: &Path) -> io::Result<String> {
     let mut all = syncs(dir)?;
     all.sort_by(f64::total_cmp);
@@ -101,12 +102,12 @@ pub(crate) fn sync_text(dir: &Path) -> io::Result<String> {
     Ok(format!("{:.2} / {:.2} / {:.2} ms min/median/max", at(0), at(SYNCS / 2), at(SYNCS - 1)))
 }
 
-/// What kind of file system the state is on.
+/// Describes the file system that holds `dir`.
 pub(crate) fn medium(dir: &Path) -> io::Result<&'static str> {
     const TMPFS: u64 = 0x0102_1994;
     let kind = rustix::fs::statfs(dir)?.f_type;
     Ok(if u64::try_from(kind).is_ok_and(|kind| kind == TMPFS) {
-        "in memory: durable figures mean nothing"
+        "in memory, so sync times are not meaningful"
     } else {
         "on a disk"
     })

@@ -1,4 +1,4 @@
-//! The engine's own time: the same containers by the same calls, as many at once, and nobody who reconciles.
+//! The baseline: the same Docker API calls at the same concurrency, without Levelhead.
 
 use std::{collections::HashMap, io, time::Instant};
 
@@ -19,14 +19,14 @@ use crate::{
     rig::PARALLELISM,
 };
 
-/// The engine without Levelhead.
-pub(crate) struct Floor<'a> {
+/// Calls the Docker Engine directly.
+pub(crate) struct Baseline<'a> {
     pub(crate) docker: &'a Docker,
     pub(crate) runtime: &'a Runtime,
 }
 
-impl Floor<'_> {
-    /// Makes and starts `n` containers; gives their ids.
+impl Baseline<'_> {
+    /// Creates and starts `n` containers, and returns their ids.
     pub(crate) fn up(&self, n: usize, times: &mut Vec<f64>) -> io::Result<Vec<String>> {
         let begun = Instant::now();
         let all = stream::iter(0..n).map(|_| one_up(self.docker)).buffer_unordered(PARALLELISM);
@@ -35,7 +35,7 @@ impl Floor<'_> {
         Ok(ids)
     }
 
-    /// Stops and removes them.
+    /// Stops and removes containers.
     pub(crate) fn down(&self, ids: &[String], times: &mut Vec<f64>) -> io::Result<()> {
         let begun = Instant::now();
         let all = stream::iter(ids).map(|id| one_down(self.docker, id));
@@ -69,8 +69,8 @@ async fn one_down(docker: &Docker, id: &str) -> Result<(), bollard::errors::Erro
     docker.remove_container(id, Some(options)).await
 }
 
-/// Kills the oldest container of the run, which has shown that it serves: one that was just replaced would soon be held
-/// as a crash loop. Gives its id.
+/// Kills the run's oldest container and returns its id. Killing a recent replacement would count
+/// towards a crash loop.
 pub(crate) async fn kill_one(docker: &Docker, run: &str) -> io::Result<String> {
     let all = containers(docker, run).await;
     let id = all
@@ -83,7 +83,7 @@ pub(crate) async fn kill_one(docker: &Docker, run: &str) -> io::Result<String> {
     Ok(id)
 }
 
-/// Waits until `n` containers of the run are running, and that one is not among them.
+/// Waits until `n` containers of the run are running, not counting the killed one.
 pub(crate) async fn until_replaced(
     docker: &Docker,
     run: &str,
