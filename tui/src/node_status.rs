@@ -132,6 +132,7 @@ const fn is_stopping(node: &NodeView) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use reconciler_core::{reconcile::Rule, redact::Redacted};
     use serde_json::{Value, json};
 
     use super::*;
@@ -148,7 +149,10 @@ mod tests {
 
     #[test]
     fn status_follows_stage_holds_and_pending_step() {
-        let (looping, held) = ("restart.crash-loop", "held, restart.crash-loop: exit code 1");
+        let looping = HoldCode::CrashLoop;
+        let held = Rule::Held(looping, Redacted::new("exit code 1")).to_string();
+        let group_held = Rule::GroupHeld(HoldCode::MassUnhealthy).to_string();
+        let held_by_0_1 = "held, restart.crash-loop: exit code 1";
         let start = ActionKind::Command(CommandKind::StartBootstrap);
         let stop = ActionKind::Command(CommandKind::CancelBootstrap);
         let cases = [
@@ -171,7 +175,8 @@ mod tests {
             ("failed", json!({"hold": looping, "reason": held, "due": 9}), "Backoff"),
             ("bootstrap-running", json!({"hold": looping}), "Backoff"),
             ("failed", json!({"hold": looping, "reason": held}), "Held"),
-            ("failed", json!({"reason": "its group is held: health.mass"}), "Held"),
+            ("failed", json!({"hold": looping, "reason": held_by_0_1}), "Held"),
+            ("failed", json!({"reason": group_held}), "Held"),
             ("new", json!({"hold": "effect.refused"}), "Held"),
             ("dormant", json!({"hold": "cleanup.refused", "deleting": true}), "Held"),
             ("dormant", json!({"deleting": true}), "Terminating"),

@@ -128,7 +128,7 @@ impl Drop for Pty {
 }
 
 /// The CPU time of a process, in seconds.
-pub(crate) fn processor(pid: u32) -> io::Result<f64> {
+pub(crate) fn cpu_seconds(pid: u32) -> io::Result<f64> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let rest = text.rsplit(')').next().unwrap_or_default();
     let times = rest.split_ascii_whitespace().skip(11).take(2);

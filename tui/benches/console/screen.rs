@@ -9,7 +9,7 @@ use std::{
 use crate::{
     fake_driver::FakeDriver,
     fleet::steady,
-    pty::{Pty, processor, resident, wakeups},
+    pty::{Pty, cpu_seconds, resident, wakeups},
     report::{figure, ms, percentile, report},
 };
 
@@ -48,9 +48,9 @@ pub(crate) fn measure(nodes: usize) -> io::Result<()> {
         "ms",
         Some(33.0),
     )?;
-    let spent = processor(pty.pid())?;
+    let spent = cpu_seconds(pty.pid())?;
     let (bytes, writes) = pty.within(SPAN);
-    let used = (processor(pty.pid())? - spent) / SPAN.as_secs_f64() * 100.0;
+    let used = (cpu_seconds(pty.pid())? - spent) / SPAN.as_secs_f64() * 100.0;
     report(&case("CPU at 10 passes/s, each changing 1% of rows"), used, "%", Some(5.0))?;
     report("bytes per second under that load", figure(bytes) / SPAN.as_secs_f64(), "B", None)?;
     report(
@@ -67,9 +67,9 @@ pub(crate) fn measure(nodes: usize) -> io::Result<()> {
 fn idle(pty: &mut Pty) -> io::Result<()> {
     pty.press("5")?;
     pty.within(Duration::from_secs(2));
-    let (spent, woken) = (processor(pty.pid())?, wakeups(pty.pid())?);
+    let (spent, woken) = (cpu_seconds(pty.pid())?, wakeups(pty.pid())?);
     let (bytes, _) = pty.within(SPAN);
-    let used = (processor(pty.pid())? - spent) / SPAN.as_secs_f64() * 100.0;
+    let used = (cpu_seconds(pty.pid())? - spent) / SPAN.as_secs_f64() * 100.0;
     #[expect(clippy::cast_precision_loss, reason = "a handful")]
     let woken = (wakeups(pty.pid())? - woken) as f64;
     report("CPU while idle", used, "%", Some(0.1))?;

@@ -82,21 +82,21 @@ struct Names {
 const CASES: [Names; 3] = [
     Names {
         n: 10,
-        up: "10 containers from nothing to ready",
-        more: "1 more than 10",
-        down: "10 containers back to nothing",
+        up: "10 containers started and ready",
+        more: "scale from 10 to 11",
+        down: "10 containers removed",
     },
     Names {
         n: 50,
-        up: "50 containers from nothing to ready",
-        more: "5 more than 50",
-        down: "50 containers back to nothing",
+        up: "50 containers started and ready",
+        more: "scale from 50 to 55",
+        down: "50 containers removed",
     },
     Names {
         n: 100,
-        up: "100 containers from nothing to ready",
-        more: "10 more than 100",
-        down: "100 containers back to nothing",
+        up: "100 containers started and ready",
+        more: "scale from 100 to 110",
+        down: "100 containers removed",
     },
 ];
 
@@ -194,7 +194,7 @@ fn idle_and_lost(
     let Baseline { docker, runtime } = baseline;
     rig.scale(MANY)?;
     let (share, memory) = rig.idle()?;
-    report.plain("driver over 100 idle containers, processor", share, "%", IDLE.0);
+    report.plain("driver over 100 idle containers, CPU", share, "%", IDLE.0);
     report.plain("driver over 100 idle containers, memory", memory, "MiB", IDLE.1);
     let [mut replaced, mut floor_one] = [const { Vec::new() }; 2];
     for _ in 0..ROUNDS {

@@ -51,8 +51,8 @@ impl Rig {
         let begun = Instant::now();
         while begun.elapsed().as_secs() < 30 {
             let mut status = self.command(&["status", "cluster.toml", "--json"]);
-            let said = status.stdout(Stdio::piped()).output()?.stdout;
-            if String::from_utf8_lossy(&said).contains("\"driver\":{") {
+            let stdout = status.stdout(Stdio::piped()).output()?.stdout;
+            if String::from_utf8_lossy(&stdout).contains("\"driver\":{") {
                 return Ok(());
             }
         }

@@ -98,7 +98,7 @@ pub(crate) fn syncs(dir: &Path) -> io::Result<Vec<f64>> {
 pub(crate) fn sync_text(dir: &Path) -> io::Result<String> {
     let mut all = syncs(dir)?;
     all.sort_by(f64::total_cmp);
-    let at = |place: usize| all.get(place).copied().unwrap_or_default();
+    let at = |index: usize| all.get(index).copied().unwrap_or_default();
     Ok(format!("{:.2} / {:.2} / {:.2} ms min/median/max", at(0), at(SYNCS / 2), at(SYNCS - 1)))
 }
 

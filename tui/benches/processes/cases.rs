@@ -95,7 +95,7 @@ fn idle(report: &mut Report, rig: &Rig) -> io::Result<()> {
     let before = cpu_seconds(pid)?;
     thread::sleep(IDLE);
     let share = (cpu_seconds(pid)? - before) / IDLE.as_secs_f64() * 100.0;
-    report.plain("idle with 1000 nodes, of a core", share, "%", 0.1);
+    report.plain("CPU while idle with 1000 nodes", share, "%", 0.1);
     Ok(())
 }
 

@@ -84,10 +84,10 @@ impl Rig {
     /// Builds a quiet `levelhead` command with a clean environment.
     pub(crate) fn command(&self, words: &[&str]) -> io::Result<Command> {
         let mut command = Command::new(&self.program);
-        let nodes = File::options().create(true).append(true).open(self.dir.join("told"))?;
+        let log = File::options().create(true).append(true).open(self.dir.join("stderr.log"))?;
         command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", &self.dir);
         command.arg("--state-dir").arg(self.state()).args(words);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(nodes).current_dir(&self.dir);
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).current_dir(&self.dir);
         Ok(command)
     }
 
@@ -116,8 +116,8 @@ impl Rig {
     /// The driver's current view, or `None` if no driver responds.
     pub(crate) fn view(&self) -> io::Result<Option<View>> {
         let mut command = self.command(&["status", "--json", "cluster.toml"])?;
-        let said = command.stdout(Stdio::piped()).output()?.stdout;
-        let view = serde_json::from_slice::<View>(&said).ok();
+        let stdout = command.stdout(Stdio::piped()).output()?.stdout;
+        let view = serde_json::from_slice::<View>(&stdout).ok();
         Ok(view.filter(|view| view.state != "unattended"))
     }
 

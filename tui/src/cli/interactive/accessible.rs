@@ -108,17 +108,17 @@ impl Menu<'_> {
     }
 
     fn problems(&self, view: &RunView) {
-        let place = &self.context.hints;
+        let hints = &self.context.hints;
         for hold in &view.holds {
             print::note(format!(
                 "hold {}: {}: {}",
                 hold.subject,
                 hold.code.as_str(),
-                place.text(&hold.text)
+                hints.text(&hold.text)
             ));
         }
         for one in &view.outstanding {
-            print::note(format!("{}: {}", one.heading(), place.text(&one.line())));
+            print::note(format!("{}: {}", one.heading(), hints.text(&one.line())));
         }
         if view.holds.is_empty() && view.outstanding.is_empty() {
             print::note("no problems");

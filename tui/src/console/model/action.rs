@@ -75,8 +75,8 @@ mod tests {
             ("update", "web pause"),
             ("update", "web db rollback"),
         ] {
-            let asked = edit(verb, words).unwrap();
-            assert_eq!(describe(&asked), Some(format!("{verb} {words}")));
+            let parsed = edit(verb, words).unwrap();
+            assert_eq!(describe(&parsed), Some(format!("{verb} {words}")));
         }
     }
 

@@ -35,8 +35,8 @@ impl Glyphs {
     }
 
     /// The glyph for one step of a stage track.
-    pub(crate) const fn place(&self, place: Place) -> char {
-        match (self.ascii, place) {
+    pub(crate) const fn step(&self, step: Place) -> char {
+        match (self.ascii, step) {
             (true, Place::Done) => '#',
             (true, Place::Current) => '@',
             (true, Place::Ahead) => '.',
@@ -50,13 +50,13 @@ impl Glyphs {
     }
 
     /// Renders a stage track.
-    pub(crate) fn track(&self, places: [Place; 5]) -> String {
+    pub(crate) fn track(&self, steps: [Place; 5]) -> String {
         let mut out = String::new();
-        for (at, place) in places.into_iter().enumerate() {
+        for (at, step) in steps.into_iter().enumerate() {
             if at > 0 {
                 out.push(self.joint);
             }
-            out.push(self.place(place));
+            out.push(self.step(step));
         }
         out
     }

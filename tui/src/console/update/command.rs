@@ -159,7 +159,7 @@ pub(crate) fn candidates(model: &Model, text: &str) -> Vec<String> {
     };
     let Some(command) = named(name) else { return Vec::new() };
     let all: Vec<String> = match (command.takes, rest.rsplit_once(' ')) {
-        (UPDATE, Some((group, _))) => UPDATE_ACTIONS.map(|way| format!("{group} {way}")).into(),
+        (UPDATE, Some((group, _))) => UPDATE_ACTIONS.map(|step| format!("{group} {step}")).into(),
         (COUNT | GROUP | UPDATE, None) => groups(model).collect(),
         (SUBJECT, None) => groups(model).chain(nodes(model)).collect(),
         (takes, None) if takes.contains('|') => takes.split('|').map(str::to_owned).collect(),

@@ -48,8 +48,8 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
 }
 
 fn title(prompt: &Prompt) -> String {
-    if let Some(asked) = action::describe(prompt.edit()) {
-        return format!("Apply plan?  {asked}");
+    if let Some(command) = action::describe(prompt.edit()) {
+        return format!("Apply plan?  {command}");
     }
     let plan = &prompt.plan;
     let counts = plan.groups.iter().filter(|group| group.from != group.to);

@@ -84,7 +84,7 @@ async fn watch(context: &Context, problems: bool) -> Outcome {
         };
         // Only the current state matters, so skip notices of missed updates.
         let Seen::View(view) = seen else { continue };
-        let view = completed(context, Arc::unwrap_or_clone(view));
+        let view = with_local_context(context, Arc::unwrap_or_clone(view));
         if context.global.json {
             print::json(&view)?;
         } else {
@@ -137,13 +137,13 @@ pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
 /// Returns the current state and, if no driver is running, the slots that could not be inspected.
 async fn inspected(context: &Context) -> Result<(RunView, BTreeSet<LogicalNodeId>), Failure> {
     if let Some(view) = context.query_driver(async |link| link.view(None).await).await? {
-        return Ok((completed(context, Arc::unwrap_or_clone(view?)), BTreeSet::new()));
+        return Ok((with_local_context(context, Arc::unwrap_or_clone(view?)), BTreeSet::new()));
     }
     let options = context.options(StartMode::Waiting, Duration::ZERO);
     let inspected = Offline::open(&context.paths)?.inspect(&options).await;
     let mut view = inspected.published.view();
     view.nodes.iter_mut().for_each(|node| mark_stale(node, &inspected.stale));
-    Ok((completed(context, view), inspected.stale))
+    Ok((with_local_context(context, view), inspected.stale))
 }
 
 /// Notes in the node's reason that it was not inspected, if its slot is in `stale`.
@@ -158,12 +158,12 @@ pub(crate) fn journaled(context: &Context) -> Result<Arc<RunView>, Failure> {
     let offline = Offline::open(&context.paths)?;
     let shape = &context.loaded.shape;
     let view = offline.published(&shape.run, shape.uuid, system_clock()()).view();
-    Ok(Arc::new(completed(context, view)))
+    Ok(Arc::new(with_local_context(context, view)))
 }
 
 /// Completes the view's suggested commands, and compares it with the cluster file if the driver
 /// does not watch one.
-fn completed(context: &Context, view: RunView) -> RunView {
+fn with_local_context(context: &Context, view: RunView) -> RunView {
     let mut view = context.hints.run(view);
     if view.file.is_some() {
         return view;
