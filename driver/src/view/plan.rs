@@ -316,22 +316,8 @@ impl ImpactView {
 }
 
 impl PlanGroupView {
-    /// Replaces texts in the wording of release 0.1 with those of `current`.
-    fn update_wording(&mut self, current: &Self) {
-        if let (Some(Ok(_)), Some(saved), Some(current)) =
-            (self.stored_impact(), &mut self.impact, &current.impact)
-        {
-            saved.summary.clone_from(&current.summary);
-        }
-        for (saved, current) in self.changes.iter_mut().zip(&current.changes) {
-            if plan_legacy::is_reason(saved) {
-                saved.why.clone_from(&current.why);
-            }
-        }
-    }
-
     /// The hashed form of the impact. Fails if the summary does not match the numbers.
-    fn stored_impact(&self) -> Option<Result<Impact, StoredPlanError>> {
+    pub(super) fn stored_impact(&self) -> Option<Result<Impact, StoredPlanError>> {
         let view = self.impact.as_ref()?;
         let Some(mode) = Impact::mode_of(&view.reason) else {
             return Some(Err(StoredPlanError::Member("reason")));

@@ -4,7 +4,7 @@
 
 use reconciler_core::{desired::UpdateMode, plan::Impact};
 
-use super::plan::{ChangeKind, ChangeView};
+use super::plan::{ChangeKind, ChangeView, PlanGroupView};
 
 /// The reasons that release 0.1 gave for a change.
 const REASONS: [&str; 23] = [
@@ -33,8 +33,24 @@ const REASONS: [&str; 23] = [
     "it is not ready yet",
 ];
 
+impl PlanGroupView {
+    /// Replaces texts in the wording of release 0.1 with those of `current`.
+    pub(super) fn update_wording(&mut self, current: &Self) {
+        if let (Some(Ok(_)), Some(saved), Some(current)) =
+            (self.stored_impact(), &mut self.impact, &current.impact)
+        {
+            saved.summary.clone_from(&current.summary);
+        }
+        for (saved, current) in self.changes.iter_mut().zip(&current.changes) {
+            if is_reason(saved) {
+                saved.why.clone_from(&current.why);
+            }
+        }
+    }
+}
+
 /// True if release 0.1 could have given the reason of `change`.
-pub(super) fn is_reason(change: &ChangeView) -> bool {
+fn is_reason(change: &ChangeView) -> bool {
     // These reasons quote arbitrary messages, and the plan does nothing to such a node.
     if matches!(change.kind, ChangeKind::Waits | ChangeKind::Held) {
         return true;

@@ -243,7 +243,8 @@ impl OutstandingView {
     }
 
     fn is_orphans(&self) -> bool {
-        self.why.ends_with(Why::ORPHANS)
+        // A driver of release 0.1 sends the second text.
+        [Why::ORPHANS, "end it there by hand"].iter().any(|text| self.why.ends_with(text))
     }
 
     /// Formats the item on one line.

@@ -232,7 +232,7 @@ fn one_changed_node_of_ten_thousand_is_a_kilobyte_at_most() {
         }
     }
     new.nodes[5_000].ready = false;
-    new.nodes[5_000].reason = "backs off after failure 2 of 5".to_owned();
+    new.nodes[5_000].reason = "backing off after failure 2 of 5".to_owned();
     let Difference::Changed(delta) = diff(old.clone(), &new) else { panic!("it changed") };
     let line = WatchLine::Delta { cursor: "1f-18c2a.12345".to_owned(), delta: delta.clone() };
     let text = serde_json::to_string(&line).unwrap();

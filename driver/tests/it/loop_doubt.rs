@@ -88,7 +88,7 @@ fn an_empty_listing_is_not_believed() {
     let listings = stand.world.with(|land| land.listings);
     stand.world.until("it is listed", |land| land.listings >= listings + 4);
     let view = run.view();
-    let told = view.events.iter().filter(|event| event.text.contains("suddenly lacks"));
+    let told = view.events.iter().filter(|event| event.text.contains("suddenly missing"));
     assert_eq!(told.map(|event| event.count).collect::<Vec<_>>(), [1]);
     stand.world.with(|land| land.sight = Sight::True);
     run.until("the hold ends", |view| view.holds.is_empty());

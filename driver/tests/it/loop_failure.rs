@@ -31,7 +31,7 @@ fn a_backoff_outlives_its_driver() {
     let run = stand.drive(StartMode::Driving);
     run.edit(&stand.declare(&[("web", 3)]));
     run.until("one backs off, and the others are ready", |view| {
-        let backs_off = view.nodes.iter().any(|node| node.reason.contains("backs off"));
+        let backs_off = view.nodes.iter().any(|node| node.reason.contains("backing off"));
         backs_off && view.ready == 2 && view.due.is_some()
     });
     let before = run.node("web-1");

@@ -169,7 +169,7 @@ fn a_job_opens_the_gate_of_those_that_wait_for_it() {
         view.due.is_none() && view.nodes.iter().any(|node| node.stage.as_str() == "dormant")
     });
     assert_eq!(run.view().state, RunState::Converging);
-    assert_eq!(run.node("web-0").reason, "waits for setup (0 of 1 completed)");
+    assert_eq!(run.node("web-0").reason, "waiting for setup (0 of 1 completed)");
     stand.world.exit("setup-0", 0);
     run.converged();
     assert!(run.node("setup-0").completed && run.node("web-0").ready);

@@ -1,23 +1,23 @@
-//! Folding what is heard of agents: who joined is kept, and who is lost is noted and nothing else. What is written by one
-//! that does not join is kept for the case that it never does.
+//! Folds agent events. A join is recorded; a lost connection is only reported. The output of a
+//! session that has not joined is kept for its failure message.
 
 use alloc::boxed::Box;
 
-use super::{EventKind, Verdict, node_update::Folding};
+use super::{EventKind, Verdict, node_update::NodeUpdate};
 use crate::{
     id::SessionId,
     observed::{AgentFacts, AgentNews, NodeStage},
     redact::Redacted,
 };
 
-/// Folds news of the agent of `session`.
-pub(super) fn heard(f: &mut Folding<'_>, session: SessionId, news: AgentNews) -> Verdict {
+/// Folds an event from the agent of `session`.
+pub(super) fn fold_event(f: &mut NodeUpdate<'_>, session: SessionId, news: AgentNews) -> Verdict {
     if f.record.stage.session() != Some(session) {
         return Verdict::Stale;
     }
     let now = f.now;
     let known = f.record.agent.as_deref_mut().filter(|agent| agent.session == session);
-    let told = match (known, news) {
+    let event = match (known, news) {
         (Some(agent), AgentNews::Joined(seal)) if agent.seal != seal => return Verdict::Illegal,
         (Some(agent), AgentNews::Joined(_) | AgentNews::Back) => {
             agent.lost_since.take().map(|_lost| AgentNews::Back)
@@ -33,13 +33,13 @@ pub(super) fn heard(f: &mut Folding<'_>, session: SessionId, news: AgentNews) ->
         }
         (None, AgentNews::Lost | AgentNews::Back) => return Verdict::Stale,
     };
-    let Some(told) = told else { return Verdict::Unchanged };
-    f.tell(EventKind::Agent(told));
+    let Some(event) = event else { return Verdict::Unchanged };
+    f.emit(EventKind::Agent(event));
     Verdict::Applied
 }
 
-/// Keeps what was written last in a session in which nobody joined yet: the failure that may follow quotes it.
-pub(super) fn said(f: &mut Folding<'_>, session: SessionId, tail: Redacted) -> Verdict {
+/// Keeps the latest output of a session that has not joined, for a later failure to quote.
+pub(super) fn fold_output(f: &mut NodeUpdate<'_>, session: SessionId, tail: Redacted) -> Verdict {
     let NodeStage::BootstrapRunning { session: known, .. } = &f.record.stage else {
         return Verdict::Unchanged;
     };

@@ -1,4 +1,4 @@
-//! The entry of every fold: finds the record and sends the fact to the file that knows its kind.
+//! The entry point of the fold: finds the record and dispatches on the kind of fact.
 
 use alloc::boxed::Box;
 
@@ -7,8 +7,8 @@ use super::{
     exit::fold_exit,
     failure::{classify, crash_loop},
     hooks,
-    node_update::{Folding, ambiguity},
-    observation::{inspection::looked, listing::Round},
+    node_update::{NodeUpdate, ambiguity},
+    observation::{inspection::fold_requested_inspection, listing::ListingContext},
     probe,
 };
 use crate::{
@@ -24,7 +24,7 @@ use crate::{
 };
 
 impl ClusterState {
-    /// Folds one fact at `now`.
+    /// Applies one fact to the observed state at time `now`.
     pub fn fold(&mut self, fact: Fact, now: Timestamp) -> Verdict {
         self.latest = self.latest.max(now);
         match fact {
@@ -37,41 +37,44 @@ impl ClusterState {
                 self.with(&slot, attempt, now, |f| fold_session(f, session, seq, stage))
             }
             Fact::Said { slot, attempt, session, tail } => {
-                self.with(&slot, attempt, now, |f| agent::said(f, session, tail))
+                self.with(&slot, attempt, now, |f| agent::fold_output(f, session, tail))
             }
             Fact::Agent { slot, attempt, session, news } => {
-                self.with(&slot, attempt, now, |f| agent::heard(f, session, news))
+                self.with(&slot, attempt, now, |f| agent::fold_event(f, session, news))
             }
             Fact::Exited { slot, attempt, workload, status, tail } => {
                 let verdict =
                     self.with(&slot, attempt, now, |f| fold_exit(f, &workload, &status, &tail));
-                self.heal_mass(&slot.group, now);
+                self.reset_breaker(&slot.group, now);
                 verdict
             }
             Fact::Probed { slot, attempt, session, kind, probe, answer } => {
-                let asked = (session, kind);
-                let verdict =
-                    self.with(&slot, attempt, now, |f| probe::answered(f, asked, &probe, answer));
-                self.heal_mass(&slot.group, now);
+                let probe_id = (session, kind);
+                let verdict = self
+                    .with(&slot, attempt, now, |f| probe::answered(f, probe_id, &probe, answer));
+                self.reset_breaker(&slot.group, now);
                 verdict
             }
-            Fact::Looked { slot, attempt, look, visibility, idle } => {
-                let look = self.own_look(&slot, attempt, look);
-                let (runs, gone) = (shows_running(&look), matches!(look, Inspection::Absent));
-                let answers = self.answers_again(&slot, attempt, &look);
-                let verdict = self.with(&slot, attempt, now, |f| looked(f, look, visibility, idle));
+            Fact::Looked { slot, attempt, look: inspection, visibility, idle } => {
+                let inspection = self.own_inspection(&slot, attempt, inspection);
+                let (runs, gone) =
+                    (shows_running(&inspection), matches!(inspection, Inspection::Absent));
+                let answers = self.recovered_provider(&slot, attempt, &inspection);
+                let verdict = self.with(&slot, attempt, now, |f| {
+                    fold_requested_inspection(f, inspection, visibility, idle)
+                });
                 if let Some(provider) = answers {
-                    self.look_at_once(&provider, now);
+                    self.inspect_now(&provider, now);
                 }
-                self.heal_mass(&slot.group, now);
+                self.reset_breaker(&slot.group, now);
                 if gone && verdict == Verdict::Applied {
-                    self.heal_implausible(&slot.group);
+                    self.release_if_plausible(&slot.group);
                 }
-                let sight = self.note_sight(&slot, attempt, runs, now);
-                if sight == Verdict::Applied { sight } else { verdict }
+                let surge = self.record_surge_inspection(&slot, attempt, runs, now);
+                if surge == Verdict::Applied { surge } else { verdict }
             }
             Fact::Listed { provider, listing, asked_at, grace, fence } => {
-                let round = Round { provider, asked_at, grace, fence };
+                let round = ListingContext { provider, asked_at, grace, fence };
                 self.fold_listing(&round, listing, now)
             }
             Fact::Resumed => self.fold_resumed(now),
@@ -85,16 +88,16 @@ impl ClusterState {
     fn fold_resumed(&mut self, now: Timestamp) -> Verdict {
         let attempts = self.groups().flat_map(|(_, group)| group.records());
         let attempts = attempts.flat_map(|record| record.attempts());
-        let on_the_way = attempts.filter(|attempt| attempt.pending.is_some());
+        let in_flight = attempts.filter(|attempt| attempt.pending.is_some());
         let slots: alloc::vec::Vec<_> =
-            on_the_way.map(|one| (one.slot.clone(), one.attempt)).collect();
+            in_flight.map(|one| (one.slot.clone(), one.attempt)).collect();
         for (slot, attempt) in &slots {
             let verdict = self.with(slot, *attempt, now, |f| {
                 let Some(pending) = f.record.pending.clone() else { return Verdict::Unchanged };
                 f.settle(StepEnd::AmbiguousAfterResume, Redacted::default());
                 f.record.pending = None;
                 f.record.ambiguity = Some(Box::new(ambiguity(&pending, now)));
-                f.tell(EventKind::Ambiguous(pending.command));
+                f.emit(EventKind::Ambiguous(pending.command));
                 Verdict::Applied
             });
             debug_assert_eq!(verdict, Verdict::Applied);
@@ -104,22 +107,22 @@ impl ClusterState {
     }
 
     fn fold_released_slot(&mut self, slot: &LogicalNodeId, now: Timestamp) -> Verdict {
-        let present = self.with_any(slot, now, release);
+        let present = self.with_current(slot, now, release);
         match self.with_side(slot, AttemptSide::Second, now, release) {
             Verdict::Applied => Verdict::Applied,
             Verdict::Unchanged | Verdict::Stale | Verdict::Illegal => present,
         }
     }
 
-    /// Keeps what a look showed of a ready attempt beside the present one: its promotion waits for that (R173).
-    fn note_sight(
+    /// Records an inspection of a ready surge attempt, which its promotion waits for.
+    fn record_surge_inspection(
         &mut self,
         slot: &LogicalNodeId,
         attempt: AttemptId,
         runs: bool,
         now: Timestamp,
     ) -> Verdict {
-        self.with_any(slot, now, |f| {
+        self.with_current(slot, now, |f| {
             let second = f.record.second.as_deref_mut();
             let Some(second) = second.filter(|second| second.record.attempt == attempt) else {
                 return Verdict::Unchanged;
@@ -135,8 +138,8 @@ impl ClusterState {
     }
 }
 
-/// A step's intent is on its way to disk: from now on its outcome is waited for.
-pub(super) fn fold_dispatched(f: &mut Folding<'_>, pending: &Pending) -> Verdict {
+/// Records a dispatched step. Its outcome is awaited from now on.
+pub(super) fn fold_dispatched(f: &mut NodeUpdate<'_>, pending: &Pending) -> Verdict {
     if f.record.pending.is_some() || f.record.ambiguity.is_some() {
         return Verdict::Illegal;
     }
@@ -149,7 +152,7 @@ pub(super) fn fold_dispatched(f: &mut Folding<'_>, pending: &Pending) -> Verdict
     Verdict::Applied
 }
 
-fn release(f: &mut Folding<'_>) -> Verdict {
+fn release(f: &mut NodeUpdate<'_>) -> Verdict {
     let Some(hold) = f.record.hold.take() else { return Verdict::Unchanged };
     f.record.forget_failures();
     f.record.retry = None;
@@ -166,18 +169,23 @@ fn release(f: &mut Folding<'_>) -> Verdict {
     if hold.code == HoldCode::HookUnknown {
         hooks::vouched(f);
     }
-    f.tell(EventKind::Released(hold.code));
+    f.emit(EventKind::Released(hold.code));
     Verdict::Applied
 }
 
-const fn shows_running(look: &Inspection) -> bool {
-    match look {
+const fn shows_running(inspection: &Inspection) -> bool {
+    match inspection {
         Inspection::Present { workload: WorkloadState::Running { .. }, .. } => true,
         Inspection::Present { .. } | Inspection::Absent | Inspection::Unknown { .. } => false,
     }
 }
 
-fn fold_session(f: &mut Folding<'_>, session: SessionId, seq: u64, stage: SessionStage) -> Verdict {
+fn fold_session(
+    f: &mut NodeUpdate<'_>,
+    session: SessionId,
+    seq: u64,
+    stage: SessionStage,
+) -> Verdict {
     let (NodeStage::BootstrapRunning { session: known, .. }
     | NodeStage::SwactorJoined { session: known, .. }) = &mut f.record.stage
     else {
@@ -189,10 +197,10 @@ fn fold_session(f: &mut Folding<'_>, session: SessionId, seq: u64, stage: Sessio
     known.seq = seq;
     known.stage = stage;
     let cancelled = f.record.is_under_way(CommandKind::CancelBootstrap);
-    let going = f.record.deletion.is_some() || cancelled;
-    let failed = !going && ends_badly(&f.record.stage, stage);
+    let stopping = f.record.deletion.is_some() || cancelled;
+    let failed = !stopping && fails_attempt(&f.record.stage, stage);
     if let (true, Some(remains)) = (failed, session_remains(&f.record.stage)) {
-        f.overtaken("the session ended first");
+        f.preempt("the session ended before the step finished");
         let message = Redacted::new("its bootstrap session ended before it joined");
         let class = crate::effect::FailureClass::Workload;
         classify::fail(f, FailureFacts { at: f.now, class, message }, remains);
@@ -200,8 +208,8 @@ fn fold_session(f: &mut Folding<'_>, session: SessionId, seq: u64, stage: Sessio
     Verdict::Applied
 }
 
-/// True if a session that reports `end` fails its attempt: closed before the join is a failure (R57).
-const fn ends_badly(stage: &NodeStage, end: SessionStage) -> bool {
+/// True if the session stage `end` fails the attempt. Closing before the join is a failure.
+const fn fails_attempt(stage: &NodeStage, end: SessionStage) -> bool {
     match end {
         SessionStage::Closed => matches!(stage, NodeStage::BootstrapRunning { .. }),
         SessionStage::BootCheckFailed
@@ -214,7 +222,7 @@ const fn ends_badly(stage: &NodeStage, end: SessionStage) -> bool {
         | SessionStage::SwactorStarting
         | SessionStage::WaitingForSwactorJoin
         | SessionStage::Converged
-        // That its output cannot be read says nothing of the workload.
+        // Unreadable output says nothing about the workload.
         | SessionStage::StreamError => false,
     }
 }

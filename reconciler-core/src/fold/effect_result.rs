@@ -1,4 +1,4 @@
-//! Folding an effect's outcome: command × result.
+//! Folds the result of an effect, for each combination of command and outcome.
 
 use alloc::boxed::Box;
 
@@ -8,7 +8,7 @@ use super::{
     exit,
     failure::{classify, crash_loop},
     hooks,
-    node_update::{Folding, ambiguity},
+    node_update::{NodeUpdate, ambiguity},
     observation::{inspection, verify},
     stages,
 };
@@ -26,7 +26,8 @@ use crate::{
 
 impl ClusterState {
     pub(super) fn fold_report(&mut self, mut report: EffectReport, now: Timestamp) -> Verdict {
-        let EffectReport { step, ref slot, attempt, command, result, ref mut look } = report;
+        let EffectReport { step, ref slot, attempt, command, result, look: ref mut inspection } =
+            report;
         let pause = match &result {
             Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) => {
                 Some(*retry_after)
@@ -34,16 +35,16 @@ impl ClusterState {
             Ok(_) | Err(_) => None,
         };
         let verdict =
-            self.with(slot, attempt, now, |f| fold_outcome(f, (step, command), result, look));
+            self.with(slot, attempt, now, |f| fold_outcome(f, (step, command), result, inspection));
         if let (Verdict::Applied, Some(length)) = (verdict, pause) {
             self.pause_provider(slot, attempt, now.after(length.min(limits::PAUSE_MAX)));
         }
-        self.heal_mass(&slot.group, now);
+        self.reset_breaker(&slot.group, now);
         verdict
     }
 
-    /// Sends a step and hears of its success at once, as a projection does: the two folds in one change of the
-    /// record. A destroyed lease is predicted to be gone.
+    /// Folds the dispatch and the success of a step in one record change, for a dry run. A
+    /// destroyed lease is assumed to be gone.
     pub(crate) fn fold_predicted(
         &mut self,
         slot: &LogicalNodeId,
@@ -75,36 +76,36 @@ impl ClusterState {
 }
 
 fn fold_outcome(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     (step, command): (StepId, ActionKind),
     result: Result<EffectOutcome, EffectFailure>,
-    look: &mut Option<Inspection>,
+    inspection: &mut Option<Inspection>,
 ) -> Verdict {
     if f.record.pending.as_ref().is_none_or(|pending| pending.step != step) {
         return Verdict::Stale;
     }
-    let asked = f.record.pending.as_ref().map(|pending| pending.command);
-    let unseen = matches!(look, Some(Inspection::Unknown { .. }));
+    let requested = f.record.pending.as_ref().map(|pending| pending.command);
+    let unseen = matches!(inspection, Some(Inspection::Unknown { .. }));
     match result {
-        Ok(outcome) if asked == Some(outcome.answers()) => fold_success(f, outcome, look),
+        Ok(outcome) if requested == Some(outcome.answers()) => fold_success(f, outcome, inspection),
         Ok(_) => {
-            let message = Redacted::new("the provider answered another question");
-            fold_ambiguous(f, FailureClass::Crashed, message, look.take());
+            let message = Redacted::new("the provider's response does not match the request");
+            fold_ambiguous(f, FailureClass::Crashed, message, inspection.take());
         }
-        // After a crash that nobody could look behind, it may have happened.
+        // If the provider crashed and inspection failed too, the effect may have happened.
         Err(error)
             if error.certainty == Certainty::Ambiguous
                 || (unseen && error.class == FailureClass::Crashed) =>
         {
-            fold_ambiguous(f, error.class, error.message, look.take());
+            fold_ambiguous(f, error.class, error.message, inspection.take());
         }
-        Err(error) => fold_definite(f, command, &error, look.take()),
+        Err(error) => fold_definite(f, command, &error, inspection.take()),
     }
     Verdict::Applied
 }
 
 fn fold_ambiguous(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     class: FailureClass,
     message: Redacted,
     seen: Option<Inspection>,
@@ -115,25 +116,25 @@ fn fold_ambiguous(
     f.settle_failed(StepEnd::Ambiguous, (class, Certainty::Ambiguous), message);
     f.record.pending = None;
     f.record.ambiguity = Some(Box::new(ambiguity(&pending, f.now)));
-    f.tell(EventKind::Ambiguous(pending.command));
-    // An absence this early proves nothing: the effect may still be under way.
+    f.emit(EventKind::Ambiguous(pending.command));
+    // Absence proves nothing this early, because the effect may still be running.
     if let Some(seen) = seen.filter(|seen| !matches!(seen, Inspection::Absent)) {
-        let _same_record = inspection::fold_look(f, seen, Millis::ZERO);
+        let _same_record = inspection::fold_inspection(f, seen, Millis::ZERO);
     }
 }
 
-fn fold_success(f: &mut Folding<'_>, outcome: EffectOutcome, seen: &mut Option<Inspection>) {
+fn fold_success(f: &mut NodeUpdate<'_>, outcome: EffectOutcome, seen: &mut Option<Inspection>) {
     if matches!(outcome, EffectOutcome::Released) {
         return inspection::fold_released(f, seen.as_ref());
     }
     match seen.take() {
-        Some(look) => verify::accepted(f, outcome, look),
+        Some(inspection) => verify::accepted(f, outcome, inspection),
         None => verified(f, outcome),
     }
 }
 
-/// Ends the pending step as verified.
-pub(super) fn verified(f: &mut Folding<'_>, outcome: EffectOutcome) {
+/// Settles the pending step as verified.
+pub(super) fn verified(f: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
     f.settle(StepEnd::Verified, Redacted::default());
     f.record.pending = None;
     f.record.retry = None;
@@ -142,7 +143,7 @@ pub(super) fn verified(f: &mut Folding<'_>, outcome: EffectOutcome) {
 
 /// Moves the record to the stage that follows a successful effect.
 #[inline]
-pub(super) fn apply_outcome(f: &mut Folding<'_>, outcome: EffectOutcome) {
+pub(super) fn apply_outcome(f: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
     match outcome {
         EffectOutcome::Started { workload } => stages::started(f, workload),
         EffectOutcome::Cancelled => stages::stopped(f, f.record.stage.clone()),
@@ -150,14 +151,14 @@ pub(super) fn apply_outcome(f: &mut Folding<'_>, outcome: EffectOutcome) {
         outcome @ (EffectOutcome::Leased { .. }
         | EffectOutcome::Endpoint(_)
         | EffectOutcome::Closed
-        | EffectOutcome::Released) => goes_on(f, outcome),
+        | EffectOutcome::Released) => advance(f, outcome),
     }
 }
 
-/// The stage that follows an outcome, if it follows the present one.
-fn goes_on(f: &mut Folding<'_>, outcome: EffectOutcome) {
+/// Enters the stage that follows `outcome`, if it is valid in the current stage.
+fn advance(f: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
     let now = f.now;
-    f.goes_on(|stage, record| match (outcome, stage) {
+    f.advance_with(|stage, record| match (outcome, stage) {
         (EffectOutcome::Leased { lease, endpoint }, NodeStage::LeaseRequested) => {
             Ok(NodeStage::LeaseCreated { lease, endpoint, probe_at: None })
         }
@@ -181,7 +182,7 @@ fn goes_on(f: &mut Folding<'_>, outcome: EffectOutcome) {
 }
 
 fn fold_definite(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     kind: ActionKind,
     error: &EffectFailure,
     seen: Option<Inspection>,
@@ -189,16 +190,16 @@ fn fold_definite(
     let failure = (error.class, Certainty::Definite);
     f.settle_failed(end_of(error.class), failure, error.message.clone());
     f.record.pending = None;
-    let note = EventKind::Failure { command: Some(kind), message: error.message.clone() };
+    let event = EventKind::Failure { command: Some(kind), message: error.message.clone() };
     if matches!(error.class, FailureClass::RateLimited { .. } | FailureClass::Withdrawn) {
-        // The provider's wish (C7) or the controller's own, not the node's fault: nothing is charged.
+        // A rate limit or a withdrawn step is not the node's fault, so no failure is counted.
         if matches!(f.record.stage, NodeStage::LeaseRequested) {
             f.enter(NodeStage::New);
         }
         return;
     }
     if error.class == FailureClass::Fenced {
-        f.tell(note);
+        f.emit(event);
         if matches!(f.record.stage, NodeStage::LeaseRequested) {
             f.enter(NodeStage::New);
         }
@@ -211,7 +212,7 @@ fn fold_definite(
         ActionKind::Command(command) => command,
     };
     match (command, f.record.stage.clone()) {
-        (CommandKind::CreateLease, _) => classify::fail(f, facts, made(seen)),
+        (CommandKind::CreateLease, _) => classify::fail(f, facts, leftover(seen)),
         (CommandKind::LookupEndpoint, _) if gone => classify::fail(f, facts, Remains::Nothing),
         (CommandKind::StartBootstrap, stage) => {
             let remains = stage
@@ -235,30 +236,30 @@ fn fold_definite(
         ) if classify::is_last_try(f) => {
             classify::fail(f, facts, Remains::Session { lease, session });
         }
-        // What a retry cannot mend is for a person, who is told which slot it is (P6).
+        // Retrying cannot fix these errors, so hold the slot for an operator.
         (CommandKind::CancelBootstrap | CommandKind::DestroyLease, _)
             if matches!(error.class, FailureClass::Auth | FailureClass::Invalid) =>
         {
-            f.tell(note);
+            f.emit(event);
             f.record.retry = None;
             classify::hold(f, crate::hold::HoldCode::CleanupRefused, &error.message);
         }
         _ => {
-            f.tell(note);
+            f.emit(event);
             classify::retry_later(f, &error.message);
         }
     }
 }
 
-/// What a provider made before it crashed is cleaned up, never forgotten.
-fn made(seen: Option<Inspection>) -> Remains {
+/// Keeps a lease that the provider created before it failed, so that it is cleaned up.
+fn leftover(seen: Option<Inspection>) -> Remains {
     match seen {
         Some(Inspection::Present { lease, .. }) => Remains::Lease { lease },
         Some(Inspection::Absent | Inspection::Unknown { .. }) | None => Remains::Nothing,
     }
 }
 
-/// How a step ends that surely failed so.
+/// The end of a step that definitely failed with `class`.
 const fn end_of(class: FailureClass) -> StepEnd {
     match class {
         FailureClass::Withdrawn => StepEnd::NotBegun,

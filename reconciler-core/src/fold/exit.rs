@@ -1,10 +1,10 @@
-//! Folding the end of a workload: a job that ended well is complete, one whose end nobody saw is held, and anything
-//! else is a failure.
+//! Folds the exit of a workload. A job that succeeds is complete, and a job with an unknown exit
+//! status is held. Any other exit ends the attempt.
 
 use super::{
     EventKind, Verdict,
     failure::{classify, crash_loop},
-    node_update::Folding,
+    node_update::NodeUpdate,
     stages,
     stages::without_workload,
 };
@@ -16,9 +16,9 @@ use crate::{
     redact::Redacted,
 };
 
-/// Folds a report that `workload` ended.
+/// Folds a report that `workload` exited.
 pub(super) fn fold_exit(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     workload: &ProviderMetadata,
     status: &ExitStatus,
     tail: &Redacted,
@@ -30,18 +30,18 @@ pub(super) fn fold_exit(
         return Verdict::Unchanged;
     };
     if known != workload {
-        // It is of an earlier session of this attempt (R59).
+        // The report is about an earlier session of this attempt.
         return Verdict::Stale;
     }
     let lease = lease.clone();
-    f.overtaken("the workload ended first");
+    f.preempt("the workload exited before the step finished");
     ended(f, lease, status, classify::exit_text(status, tail));
     Verdict::Applied
 }
 
-/// What the end of the record's workload means; `message` says it for people.
+/// Applies the exit of the record's workload. `message` describes it for display.
 pub(super) fn ended(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     lease: LeaseFacts,
     status: &ExitStatus,
     message: Redacted,
@@ -61,9 +61,9 @@ pub(super) fn ended(
     }
 }
 
-/// The same for a workload that ended before its start was known.
+/// Like [`ended`], for a workload that exited before its start was recorded.
 pub(super) fn ended_at_start(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     lease: LeaseFacts,
     status: &ExitStatus,
     message: Redacted,
@@ -74,8 +74,9 @@ pub(super) fn ended_at_start(
     ended(f, lease, status, message);
 }
 
-/// The workload of a job is gone at a moment when its end is still to be told. True if that is to be awaited.
-pub(super) fn awaits_end(f: &mut Folding<'_>, message: &Redacted) -> bool {
+/// Handles a workload that is gone before its exit was reported. Returns true for a job, which
+/// waits for the exit status.
+pub(super) fn awaits_end(f: &mut NodeUpdate<'_>, message: &Redacted) -> bool {
     if f.record.policy.kind != GroupKind::Job {
         return false;
     }
@@ -87,8 +88,8 @@ pub(super) fn awaits_end(f: &mut Folding<'_>, message: &Redacted) -> bool {
     true
 }
 
-/// A job is done: its node rests with its lease, and nothing about it is doubted any more.
-fn complete(f: &mut Folding<'_>) {
+/// Completes a job. The node keeps its lease, and its failures and suspicions are cleared.
+fn complete(f: &mut NodeUpdate<'_>) {
     let now = f.now;
     let completed = Some(now);
     let next = match f.record.stage.clone() {
@@ -117,11 +118,12 @@ fn complete(f: &mut Folding<'_>) {
     f.record.suspect_since = None;
     f.enter(next);
     f.record.since = now;
-    f.tell(EventKind::Completed);
+    f.emit(EventKind::Completed);
 }
 
-/// Nobody saw how a job ended: it may have done its work, so it is not repeated unless someone says so.
-fn hold_unseen(f: &mut Folding<'_>, message: &Redacted) {
+/// Holds a job whose exit status is unknown. It may have done its work, so only an operator may
+/// rerun it.
+fn hold_unseen(f: &mut NodeUpdate<'_>, message: &Redacted) {
     let stage = f.record.stage.clone();
     f.record.retry = None;
     f.record.missing_since = None;
@@ -130,10 +132,10 @@ fn hold_unseen(f: &mut Folding<'_>, message: &Redacted) {
     classify::hold(f, HoldCode::ExitUnknown, message);
 }
 
-/// The release of a job whose end nobody saw: it runs again, as a fresh attempt.
-pub(super) fn run_again(f: &mut Folding<'_>) {
+/// Reruns such a job as a new attempt, after its hold was released.
+pub(super) fn run_again(f: &mut NodeUpdate<'_>) {
     let Some(lease) = f.record.stage.lease().cloned() else { return };
-    let message = Redacted::new("nobody saw how it ended, and it was released to run again");
+    let message = Redacted::new("its exit status is unknown, and it was released to run again");
     let failure = FailureFacts { at: f.now, class: FailureClass::Workload, message };
     f.enter(NodeStage::Failed { failure, remains: Remains::Lease { lease } });
 }

@@ -1,4 +1,4 @@
-//! What can be folded: facts, the transitions that a pass decides, and what a fold did with them.
+//! The inputs and the result of the fold: facts, transitions and verdicts.
 
 use alloc::{boxed::Box, sync::Arc};
 
@@ -13,65 +13,67 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// A change of the record that a pass decided; no provider is involved.
+/// A record change that a pass decided. It involves no provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// A tag of a whole word: behind a byte, what follows is copied from odd addresses.
+// A word-sized tag keeps the payload aligned, which makes moves cheaper.
 #[repr(u64)]
 pub enum Transition {
-    /// A wanted slot without a record gets one.
+    /// Creates the record of a desired slot.
     Insert(Box<LogicalNodeSpec>),
-    /// The attempt is to go.
+    /// Marks the attempt for deletion.
     BeginDelete(DeleteReason),
-    /// Nothing of it is left.
+    /// The attempt has no resources left.
     MarkDestroyed,
-    /// A fresh attempt follows.
+    /// Starts a new attempt.
     Restart(Box<LogicalNodeSpec>),
-    /// The workload ran for the settle time: it joined.
+    /// The workload ran for its settle time and has joined.
     Settle,
     /// The node was ready for the stable interval.
     Rest,
-    /// An effect ran out of time: its outcome is unknown.
+    /// An effect timed out, so its outcome is unknown.
     Expire,
-    /// A stage ran out of time: the attempt failed.
+    /// A stage timed out, so the attempt failed.
     TimeOut,
-    /// Its startup or liveness probe fails: the attempt failed, if its budget and the state of its group allow (R176).
+    /// The startup or liveness probe fails. The attempt fails, unless its restart budget or the
+    /// group's circuit breaker holds it instead.
     GiveUp(ProbeKind),
-    /// The group is treated differently from now on.
+    /// The node takes on a changed policy.
     Retune(Box<LogicalNodeSpec>),
-    /// The record makes no sense.
+    /// Holds an inconsistent record.
     Hold(Hold),
-    /// The record of an unwanted slot goes.
+    /// Removes the record of a slot that is no longer desired.
     Reap,
-    /// A candidate of another revision begins beside the present attempt.
+    /// Starts a candidate of another revision next to the current attempt.
     Candidate(Box<LogicalNodeSpec>),
-    /// The candidate takes the present attempt's place, which begins to go.
+    /// The candidate replaces the current attempt, which is marked for deletion.
     Promote,
-    /// What an earlier attempt had is there again: it goes.
+    /// A resource of an earlier attempt has reappeared and is marked for deletion.
     ComeBack(Box<Returned>),
-    /// The same for the attempt beside the present one.
+    /// Applies the inner transition to the surge attempt.
     Beside(Box<Transition>),
 }
 
-/// A resource of an attempt that another one has taken over from.
+/// A reappeared resource of a superseded attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Returned {
-    /// The attempt that it was made for, as far as it is known: what it was is not kept.
+    /// The attempt that it was created for. The original spec is not kept, so this is based on the
+    /// current one.
     pub spec: LogicalNodeSpec,
     /// The resource.
     pub lease: LeaseFacts,
 }
 
-/// Something that happened.
+/// An input to [`ClusterState::fold`](crate::observed::ClusterState::fold).
 #[derive(Clone, Debug)]
 pub enum Fact {
     /// A pass decided a transition.
     Decided {
         /// The slot.
         slot: LogicalNodeId,
-        /// What was decided.
+        /// The transition.
         transition: Transition,
     },
-    /// A step's intent is on its way to disk; its effect follows.
+    /// A step was dispatched: its intent is being journaled, and its effect follows.
     Dispatched {
         /// The slot.
         slot: LogicalNodeId,
@@ -80,7 +82,7 @@ pub enum Fact {
         /// The effect.
         pending: Pending,
     },
-    /// An effect ended.
+    /// An effect finished.
     Reported(EffectReport),
     /// A bootstrap session reported its progress.
     Session {
@@ -90,12 +92,12 @@ pub enum Fact {
         attempt: AttemptId,
         /// The session.
         session: SessionId,
-        /// The report's number.
+        /// The sequence number of the report.
         seq: u64,
-        /// How far it has come.
+        /// The session's stage.
         stage: SessionStage,
     },
-    /// What the workload of a session wrote last, as its time to join is nearly over.
+    /// The latest output of a session whose join deadline is close.
     Said {
         /// The slot.
         slot: LogicalNodeId,
@@ -103,101 +105,101 @@ pub enum Fact {
         attempt: AttemptId,
         /// The session.
         session: SessionId,
-        /// Its last lines.
+        /// The last lines of output.
         tail: Redacted,
     },
-    /// A workload ended.
+    /// A workload exited.
     Exited {
         /// The slot.
         slot: LogicalNodeId,
         /// The attempt.
         attempt: AttemptId,
-        /// Which of the attempt's workloads.
+        /// The workload that exited.
         workload: ProviderMetadata,
-        /// How.
+        /// The exit status.
         status: ExitStatus,
-        /// Its last lines.
+        /// The last lines of output.
         tail: Redacted,
     },
-    /// The agent of a workload joined, is not heard of, or is back.
+    /// The agent of a workload joined, was lost, or reconnected.
     Agent {
         /// The slot.
         slot: LogicalNodeId,
         /// The attempt.
         attempt: AttemptId,
-        /// The session of its workload.
+        /// The workload's session.
         session: SessionId,
-        /// Which of these.
+        /// The event.
         news: AgentNews,
     },
-    /// A workload was asked by one of its probes.
+    /// A probe ran.
     Probed {
         /// The slot.
         slot: LogicalNodeId,
         /// The attempt.
         attempt: AttemptId,
-        /// The session of the workload that was asked.
+        /// The session of the probed workload.
         session: SessionId,
-        /// Which probe.
+        /// The kind of probe.
         kind: ProbeKind,
-        /// What it was when it was asked; an answer to another one says nothing.
+        /// The probe as it ran. The result is ignored if its definition has changed since.
         probe: Arc<Probe>,
-        /// What came of it.
+        /// The result.
         answer: ProbeAnswer,
     },
-    /// One attempt was looked at by its id.
+    /// An attempt was inspected by its id.
     Looked {
         /// The slot.
         slot: LogicalNodeId,
         /// The attempt.
         attempt: AttemptId,
-        /// What was seen.
+        /// The result.
         look: Inspection,
-        /// How long a new thing may stay invisible at this provider.
+        /// How long a new resource may stay invisible at this provider.
         visibility: Millis,
-        /// What `NodeRecord::idle_before` said when the look was asked for.
+        /// The value of `NodeRecord::idle_before` when the inspection was requested.
         idle: Option<SessionId>,
     },
     /// A provider was listed.
     Listed {
-        /// Which.
+        /// The provider.
         provider: ProviderName,
-        /// What it holds.
+        /// Its resources.
         listing: Listing,
-        /// When the listing was asked for.
+        /// The time at which the listing was requested.
         asked_at: Timestamp,
-        /// How far two complete listings must be apart to prove an absence.
+        /// The minimum time between two complete listings that prove an absence.
         grace: Millis,
         /// The fence of this driver.
         fence: Fence,
     },
-    /// A driver took over: whatever was on its way has an unknown outcome now.
+    /// A new driver took over, so the outcome of every effect in flight is unknown.
     Resumed,
-    /// A pass decided what becomes of a group's update.
+    /// A pass decided a change to a group's update.
     Rollout {
         /// The group.
         group: GroupId,
-        /// What.
+        /// The change.
         change: RolloutChange,
     },
-    /// An operator paused a group's update (`true`), or lets it go on.
+    /// An operator paused (`true`) or resumed (`false`) a group's update.
     Paused(GroupId, bool),
     /// An operator released a slot's hold.
     ReleasedSlot(LogicalNodeId),
-    /// An operator released a group's hold: what was last seen is to be believed.
+    /// An operator released a group's hold, accepting the latest observations as true.
     ReleasedGroup(GroupId),
 }
 
-/// What a fold did with a fact.
+/// The result of folding a fact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use = "a stale or illegal fact is worth counting"]
 pub enum Verdict {
-    /// It changed what is known.
+    /// The observed state changed.
     Applied,
-    /// It told nothing new.
+    /// The fact contained nothing new.
     Unchanged,
-    /// It speaks of an attempt, step or session that is over.
+    /// The fact is about an attempt, step or session that has ended.
     Stale,
-    /// It cannot be true of the record as it stands; nothing was changed.
+    /// The fact contradicts the record, and was ignored.
     Illegal,
 }

@@ -1,16 +1,16 @@
-//! Folding what became of a hook.
+//! Folds the outcome of a hook.
 //!
-//! A start hook that fails fails its attempt. A stop hook that fails is tried again, and then the stop goes on without
-//! it. One that was begun and whose end nobody saw is never repeated blind: its slot is held, or, where the node goes
-//! for good, the node goes on.
+//! A failed start hook fails the attempt. A failed stop hook is retried, and then skipped. A hook
+//! with an unknown outcome is never repeated: its slot is held, unless the node is being removed
+//! permanently.
 
 use alloc::format;
 
 use super::{
     EventKind, StepEnd,
     failure::classify,
-    node_update::Folding,
-    observation::common::{look_again, present},
+    node_update::NodeUpdate,
+    observation::common::{inspect_again, present},
 };
 use crate::{
     desired::HookPoint,
@@ -23,50 +23,50 @@ use crate::{
     redact::Redacted,
 };
 
-/// The hook of `point` ended well; its step is settled.
-pub(super) fn completed(f: &mut Folding<'_>, point: HookPoint) {
+/// Records that the hook at `point` succeeded. Its step is already settled.
+pub(super) fn completed(f: &mut NodeUpdate<'_>, point: HookPoint) {
     let Some(mark) = f.record.hook_mark(point) else { return };
     f.record.hooks.pass(mark);
     f.record.hooks.completed = f.record.hooks.completed.max(Some(mark));
     f.record.retry = None;
     f.hooked = Some(point);
-    f.tell(EventKind::Hook { point, completed: true });
+    f.emit(EventKind::Hook { point, completed: true });
 }
 
-/// The hook of `point` surely failed; its step is settled.
-pub(super) fn failed(f: &mut Folding<'_>, point: HookPoint, facts: FailureFacts) {
+/// Records that the hook at `point` definitely failed. Its step is already settled.
+pub(super) fn failed(f: &mut NodeUpdate<'_>, point: HookPoint, facts: FailureFacts) {
     if point.is_of_start() && f.record.deletion.is_none() {
         let remains = remains(&f.record.stage);
         return classify::fail(f, facts, remains);
     }
     let command = Some(ActionKind::Hook(point));
-    f.tell(EventKind::Failure { command, message: facts.message.clone() });
-    let hopeless = matches!(facts.class, FailureClass::Auth | FailureClass::Invalid);
-    if hopeless || classify::is_last_try(f) {
-        pass_by(f, point);
+    f.emit(EventKind::Failure { command, message: facts.message.clone() });
+    let permanent = matches!(facts.class, FailureClass::Auth | FailureClass::Invalid);
+    if permanent || classify::is_last_try(f) {
+        skip(f, point);
     } else {
         classify::retry_later(f, &facts.message);
     }
 }
 
-/// The node goes on without the hook of `point`.
-pub(super) fn pass_by(f: &mut Folding<'_>, point: HookPoint) {
+/// Continues without the hook at `point`.
+pub(super) fn skip(f: &mut NodeUpdate<'_>, point: HookPoint) {
     f.record.retry = None;
     if let Some(mark) = f.record.hook_mark(point) {
         f.record.hooks.pass(mark);
-        f.tell(EventKind::Hook { point, completed: false });
+        f.emit(EventKind::Hook { point, completed: false });
     }
 }
 
-/// Nobody can say how the hook of `point` ended.
-fn unseen(f: &mut Folding<'_>, mark: HookMark, why: &str) {
+/// Handles a hook whose outcome cannot be determined.
+fn unseen(f: &mut NodeUpdate<'_>, mark: HookMark, why: &str) {
     f.record.ambiguity = None;
     f.record.retry = None;
     f.hooked = Some(mark.point);
     let deletion = f.record.deletion.map(|deletion| deletion.reason);
     match deletion {
         Some(_) if mark.point.is_of_start() => {}
-        Some(DeleteReason::Undesired) => pass_by(f, mark.point),
+        Some(DeleteReason::Undesired) => skip(f, mark.point),
         Some(
             DeleteReason::Replaced
             | DeleteReason::Failed
@@ -76,7 +76,8 @@ fn unseen(f: &mut Folding<'_>, mark: HookMark, why: &str) {
         | None => {
             f.record.hooks.doubt = Some(mark);
             let text = format!(
-                "the {} hook {why}; see what it did, then release the slot, and it counts as run",
+                "the {} hook {why}; check its effects, then release the slot to count it as \
+                 completed",
                 mark.point.as_str()
             );
             classify::hold(f, HoldCode::HookUnknown, &Redacted::new(&text));
@@ -84,47 +85,52 @@ fn unseen(f: &mut Folding<'_>, mark: HookMark, why: &str) {
     }
 }
 
-/// A person saw what became of the hook in doubt: it counts as run.
-pub(super) fn vouched(f: &mut Folding<'_>) {
+/// Counts the hook with the unknown outcome as completed, after an operator released the slot.
+pub(super) fn vouched(f: &mut NodeUpdate<'_>) {
     if let Some(mark) = f.record.hooks.doubt.take() {
         f.record.hooks.pass(mark);
         f.record.hooks.completed = f.record.hooks.completed.max(Some(mark));
     }
 }
 
-/// A look while the outcome of a hook was open; the attempt is there.
-pub(super) fn resolve(f: &mut Folding<'_>, open: &Ambiguity, point: HookPoint, seen: Inspection) {
+/// Resolves the unknown outcome of a hook from an inspection that found the attempt.
+pub(super) fn resolve(
+    f: &mut NodeUpdate<'_>,
+    open: &Ambiguity,
+    point: HookPoint,
+    seen: Inspection,
+) {
     let Inspection::Present { lease, endpoint, workload, hook } = seen else { return };
     let Some(mark) = f.record.hook_mark(point) else {
-        return f.overtaken("the node went on without it");
+        return f.preempt("the node continued without the hook");
     };
     let session = Some(mark.session);
     let own = session_key(f.record.attempt.uuid, ActionKind::Hook(point), session);
     match hook {
         HookSight::Begun { key, state } if key == own => ended(f, open, mark, state),
         HookSight::Begun { .. } | HookSight::Nothing => not_begun(f, point),
-        HookSight::Untold => unseen(f, mark, "may have run, and its provider cannot say"),
+        HookSight::Untold => unseen(f, mark, "may have run, but the provider cannot confirm it"),
     }
-    // What a workload does that is being stopped is the stop's own business.
+    // The exit of a workload that is being stopped is not a failure.
     if !f.record.is_open() && !f.record.is_stopping() {
         let _same_record = present(f, lease, endpoint, workload);
     }
 }
 
-fn ended(f: &mut Folding<'_>, open: &Ambiguity, mark: HookMark, state: HookState) {
+fn ended(f: &mut NodeUpdate<'_>, open: &Ambiguity, mark: HookMark, state: HookState) {
     let point = mark.point;
     match state {
         HookState::Running if f.now < open.since.after(open.command.timeout(&f.record.policy)) => {
-            let _again = look_again(f, open.clone());
+            let _again = inspect_again(f, open.clone());
         }
-        HookState::Running => unseen(f, mark, "still runs, long after its time"),
+        HookState::Running => unseen(f, mark, "is still running after its timeout"),
         HookState::Ended { status: ExitStatus::Unknown, .. } => {
-            unseen(f, mark, "was begun, and nobody saw how it ended");
+            unseen(f, mark, "was started, but its exit status is unknown");
         }
         HookState::Ended { status: ExitStatus::Code(0), .. } => {
             f.settle(StepEnd::Verified, Redacted::default());
             f.record.ambiguity = None;
-            f.tell(EventKind::Adopted(ActionKind::Hook(point)));
+            f.emit(EventKind::Adopted(ActionKind::Hook(point)));
             completed(f, point);
         }
         HookState::Ended { status, tail } => {
@@ -137,12 +143,12 @@ fn ended(f: &mut Folding<'_>, open: &Ambiguity, mark: HookMark, state: HookState
     }
 }
 
-/// It surely was not begun: it is taken up again, as often as one attempt allows.
-fn not_begun(f: &mut Folding<'_>, point: HookPoint) {
-    f.settle(StepEnd::NoEffect, Redacted::new("it was not begun"));
+/// The hook definitely did not start, so it is retried until its tries are used up.
+fn not_begun(f: &mut NodeUpdate<'_>, point: HookPoint) {
+    f.settle(StepEnd::NoEffect, Redacted::new("the hook was not started"));
     f.record.ambiguity = None;
     if classify::tried_enough(f) {
-        let text = format!("the {} hook could not be begun in three tries", point.as_str());
+        let text = format!("the {} hook could not be started in three tries", point.as_str());
         let (class, message) = (FailureClass::Unavailable, Redacted::new(&text));
         failed(f, point, FailureFacts { at: f.now, class, message });
     }
@@ -157,7 +163,7 @@ fn remains(stage: &NodeStage) -> Remains {
 }
 
 fn exit_text(point: HookPoint, status: &ExitStatus, tail: &Redacted) -> Redacted {
-    let how = classify::exit_words(status);
+    let how = classify::describe_exit(status);
     let text = format!("the {} hook {how}: {tail}", point.as_str());
     Redacted::new(text.trim_end_matches([':', ' ']))
 }

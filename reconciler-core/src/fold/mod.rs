@@ -1,8 +1,8 @@
-//! Folding: what happened becomes what is known. The only writer of observed state.
+//! The fold applies facts to the observed state. Nothing else writes that state.
 //!
-//! A fact about an older attempt, an older step or a closed session changes nothing (R59); the verdict says so.
-//! What the rest of the system must know of a fold beyond the records themselves — how a step ended, what is
-//! worth telling a person — is collected as [`Settlement`]s and [`Event`]s.
+//! A fact about an earlier attempt, an earlier step or a closed session changes nothing, and its
+//! [`Verdict`] says so. The fold also collects a [`Settlement`] for each step that ends and an
+//! [`Event`] for everything worth reporting.
 
 mod agent;
 mod apply;
@@ -20,7 +20,7 @@ mod stages;
 mod transition;
 
 pub use fact::{Fact, Returned, Transition, Verdict};
-pub(crate) use probe::is_believed;
+pub(crate) use probe::is_confirmed;
 pub use rollout::RolloutChange;
 
 #[doc(hidden)]

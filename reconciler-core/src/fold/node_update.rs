@@ -1,6 +1,4 @@
-//! One record under change: what every fold of a record works on, and the way in to it.
-//!
-//! What a fact means for the record stands beside, a file for each kind of fact.
+//! Gives the fold mutable access to one attempt's record, and collects its events and settlements.
 
 use alloc::{boxed::Box, vec::Vec};
 
@@ -23,32 +21,33 @@ use crate::{
     util::list::emplace,
 };
 
-/// The record under change, and what the change tells.
-pub(crate) struct Folding<'a> {
+/// A record that is being changed, with the outputs of the change.
+pub(crate) struct NodeUpdate<'a> {
     pub(super) record: &'a mut NodeRecord,
     pub(super) now: Timestamp,
-    /// The ordinal of the attempt, if it stands beside the present one.
-    beside: Option<AttemptOrdinal>,
-    notes: &'a mut Vec<Event>,
+    /// The attempt's number, if it is the surge attempt.
+    surge: Option<AttemptOrdinal>,
+    events: &'a mut Vec<Event>,
     settled: &'a mut Vec<Settlement>,
-    /// The hook that completed, or may have.
+    /// The hook that completed, or may have completed.
     pub(super) hooked: Option<HookPoint>,
-    /// True where nobody will ask what the change told.
+    /// True in a dry run, which needs no events or settlements.
     pub(super) quiet: bool,
     /// The providers on which crash loops are retried.
     pub(super) providers: &'a RetryProviders,
 }
 
-impl Folding<'_> {
-    /// Moves to `stage`.
+impl NodeUpdate<'_> {
+    /// Enters `stage`.
     pub(super) fn enter(&mut self, stage: NodeStage) {
         let (from, leased) = (self.record.stage.name(), self.record.stage.lease().is_some());
         self.record.stage = stage;
         self.entered(from, leased);
     }
 
-    /// Moves to what `next` makes of the present stage, whose facts it takes over; false if it gives it back.
-    pub(super) fn goes_on(
+    /// Enters the stage that `next` builds from the current one. Returns false if `next` gives the
+    /// current stage back as `Err`.
+    pub(super) fn advance_with(
         &mut self,
         next: impl FnOnce(NodeStage, &NodeRecord) -> Result<NodeStage, NodeStage>,
     ) -> bool {
@@ -57,7 +56,7 @@ impl Folding<'_> {
         let next = next(present, self.record);
         let moved = next.is_ok();
         let (Ok(stage) | Err(stage)) = next;
-        // What stood in for the stage owns nothing, and dropping it would keep the next one waiting on the stack.
+        // The placeholder owns nothing. Forgetting it saves a drop and a copy through the stack.
         core::mem::forget(core::mem::replace(&mut self.record.stage, stage));
         if moved {
             self.entered(from, leased);
@@ -65,7 +64,8 @@ impl Folding<'_> {
         moved
     }
 
-    /// Notes that another stage was entered than `from`, in which there was a lease or not.
+    /// Updates the record after leaving the stage `from`. `leased` is true if that stage had a
+    /// lease.
     fn entered(&mut self, from: StageName, leased: bool) {
         let (to, emptied) =
             (self.record.stage.name(), leased && self.record.stage.lease().is_none());
@@ -78,16 +78,16 @@ impl Folding<'_> {
         }
         if from != to {
             self.record.said = None;
-            self.tell_with(|| EventKind::Stage { from: Some(from), to });
+            self.emit_with(|| EventKind::Stage { from: Some(from), to });
         }
     }
 
-    /// The step at hand, if there is one, ends without effect because of what happened first.
-    pub(super) fn overtaken(&mut self, by: &str) {
+    /// Ends the open step, if any, without effect, because the event `by` came first.
+    pub(super) fn preempt(&mut self, by: &str) {
         if let Some(kind) = self.record.under_way() {
             self.settle(StepEnd::NoEffect, Redacted::new(by));
             if let ActionKind::Hook(point) = kind {
-                // It was cut off, or came to its end unheard.
+                // The hook was interrupted, or finished without a report.
                 self.hooked = Some(point);
             }
         }
@@ -95,12 +95,12 @@ impl Folding<'_> {
         self.record.ambiguity = None;
     }
 
-    /// Says how the step at hand ended, if there is one.
+    /// Records how the open step ended, if there is one.
     pub(super) fn settle(&mut self, end: StepEnd, message: Redacted) {
         self.settle_as(end, None, message);
     }
 
-    /// Says how the step at hand failed, if there is one.
+    /// Records how the open step failed, if there is one.
     pub(super) fn settle_failed(
         &mut self,
         end: StepEnd,
@@ -123,38 +123,39 @@ impl Folding<'_> {
         emplace(self.settled, || Settlement { step, end, failure, message });
     }
 
-    /// Notes what is worth telling.
-    pub(super) fn tell(&mut self, note: EventKind) {
-        self.tell_with(|| note);
+    /// Emits an event about this attempt.
+    pub(super) fn emit(&mut self, event: EventKind) {
+        self.emit_with(|| event);
     }
 
-    fn tell_with(&mut self, note: impl FnOnce() -> EventKind) {
+    fn emit_with(&mut self, event: impl FnOnce() -> EventKind) {
         if self.quiet {
             return;
         }
         let about = || (&self.record.slot).into();
-        match self.beside {
-            Some(ordinal) => self
-                .notes
-                .push(Event { about: about(), what: EventKind::Beside(ordinal, Box::new(note())) }),
-            None => emplace(self.notes, || Event { about: about(), what: note() }),
+        match self.surge {
+            Some(ordinal) => self.events.push(Event {
+                about: about(),
+                what: EventKind::Beside(ordinal, Box::new(event())),
+            }),
+            None => emplace(self.events, || Event { about: about(), what: event() }),
         }
     }
 }
 
-/// Which attempt of a slot a fact is about.
+/// Selects the attempt of a slot that a fact is about.
 #[derive(Clone, Copy)]
-enum Meant {
+enum Selector {
     Attempt(AttemptId),
     On(AttemptSide),
 }
 
-impl Meant {
-    /// Its record and side, if the slot has it.
+impl Selector {
+    /// The selected record and its side, if the slot has it.
     fn pick(self, record: &mut NodeRecord) -> Option<(&mut NodeRecord, AttemptSide)> {
         let is = |one: &NodeRecord, side| match self {
             Self::Attempt(attempt) => one.attempt == attempt,
-            Self::On(meant) => side == meant,
+            Self::On(selector) => side == selector,
         };
         if is(record, AttemptSide::Present) {
             return Some((record, AttemptSide::Present));
@@ -165,67 +166,68 @@ impl Meant {
 }
 
 impl ClusterState {
-    /// Folds into one attempt's record, if the fact is about an attempt that the slot has.
+    /// Runs `fold` on the record of `attempt`. Returns `Stale` if the slot has no such attempt.
     pub(super) fn with(
         &mut self,
         slot: &LogicalNodeId,
         attempt: AttemptId,
         now: Timestamp,
-        fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
+        fold: impl FnOnce(&mut NodeUpdate<'_>) -> Verdict,
     ) -> Verdict {
-        self.with_meant(slot, Meant::Attempt(attempt), now, fold)
+        self.with_selected(slot, Selector::Attempt(attempt), now, fold)
     }
 
-    /// Folds into the record of the present attempt, whichever that is.
-    pub(super) fn with_any(
+    /// Runs `fold` on the record of the current attempt.
+    pub(super) fn with_current(
         &mut self,
         slot: &LogicalNodeId,
         now: Timestamp,
-        fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
+        fold: impl FnOnce(&mut NodeUpdate<'_>) -> Verdict,
     ) -> Verdict {
         self.with_side(slot, AttemptSide::Present, now, fold)
     }
 
-    /// Folds into the record on one side, whichever attempt that has.
+    /// Runs `fold` on the record on `side`.
     pub(super) fn with_side(
         &mut self,
         slot: &LogicalNodeId,
         side: AttemptSide,
         now: Timestamp,
-        fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
+        fold: impl FnOnce(&mut NodeUpdate<'_>) -> Verdict,
     ) -> Verdict {
-        self.with_meant(slot, Meant::On(side), now, fold)
+        self.with_selected(slot, Selector::On(side), now, fold)
     }
 
-    fn with_meant(
+    fn with_selected(
         &mut self,
         slot: &LogicalNodeId,
-        meant: Meant,
+        selector: Selector,
         now: Timestamp,
-        fold: impl FnOnce(&mut Folding<'_>) -> Verdict,
+        fold: impl FnOnce(&mut NodeUpdate<'_>) -> Verdict,
     ) -> Verdict {
         let mut fold = Some(fold);
-        self.reach(slot, meant, now, &mut |f| fold.take().map_or(Verdict::Stale, |fold| fold(f)))
+        self.reach(slot, selector, now, &mut |f| fold.take().map_or(Verdict::Stale, |fold| fold(f)))
     }
 
-    /// The one way down to a record. The fold stays behind a reference: its fact would be copied at every level.
+    /// The single path to a record. `fold` is passed by reference to avoid copying its fact at each
+    /// level.
     fn reach(
         &mut self,
         slot: &LogicalNodeId,
-        meant: Meant,
+        selector: Selector,
         now: Timestamp,
-        fold: &mut dyn FnMut(&mut Folding<'_>) -> Verdict,
+        fold: &mut dyn FnMut(&mut NodeUpdate<'_>) -> Verdict,
     ) -> Verdict {
         let mut verdict = Verdict::Stale;
         let quiet = self.quiet;
         let (mut hooked, mut failing) = (None, None);
-        self.change(slot, now, |record, (notes, settled), providers| {
-            let Some((record, side)) = meant.pick(record) else { return false };
-            let beside = (side == AttemptSide::Second).then_some(record.attempt.ordinal);
+        self.change(slot, now, |record, (events, settled), providers| {
+            let Some((record, side)) = selector.pick(record) else { return false };
+            let surge = (side == AttemptSide::Second).then_some(record.attempt.ordinal);
             let (before, revision) = (Before::of(record), record.revision);
             let retrying_since = record.retried_cleanup().map(|hold| hold.since);
             let mut folding =
-                Folding { record, now, beside, notes, settled, hooked: None, quiet, providers };
+                NodeUpdate { record, now, surge, events, settled, hooked: None, quiet, providers };
             verdict = fold(&mut folding);
             if folding.record.retries.is_some() && verdict == Verdict::Applied {
                 crash_loop::end_if_recovered(&mut folding);
@@ -234,21 +236,21 @@ impl ClusterState {
             if troubled && verdict == Verdict::Applied {
                 stalled::review(&mut folding, retrying_since);
             }
-            failing = before.turned(folding.record).map(|why| (revision, why));
+            failing = before.rollback_reason(folding.record).map(|why| (revision, why));
             hooked = folding.hooked;
             verdict == Verdict::Applied
         });
         if let Some(point) = hooked {
-            self.note_hook(slot, point);
+            self.record_hook(slot, point);
         }
         if let Some((revision, why)) = failing {
-            self.note_failing(slot, revision, why);
+            self.record_update_failure(slot, revision, why);
         }
         verdict
     }
 
-    /// An update that a hook completed under has no way back any more (R138).
-    fn note_hook(&mut self, slot: &LogicalNodeId, point: HookPoint) {
+    /// Records that a hook ran during an update, which rules out an automatic rollback.
+    fn record_hook(&mut self, slot: &LogicalNodeId, point: HookPoint) {
         let rollout = self.rollouts.get_mut(&slot.group);
         if let Some(rollout) = rollout.filter(|rollout| rollout.hooked.is_none()) {
             rollout.hooked = Some(Hooked { slot: slot.clone(), point });
@@ -257,7 +259,7 @@ impl ClusterState {
     }
 }
 
-/// The unknown outcome of an effect that was on its way; looked for at once.
+/// Turns an effect in flight into an unknown outcome that is due for inspection now.
 pub(super) fn ambiguity(pending: &Pending, now: Timestamp) -> Ambiguity {
     Ambiguity {
         operation: pending.operation,

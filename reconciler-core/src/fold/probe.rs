@@ -1,15 +1,18 @@
-//! Folding what probes show, and what follows where one fails: never anything for readiness, the end of the attempt
-//! for startup, and a new node for liveness, within the budget of its slot and under the brake of its group.
+//! Folds probe results and their consequences.
+//!
+//! A failing readiness probe never ends an attempt, and a failing startup probe always does. A
+//! failing liveness probe replaces the node, subject to the slot's restart budget and the group's
+//! circuit breaker.
 
 use alloc::{boxed::Box, format};
 
 use super::{
     EventKind, Verdict,
     failure::{
-        circuit_breaker::{Signs, those},
+        circuit_breaker::{Signals, attempts_where},
         classify,
     },
-    node_update::Folding,
+    node_update::NodeUpdate,
 };
 use crate::{
     desired::{Probe, ProbeKind, Probes},
@@ -25,17 +28,17 @@ use crate::{
     time::Timestamp,
 };
 
-/// A workload was asked.
+/// Folds the result of a probe.
 ///
-/// What it was asked in another session, by a probe that is not declared any more, or out of its turn says nothing.
+/// The result is stale if it is from another session, or if the probe has changed or is not active.
 pub(super) fn answered(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     (session, kind): (SessionId, ProbeKind),
     probe: &Probe,
     answer: ProbeAnswer,
 ) -> Verdict {
-    let asked = f.record.probes().any(|(known, of, _)| known == kind && **of == *probe);
-    if f.record.stage.session() != Some(session) || !asked {
+    let active = f.record.probes().any(|(known, of, _)| known == kind && **of == *probe);
+    if f.record.stage.session() != Some(session) || !active {
         return Verdict::Stale;
     }
     let present = f.record.health.take().filter(|health| health.session == session);
@@ -49,13 +52,13 @@ pub(super) fn answered(
     }
     f.record.health = Some(health);
     if after != before {
-        turned(f, kind, after, said);
+        verdict_changed(f, kind, after, said);
     }
     if news { Verdict::Applied } else { Verdict::Unchanged }
 }
 
-fn turned(f: &mut Folding<'_>, kind: ProbeKind, verdict: ProbeVerdict, said: Redacted) {
-    f.tell(EventKind::Probe { kind, verdict, said });
+fn verdict_changed(f: &mut NodeUpdate<'_>, kind: ProbeKind, verdict: ProbeVerdict, said: Redacted) {
+    f.emit(EventKind::Probe { kind, verdict, said });
     if let (ProbeKind::Liveness, Some(health)) = (kind, &mut f.record.health) {
         health.believed = false;
     }
@@ -63,14 +66,14 @@ fn turned(f: &mut Folding<'_>, kind: ProbeKind, verdict: ProbeVerdict, said: Red
     if let (ProbeKind::Readiness, ProbeVerdict::Passing) = (kind, verdict)
         && let NodeStage::HandedOff { stable_at, .. } = &mut f.record.stage
     {
-        // It serves from now on: from now on it has to prove itself.
+        // The stable interval starts when the node becomes ready.
         *stable_at = proven;
     }
 }
 
-/// The group is asked otherwise from now on: what came up, serves and is well goes on counting as that until a new
-/// probe says otherwise. A candidate proves itself anew, since it is yet to serve.
-pub(super) fn retuned(f: &mut Folding<'_>, probes: &Probes, side: AttemptSide) {
+/// Resets the probes whose definition changed. A started or ready node keeps that status until the
+/// new probe fails. A candidate does not serve yet, so it must pass again.
+pub(super) fn retuned(f: &mut NodeUpdate<'_>, probes: &Probes, side: AttemptSide) {
     let Some(session) = f.record.stage.session() else { return };
     let others = |kind: &ProbeKind| f.record.policy.probes.of(*kind) != probes.of(*kind);
     let changed = ProbeKind::ALL.map(|kind| others(&kind).then_some(kind));
@@ -80,12 +83,12 @@ pub(super) fn retuned(f: &mut Folding<'_>, probes: &Probes, side: AttemptSide) {
     let (up, serves) = (f.record.stage.is_ready(), f.record.is_ready());
     let mut health = f.record.health.take().filter(|health| health.session == session);
     for kind in changed.into_iter().flatten() {
-        let stands = match kind {
+        let passing = match kind {
             ProbeKind::Startup => up,
             ProbeKind::Readiness => serves,
             ProbeKind::Liveness => false,
         };
-        let vouched = stands && side == AttemptSide::Present && probes.of(kind).is_some();
+        let vouched = passing && side == AttemptSide::Present && probes.of(kind).is_some();
         let health =
             health.get_or_insert_with(|| Box::new(Health { session, ..Health::default() }));
         *health.of_mut(kind) =
@@ -95,7 +98,7 @@ pub(super) fn retuned(f: &mut Folding<'_>, probes: &Probes, side: AttemptSide) {
 }
 
 impl ClusterState {
-    /// Ends an attempt whose probe fails; the group is held instead if too many of it do at once.
+    /// Ends an attempt whose probe fails, or holds the group if too many fail at once.
     pub(super) fn give_up(
         &mut self,
         slot: &LogicalNodeId,
@@ -107,64 +110,66 @@ impl ClusterState {
         let Some(record) = record.filter(|record| record.gives_up() == Some(kind)) else {
             return Verdict::Illegal;
         };
-        let sign = kind == ProbeKind::Liveness && !self.fails_its_update(record);
-        if sign && !is_spent(record, now) && !is_believed(record, now) {
+        let counts = kind == ProbeKind::Liveness && !self.fails_its_update(record);
+        if counts && !is_spent(record, now) && !is_confirmed(record, now) {
             let known = self.group(&slot.group).map_or(0, |group| group.len());
             let known = u32::try_from(known).unwrap_or(u32::MAX);
-            let signs = Signs { count: 1, known, believed_max: record.policy.mass_max(known) };
-            let who = format!("the liveness probe of {slot}");
-            if !self.believes(&slot.group, &signs, &who, now) {
+            let signals = Signals { count: 1, known, limit: record.policy.mass_max(known) };
+            let source = format!("the liveness probe of {slot}");
+            if !self.accept_signals(&slot.group, &signals, &source, now) {
                 return Verdict::Applied;
             }
         }
         self.with_side(slot, side, now, |f| end(f, kind))
     }
 
-    /// True for a node that an update brought and that never passed its liveness probe. That speaks of its revision,
-    /// as a startup probe does, and a brake would bar the way back.
+    /// True for a node of an update that never passed its liveness probe. That is a fault of the
+    /// revision, and tripping the circuit breaker would block the rollback.
     fn fails_its_update(&self, record: &NodeRecord) -> bool {
         let Some(rollout) = self.rollout(&record.slot.group) else { return false };
-        // What a way back ends is what the failed update brought.
+        // During a rollback, such nodes belong to the failed update.
         record.never_lived() && (rollout.target == record.revision || rollout.reverts)
     }
 
-    /// An operator believes the signs: every node whose liveness probe fails is replaced.
-    pub(super) fn believe_probes(&mut self, group: &GroupId, now: Timestamp) {
+    /// Lets every node with a failing liveness probe be replaced, after an operator released the
+    /// group.
+    pub(super) fn confirm_probe_failures(&mut self, group: &GroupId, now: Timestamp) {
         let fails = |record: &NodeRecord| record.gives_up() == Some(ProbeKind::Liveness);
-        let Some(failing) = self.group(group).map(|group| those(group, fails)) else { return };
+        let Some(failing) = self.group(group).map(|group| attempts_where(group, fails)) else {
+            return;
+        };
         for (slot, attempt) in failing {
-            let _believed = self.with(&slot, attempt, now, believe);
+            let _believed = self.with(&slot, attempt, now, confirm_failure);
         }
     }
 }
 
-fn believe(f: &mut Folding<'_>) -> Verdict {
+fn confirm_failure(f: &mut NodeUpdate<'_>) -> Verdict {
     let Some(health) = &mut f.record.health else { return Verdict::Unchanged };
     health.believed = true;
     Verdict::Applied
 }
 
-/// An operator releases a node that is held for its liveness probe: where that fails still, a new one is due, whatever
-/// the budget is (R176).
-pub(super) fn vouched(f: &mut Folding<'_>) {
+/// After an operator released the slot, lets a node with a failing liveness probe be replaced
+/// regardless of its budget.
+pub(super) fn vouched(f: &mut NodeUpdate<'_>) {
     if f.record.gives_up() == Some(ProbeKind::Liveness) {
-        let _known = believe(f);
+        let _known = confirm_failure(f);
     }
 }
 
-/// True if the failing liveness probe of `record` is no further sign that its whole group is broken.
-pub(crate) fn is_believed(record: &NodeRecord, now: Timestamp) -> bool {
+/// True if the failing liveness probe of `record` does not count towards the circuit breaker again.
+pub(crate) fn is_confirmed(record: &NodeRecord, now: Timestamp) -> bool {
     record.health.as_ref().is_some_and(|health| health.believed) || record.is_known_sign(now)
 }
 
-/// True if the slot of `record` had as many new nodes for a failing liveness probe as its budget allows, and nobody
-/// asked for one more.
+/// True if the slot has used up its liveness restarts and no operator has allowed another.
 fn is_spent(record: &NodeRecord, now: Timestamp) -> bool {
-    let asked_for = record.health.as_ref().is_some_and(|health| health.believed);
-    !asked_for && record.revived_within(now) >= record.policy.probes.budget.restarts
+    let allowed = record.health.as_ref().is_some_and(|health| health.believed);
+    !allowed && record.revived_within(now) >= record.policy.probes.budget.restarts
 }
 
-fn end(f: &mut Folding<'_>, kind: ProbeKind) -> Verdict {
+fn end(f: &mut NodeUpdate<'_>, kind: ProbeKind) -> Verdict {
     let (Some(trial), Some(remains)) = (f.record.trial(kind), remains(&f.record.stage)) else {
         return Verdict::Illegal;
     };
@@ -173,7 +178,7 @@ fn end(f: &mut Folding<'_>, kind: ProbeKind) -> Verdict {
         if is_spent(f.record, f.now) {
             let budget = &f.record.policy.probes.budget;
             let text = format!(
-                "{why}; its slot was given {} new nodes for that within {} s, which is as many as its budget allows",
+                "{why}; the limit of {} liveness restarts within {} s is reached",
                 budget.restarts,
                 budget.window.get() / 1_000,
             );
@@ -191,7 +196,7 @@ fn end(f: &mut Folding<'_>, kind: ProbeKind) -> Verdict {
     Verdict::Applied
 }
 
-/// What is left of an attempt whose workload still runs.
+/// The resources of an attempt whose workload is still running.
 fn remains(stage: &NodeStage) -> Option<Remains> {
     let (lease, session) = match stage {
         NodeStage::BootstrapRunning { lease, session, .. }
@@ -209,7 +214,7 @@ fn remains(stage: &NodeStage) -> Option<Remains> {
     Some(Remains::Session { lease: lease.clone(), session })
 }
 
-/// The session through which a member joined.
+/// The closed session through which a member joined.
 fn closed(member: &MemberFacts) -> SessionFacts {
     SessionFacts {
         id: member.session,

@@ -1,4 +1,4 @@
-//! Folding what becomes of an update.
+//! Folds changes to a group's update.
 
 use alloc::{boxed::Box, format, string::String};
 
@@ -12,54 +12,54 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// What becomes of a group's update.
+/// A change to the state of a group's update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RolloutChange {
-    /// Nodes are to give way to another revision.
+    /// An update to another revision starts.
     Begin {
-        /// Which.
+        /// The new revision.
         target: RevisionDigest,
-        /// What served before, if anything did.
+        /// The rollback target, if an earlier revision was serving.
         prior: Option<Box<Prior>>,
-        /// True if it goes back to what served before a failed update.
+        /// True if this is the rollback of a failed update.
         reverts: bool,
-        /// How long it may go without progress.
+        /// The progress deadline.
         patience: Millis,
     },
-    /// It had no way back, and a node of another revision has come to serve.
+    /// The update had no rollback target, and a node of another revision has now become ready.
     Served(Box<Prior>),
     /// More nodes of the new revision are ready than ever before.
     Progress {
-        /// How many.
+        /// The number of ready nodes.
         done: u32,
-        /// How long it may go without a further one.
+        /// The time allowed until the next one is ready.
         patience: Millis,
     },
-    /// Time says nothing of its revision at present: its clock stands.
+    /// Suspends the progress deadline, because the delay is not the new revision's fault.
     Wait,
-    /// Its clock runs on from where it stood.
+    /// Resumes the progress deadline.
     GoOn,
-    /// It has failed, and the group goes back to what served before.
+    /// The update failed, and the group is rolled back.
     Revert {
-        /// To what.
+        /// The rollback target.
         to: Box<Prior>,
-        /// What went wrong.
+        /// The reason for the failure.
         text: Redacted,
     },
-    /// It has failed, and the group is held as it stands.
+    /// The update failed, and the group is held.
     Fail {
-        /// The hold.
+        /// The code of the hold.
         code: HoldCode,
-        /// What went wrong.
+        /// The reason for the failure.
         text: Redacted,
     },
-    /// Every wanted node is of the new revision and ready, or none is wanted any more.
+    /// The update is over: every desired node is ready at the new revision, or the group has none.
     End,
 }
 
 impl RolloutChange {
-    /// The same change under an operation that goes back, if `goes_back`: an update that begins there is the way back,
-    /// and is not reverted either (D10).
+    /// If `goes_back`, marks an update that starts as a rollback, so that it is never rolled back
+    /// itself.
     #[must_use]
     pub fn under(mut self, goes_back: bool) -> Self {
         if let Self::Begin { reverts, .. } = &mut self {
@@ -89,7 +89,7 @@ impl ClusterState {
             RolloutChange::Served(prior) => {
                 let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
                 rollout.prior = Some(*prior);
-                // A pass makes one change to an update, and another may be due.
+                // A pass makes only one change to an update, so schedule another.
                 self.mark_group(group, 0);
             }
             RolloutChange::Progress { done, patience } => {
@@ -108,15 +108,15 @@ impl ClusterState {
                 rollout.deadline = Some(now.after(left));
             }
             RolloutChange::Revert { text, .. } => {
-                // Going back is a shape of its own; until that is live, nothing has changed.
-                self.tell_update(group, text);
+                // A rollback is a new shape. Nothing changes until that shape is live.
+                self.emit_update(group, text);
                 return Verdict::Unchanged;
             }
             RolloutChange::Fail { code, text } => self.stall(group, code, text, now),
             RolloutChange::End => {
                 let Some(over) = self.rollouts.remove(group) else { return Verdict::Stale };
-                let text = format!("the update to {} is over", over.target.short());
-                self.tell_update(group, Redacted::new(&text));
+                let text = format!("the update to {} has finished", over.target.short());
+                self.emit_update(group, Redacted::new(&text));
                 self.end_stall(group);
             }
         }
@@ -143,24 +143,24 @@ impl ClusterState {
             deadline: None,
             respite: DeadlinePause::default(),
             paused: false,
-            // What was done under an update that this one follows half way is not undone by it either.
+            // A hook that ran during a superseded update still rules out a rollback.
             hooked: self.rollouts.get(group).and_then(|known| known.hooked.clone()),
             failing: None,
         };
         rollout.begin_patience(now);
         if rollout.prior.is_none() {
-            // The next pass may find it a way back, also where no slot moves.
+            // The next pass may find a rollback target, even if no slot changes.
             self.mark_group(group, 0);
         }
-        self.tell_update(group, begins(&rollout));
+        self.emit_update(group, start_message(&rollout));
         self.rollouts.insert(group.clone(), rollout);
         self.end_stall(group);
     }
 
-    /// Another driver has the run; true if that changed an update.
+    /// Adjusts updates after a new driver took over. Returns true if any changed.
     ///
-    /// Nothing tells when the last one died, and so how long nothing could move: an update gets its whole patience,
-    /// counted from the first decision.
+    /// The length of the outage is unknown, so each update gets its full deadline again, counted
+    /// from the first decision.
     pub(super) fn resume_rollouts(&mut self) -> bool {
         let mut changed = false;
         for (group, rollout) in &mut self.rollouts {
@@ -174,21 +174,21 @@ impl ClusterState {
         changed
     }
 
-    /// An operator pauses an update, or lets it go on.
+    /// Pauses or resumes an update.
     pub(super) fn fold_paused(&mut self, group: &GroupId, paused: bool, now: Timestamp) -> Verdict {
         let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
         if core::mem::replace(&mut rollout.paused, paused) == paused {
             return Verdict::Unchanged;
         }
         rollout.begin_patience(now);
-        let text = if paused { "the update is paused" } else { "the update goes on" };
-        self.tell_update(group, Redacted::new(text));
+        let text = if paused { "the update is paused" } else { "the update is resumed" };
+        self.emit_update(group, Redacted::new(text));
         self.dirty_rollouts.insert(group.clone());
         self.mark_group(group, 0);
         Verdict::Applied
     }
 
-    fn tell_update(&mut self, group: &GroupId, text: Redacted) {
+    fn emit_update(&mut self, group: &GroupId, text: Redacted) {
         self.tell(group, EventKind::Update(text));
     }
 
@@ -204,7 +204,7 @@ impl ClusterState {
         self.mark_group(group, 0);
     }
 
-    /// Another update, or none, is wanted: that the last one stalled holds nothing any more.
+    /// Releases the hold of a stalled update that has ended or was superseded.
     fn end_stall(&mut self, group: &GroupId) {
         let hold = self.group(group).and_then(|state| state.hold());
         if hold.is_some_and(|hold| hold.code.is_of_update()) {
@@ -213,13 +213,13 @@ impl ClusterState {
     }
 }
 
-fn begins(rollout: &Rollout) -> Redacted {
+fn start_message(rollout: &Rollout) -> Redacted {
     let target = rollout.target.short();
     let from = rollout.prior.as_ref().map(|prior| prior.revision.short());
     let text: String = match from {
-        _ if rollout.reverts => format!("goes back to {target}"),
-        Some(from) => format!("an update from {from} to {target} begins"),
-        None => format!("an update to {target} begins"),
+        _ if rollout.reverts => format!("rolling back to {target}"),
+        Some(from) => format!("updating from {from} to {target}"),
+        None => format!("updating to {target}"),
     };
     Redacted::new(&text)
 }

@@ -1,6 +1,7 @@
-//! Whether what a fold did to an attempt turns its group's update back (D4, R103, R105).
+//! Detects failures that should roll an update back.
 //!
-//! The table itself stands in `saga`; here is what a record before and after a fold tells it.
+//! The decision table is in [`crate::saga`]. This module derives its inputs by comparing a record
+//! before and after a fold.
 
 use crate::{
     desired::{GroupKind, OnFailure},
@@ -11,7 +12,7 @@ use crate::{
     saga::{Answer, EffectEvidence, decide},
 };
 
-/// How an attempt stood before a fold.
+/// The state of an attempt before a fold.
 #[derive(Clone, Copy)]
 pub(crate) struct Before {
     failures: u32,
@@ -32,11 +33,12 @@ impl Before {
         }
     }
 
-    /// What went wrong, if the fold ended the attempt's way up for good as far as its update goes.
+    /// The failure message, if the fold failed the attempt in a way that calls for a rollback.
     ///
-    /// A node that had passed every probe was verified: that it is lost later is no failure of the update.
-    pub(super) fn turned(self, record: &NodeRecord) -> Option<Redacted> {
-        // A clean exit counts no failure, but a new revision that exits before it is ready has failed all the same.
+    /// A node that had passed every probe is proven, so losing it later does not fail the update.
+    pub(super) fn rollback_reason(self, record: &NodeRecord) -> Option<Redacted> {
+        // A clean exit counts no failure, but a new revision that exits before it is ready has
+        // still failed.
         let exited = self.had_workload && !self.was_failed && has_failed(record);
         let failed = (record.backoff.failures > self.failures || exited) && !self.was_proven;
         let job = record.policy.kind == GroupKind::Job;
@@ -54,13 +56,13 @@ impl Before {
             | NodeStage::HandedOff { .. }
             | NodeStage::Dormant { .. }
             | NodeStage::Destroyed { .. } => {
-                (FailureClass::TimedOut, Redacted::new("the lease could not be made"))
+                (FailureClass::TimedOut, Redacted::new("the lease could not be created"))
             }
         };
         // One fold can see a workload both start and end.
         let ran = self.had_workload || record.next_session > self.next_session;
-        let sight = if ran { EffectEvidence::Unmet } else { EffectEvidence::NoEffect };
-        let decision = decide(Answer::failed(class), sight, record.backoff.failures);
+        let evidence = if ran { EffectEvidence::Unmet } else { EffectEvidence::NoEffect };
+        let decision = decide(Answer::failed(class), evidence, record.backoff.failures);
         decision.turns_back().then_some(message)
     }
 }
@@ -70,10 +72,10 @@ const fn has_failed(record: &NodeRecord) -> bool {
 }
 
 impl ClusterState {
-    /// Notes with the update of a slot's group that an attempt of the new revision failed.
+    /// Records on the group's update that an attempt of the new revision failed.
     ///
-    /// Where nothing served before there is nothing to go back to, and the way back itself has none.
-    pub(super) fn note_failing(
+    /// Does nothing if the update has no rollback target, or is itself a rollback.
+    pub(super) fn record_update_failure(
         &mut self,
         slot: &LogicalNodeId,
         revision: RevisionDigest,

@@ -1,17 +1,17 @@
-//! The stages that more than one kind of fact leads to.
+//! Stage changes that several kinds of fact share.
 
-use super::node_update::Folding;
+use super::node_update::NodeUpdate;
 use crate::{
     observed::{MemberFacts, NodeStage, ProviderMetadata, Remains, SessionFacts, SessionStage},
     time::Timestamp,
 };
 
-/// The workload runs: its session is open and its settle time begins.
-pub(super) fn started(f: &mut Folding<'_>, workload: ProviderMetadata) {
+/// Opens the session of a started workload and starts its settle time.
+pub(super) fn started(f: &mut NodeUpdate<'_>, workload: ProviderMetadata) {
     let (id, stage) = (f.record.next_session, SessionStage::WaitingForSwactorJoin);
     let session = SessionFacts { id, stage, seq: 0, started_at: f.now, workload };
     let settle_at = f.now.after(f.record.policy.settle);
-    let runs = f.goes_on(|stage, _| match stage {
+    let runs = f.advance_with(|stage, _| match stage {
         NodeStage::LeaseCreated { lease, endpoint: Some(endpoint), .. }
         | NodeStage::EndpointKnown { lease, endpoint } => {
             Ok(NodeStage::BootstrapRunning { lease, endpoint, session, settle_at })
@@ -28,7 +28,7 @@ pub(super) fn started(f: &mut Folding<'_>, workload: ProviderMetadata) {
     });
     if runs {
         f.record.next_session = id.next();
-        // What an earlier stop owed is not run for a workload that serves again.
+        // Drop the outstanding post-stop hook, because the workload is running again.
         f.record.hooks.stopped = None;
     }
 }
@@ -38,8 +38,8 @@ pub(super) fn member(session: SessionFacts, joined_at: Timestamp, now: Timestamp
     MemberFacts { session: session.id, joined_at, ready_at: now, workload: session.workload }
 }
 
-/// The workload was ended on purpose: what its stop still owes comes before the next start.
-pub(super) fn stopped(f: &mut Folding<'_>, stage: NodeStage) {
+/// Records a requested stop. Its post-stop hook runs before the next start.
+pub(super) fn stopped(f: &mut NodeUpdate<'_>, stage: NodeStage) {
     f.record.served |= f.record.is_ready();
     if f.record.policy.hooks.post_stop.is_some() {
         f.record.hooks.stopped = stage.session().or(f.record.hooks.stopped);

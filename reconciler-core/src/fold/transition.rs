@@ -1,11 +1,11 @@
-//! Folding what a pass decided.
+//! Folds the transitions that a pass decided.
 
 use alloc::{boxed::Box, string::ToString};
 
 use super::{
     EventKind, Returned, StepEnd, Transition, Verdict,
     failure::{classify, crash_loop},
-    node_update::{Folding, ambiguity},
+    node_update::{NodeUpdate, ambiguity},
     observation::common,
     probe,
 };
@@ -47,22 +47,22 @@ impl ClusterState {
                 self.insert(*spec, Backoff::default(), now)
             }
             Transition::Candidate(spec) if side == AttemptSide::Present => {
-                self.with_any(slot, now, |f| begin_beside(f, *spec))
+                self.with_current(slot, now, |f| start_candidate(f, *spec))
             }
             Transition::Promote if side == AttemptSide::Present => {
-                self.with_any(slot, now, promote)
+                self.with_current(slot, now, promote)
             }
             Transition::ComeBack(returned) if side == AttemptSide::Present => {
-                self.come_back(slot, *returned, now)
+                self.record_reappeared(slot, *returned, now)
             }
             Transition::Restart(spec) => match side {
                 AttemptSide::Present => self.restart(slot, *spec, now),
-                AttemptSide::Second => self.with_side(slot, side, now, |f| begin_again(f, *spec)),
+                AttemptSide::Second => self.with_side(slot, side, now, |f| restart_surge(f, *spec)),
             },
             Transition::Reap => match side {
                 AttemptSide::Present => self.reap(slot, now),
                 AttemptSide::Second => {
-                    let verdict = self.with_any(slot, now, retire);
+                    let verdict = self.with_current(slot, now, retire);
                     self.reaped(&slot.group, now);
                     verdict
                 }
@@ -82,11 +82,11 @@ impl ClusterState {
             Transition::GiveUp(kind) => self.give_up(slot, side, kind, now),
             Transition::Retune(spec) => {
                 let verdict = self.with_side(slot, side, now, |f| retune(f, *spec, side));
-                self.heal_mass(&slot.group, now);
+                self.reset_breaker(&slot.group, now);
                 verdict
             }
             Transition::Hold(hold) => self.with_side(slot, side, now, |f| {
-                f.tell(EventKind::Held(hold.code, hold.text.clone()));
+                f.emit(EventKind::Held(hold.code, hold.text.clone()));
                 f.record.hold = Some(Box::new(hold));
                 Verdict::Applied
             }),
@@ -105,17 +105,22 @@ impl ClusterState {
         }
     }
 
-    /// What came back is accounted for from now on, as an attempt that is on its way out.
-    fn come_back(&mut self, slot: &LogicalNodeId, returned: Returned, now: Timestamp) -> Verdict {
+    /// Records a reappeared resource as an attempt that is being deleted.
+    fn record_reappeared(
+        &mut self,
+        slot: &LogicalNodeId,
+        returned: Returned,
+        now: Timestamp,
+    ) -> Verdict {
         let (lease, provider) = (returned.lease.id.clone(), returned.spec.spec.provider.clone());
-        let verdict = self.with_any(slot, now, |f| goes_again(f, returned));
+        let verdict = self.with_current(slot, now, |f| delete_reappeared(f, returned));
         if verdict == Verdict::Applied {
             self.account_for(slot, provider, &lease);
         }
         verdict
     }
 
-    /// `lease` has a record from now on, and is an orphan no more.
+    /// Removes `lease` from the orphans, now that it has a record.
     fn account_for(&mut self, slot: &LogicalNodeId, provider: ProviderName, lease: &LeaseId) {
         let Some(state) = self.group_mut(&slot.group) else { return };
         if let Some(owned) = state.orphans.get_mut(&provider) {
@@ -125,8 +130,9 @@ impl ClusterState {
         self.tell(slot, EventKind::OrphanGone(provider, lease.to_string()));
     }
 
-    /// A new record takes over what was listed under its identity. The next listing would do the same, but no plan
-    /// foresees a listing, and until then the slot would wait for the place that it takes itself (P3).
+    /// Lets a new record adopt the orphan that has its id. The next listing would do the same, but
+    /// a plan cannot predict listings, and until then the slot would be blocked by its own
+    /// resource.
     fn adopt(
         &mut self,
         slot: &LogicalNodeId,
@@ -173,7 +179,7 @@ impl ClusterState {
         self.remove(slot);
         self.reaped(&slot.group, now);
         if self.group(&slot.group).is_some_and(|group| group.is_empty()) {
-            // A doubt about nodes of which none is left is no doubt any more.
+            // A hold on a group without nodes has no purpose.
             self.release_group(&slot.group);
         }
         self.tell(slot, EventKind::Reaped);
@@ -181,9 +187,9 @@ impl ClusterState {
     }
 }
 
-/// The attempt that follows a destroyed one on its side.
+/// The attempt that follows a destroyed one.
 fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> NodeRecord {
-    // Another revision or round is a fresh start: what failed before says nothing about it.
+    // A new revision or restart round starts without the earlier failures.
     let same = record.revision == spec.revision && record.round >= spec.round;
     let mut backoff = if same { record.backoff.clone() } else { Backoff::default() };
     backoff.not_before = None;
@@ -197,34 +203,34 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     next
 }
 
-fn retune(f: &mut Folding<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> Verdict {
+fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> Verdict {
     probe::retuned(f, &spec.policy.probes, side);
     f.record.policy = spec.policy;
     if !f.record.may_run() {
-        // What is started from now on is of that round; what runs is of an earlier one.
+        // Only the next start satisfies a restart request, so a running workload keeps its round.
         f.record.round = spec.round;
     }
     Verdict::Applied
 }
 
-fn begin_beside(f: &mut Folding<'_>, spec: LogicalNodeSpec) -> Verdict {
+fn start_candidate(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec) -> Verdict {
     if f.record.second.is_some() || spec.attempt.ordinal < f.record.next_ordinal() {
         return Verdict::Illegal;
     }
     let begins = EventKind::Stage { from: None, to: StageName::New };
-    f.tell(EventKind::Beside(spec.attempt.ordinal, Box::new(begins)));
+    f.emit(EventKind::Beside(spec.attempt.ordinal, Box::new(begins)));
     let candidate = NodeRecord::fresh(spec, Backoff::default(), f.now);
     f.record.second = Some(Box::new(SurgeAttempt::new(candidate)));
     Verdict::Applied
 }
 
-fn goes_again(f: &mut Folding<'_>, returned: Returned) -> Verdict {
+fn delete_reappeared(f: &mut NodeUpdate<'_>, returned: Returned) -> Verdict {
     let Returned { spec, lease } = returned;
     let ordinal = spec.attempt.ordinal;
     if f.record.second.is_some() || ordinal >= f.record.attempt.ordinal {
         return Verdict::Illegal;
     }
-    f.tell(EventKind::Beside(ordinal, Box::new(EventKind::CameBack(lease.id.to_string()))));
+    f.emit(EventKind::Beside(ordinal, Box::new(EventKind::CameBack(lease.id.to_string()))));
     let mut back = NodeRecord::fresh(spec, Backoff::default(), f.now);
     back.stage = NodeStage::LeaseCreated { lease, endpoint: None, probe_at: None };
     back.deletion = Some(Deletion { reason: DeleteReason::Superseded, since: f.now });
@@ -232,18 +238,18 @@ fn goes_again(f: &mut Folding<'_>, returned: Returned) -> Verdict {
     Verdict::Applied
 }
 
-fn begin_again(f: &mut Folding<'_>, spec: LogicalNodeSpec) -> Verdict {
+fn restart_surge(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec) -> Verdict {
     if !f.record.is_destroyed() || spec.attempt.ordinal <= f.record.attempt.ordinal {
         return Verdict::Illegal;
     }
-    f.tell(EventKind::Stage { from: Some(StageName::Destroyed), to: StageName::New });
+    f.emit(EventKind::Stage { from: Some(StageName::Destroyed), to: StageName::New });
     *f.record = successor(f.record, spec, f.now);
     Verdict::Applied
 }
 
-/// The candidate serves from now on; what served before begins to go in the same instant, so that at no time
-/// two attempts of one slot count as wanted.
-fn promote(f: &mut Folding<'_>) -> Verdict {
+/// Makes the candidate the current attempt and marks the old one for deletion in the same change,
+/// so that a slot never has two desired attempts.
+fn promote(f: &mut NodeUpdate<'_>) -> Verdict {
     let Some(mut second) = f.record.second.take_if(|second| second.record.is_live()) else {
         return Verdict::Illegal;
     };
@@ -253,7 +259,7 @@ fn promote(f: &mut Folding<'_>) -> Verdict {
     f.record.spent = old.spent.max(f.record.spent);
     f.record.begun = old.begun.or(f.record.begun);
     (old.due, old.settled, old.counted) = (None, false, 0);
-    f.tell(EventKind::Promoted { from, to });
+    f.emit(EventKind::Promoted { from, to });
     if old.is_destroyed() {
         f.record.spent = f.record.spent.max(from);
         return Verdict::Applied;
@@ -265,41 +271,41 @@ fn promote(f: &mut Folding<'_>) -> Verdict {
     Verdict::Applied
 }
 
-/// Nothing of the second attempt is left: it goes, and its ordinal is never used again.
-fn retire(f: &mut Folding<'_>) -> Verdict {
+/// Removes a destroyed surge attempt. Its number is never reused.
+fn retire(f: &mut NodeUpdate<'_>) -> Verdict {
     let Some(second) = f.record.second.take_if(|second| second.record.is_destroyed()) else {
         return Verdict::Illegal;
     };
     let ordinal = second.record.attempt.ordinal;
     f.record.spent = f.record.spent.max(ordinal);
-    f.tell(EventKind::Beside(ordinal, Box::new(EventKind::Reaped)));
+    f.emit(EventKind::Beside(ordinal, Box::new(EventKind::Reaped)));
     Verdict::Applied
 }
 
-fn advance(f: &mut Folding<'_>, transition: &Transition) -> Verdict {
+fn advance(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
     let now = f.now;
     if matches!(transition, Transition::Settle | Transition::Rest) {
-        return grow(f, transition);
+        return advance_by_time(f, transition);
     }
     match (transition, f.record.stage.clone()) {
         (Transition::Expire, _) => {
             let Some(pending) = f.record.pending.clone() else { return Verdict::Illegal };
-            let message = Redacted::new("no answer in time");
+            let message = Redacted::new("the provider did not respond in time");
             classify::retry_later(f, &message);
             let kind = (FailureClass::TimedOut, Certainty::Ambiguous);
             f.settle_failed(StepEnd::Ambiguous, kind, message);
             f.record.pending = None;
             f.record.ambiguity = Some(Box::new(ambiguity(&pending, now)));
-            f.tell(EventKind::Ambiguous(pending.command));
+            f.emit(EventKind::Ambiguous(pending.command));
         }
         (Transition::TimeOut, stage) => {
             let (message, remains) = match stage {
                 NodeStage::LeaseCreated { lease, .. } => {
-                    (Redacted::new("no endpoint became known in time"), Remains::Lease { lease })
+                    (Redacted::new("timed out waiting for an endpoint"), Remains::Lease { lease })
                 }
                 NodeStage::BootstrapRunning { lease, session, .. } => {
-                    let said = f.record.said.take().unwrap_or_default();
-                    let message = classify::quoting("it did not join in time", &said);
+                    let output = f.record.said.take().unwrap_or_default();
+                    let message = classify::with_output("it did not join in time", &output);
                     (message, Remains::Session { lease, session })
                 }
                 NodeStage::New
@@ -320,10 +326,10 @@ fn advance(f: &mut Folding<'_>, transition: &Transition) -> Verdict {
     Verdict::Applied
 }
 
-/// A node comes on by the time that it ran.
-fn grow(f: &mut Folding<'_>, transition: &Transition) -> Verdict {
+/// Applies the timed transitions: joined after the settle time, stable after the stable interval.
+fn advance_by_time(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
     let now = f.now;
-    let grown = f.goes_on(|stage, _| match (transition, stage) {
+    let advanced = f.advance_with(|stage, _| match (transition, stage) {
         (Transition::Settle, NodeStage::BootstrapRunning { lease, endpoint, session, .. }) => {
             Ok(NodeStage::SwactorJoined { lease, endpoint, session, joined_at: now })
         }
@@ -332,7 +338,7 @@ fn grow(f: &mut Folding<'_>, transition: &Transition) -> Verdict {
         }
         (_, stage) => Err(stage),
     });
-    if !grown {
+    if !advanced {
         return Verdict::Illegal;
     }
     if matches!(transition, Transition::Rest) {
@@ -341,7 +347,7 @@ fn grow(f: &mut Folding<'_>, transition: &Transition) -> Verdict {
     Verdict::Applied
 }
 
-fn mark_destroyed(f: &mut Folding<'_>, stage: NodeStage) -> Verdict {
+fn mark_destroyed(f: &mut NodeUpdate<'_>, stage: NodeStage) -> Verdict {
     if f.record.deletion.is_none() || f.record.pending.is_some() {
         return Verdict::Illegal;
     }
@@ -361,9 +367,9 @@ fn mark_destroyed(f: &mut Folding<'_>, stage: NodeStage) -> Verdict {
     f.record.deletion = None;
     f.record.retry = None;
     if f.record.hold.as_ref().is_some_and(|hold| hold.code == HoldCode::CleanupRefused) {
-        // Nothing is left to be cleaned up; whether the slot may begin anew is another question.
+        // The cleanup is done. The slot may still be held for its failures.
         f.record.hold = None;
-        f.tell(EventKind::Released(HoldCode::CleanupRefused));
+        f.emit(EventKind::Released(HoldCode::CleanupRefused));
         classify::hold_if_used_up(f);
     }
     f.enter(NodeStage::Destroyed { at: f.now, failure });

@@ -8,7 +8,7 @@ use crate::{
     desired::ClusterShape,
     id::LogicalNodeId,
     observed::ClusterState,
-    reconcile::{Passage, Rule},
+    reconcile::{DependencyStatus, Rule},
 };
 
 /// True for rules that keep applying even if every effect succeeds.
@@ -51,7 +51,8 @@ fn keeps_old_revision(slot: &LogicalNodeId, state: &ClusterState, target: &Clust
     let kept = state.record(slot).zip(target.wanted(slot));
     kept.is_some_and(|(record, wanted)| {
         let frozen = state.freeze(&slot.group, wanted.revision).is_some();
-        let gated = || record.is_ready() && Passage::of(state, target, wanted).keeps_old(wanted);
+        let gated =
+            || record.is_ready() && DependencyStatus::of(state, target, wanted).keeps_old(wanted);
         record.revision != wanted.revision && (frozen || gated())
     })
 }

@@ -1,5 +1,5 @@
-//! Slots that wait for what other slots come to: kept beside the worklist, so that a pass asks each group once
-//! and not each of its slots.
+//! Parks slots that wait for other slots. They stay off the worklist, so that a pass checks the
+//! condition once per group instead of once per slot.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,7 @@ use alloc::{
 
 use super::{
     dependencies,
-    dependencies::{Lack, Passage},
+    dependencies::{DependencyStatus, Lack},
     explain::reason::Rule,
     node::{run_state, serving_count},
 };
@@ -19,33 +19,33 @@ use crate::{
     observed::{ClusterState, GroupState, Slots},
 };
 
-/// What a slot is parked for.
+/// The condition that a parked slot waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Parking {
-    /// The gates of its group, but for the ends of jobs: a repair does not wait for those.
+    /// Its group's dependencies, none of them an unfinished job. A repair does not wait for jobs.
     Gate,
-    /// All gates of its group, the end of a job among them.
+    /// All of its group's dependencies, including the completion of a job.
     Job,
-    /// The update of a group that its own waits for.
+    /// The update of a group that it depends on.
     Update,
-    /// The end of those that depend on its group.
+    /// Its group's dependents to stop.
     Dependents,
-    /// Its turn to begin anew.
+    /// Its turn to restart.
     Turn,
 }
 
 impl Parking {
-    /// What a slot that waits on `rung` is parked for, if it is.
-    pub(super) fn of(rung: &Rule) -> Option<Self> {
-        if let Rule::Gate(lacks) = rung {
+    /// The condition to park a slot on while `rule` applies, if any.
+    pub(super) fn of(rule: &Rule) -> Option<Self> {
+        if let Rule::Gate(lacks) = rule {
             let behind = lacks.iter().any(|lack| lack.outdated > 0);
             let gate = if lacks.iter().any(Lack::is_of_job) { Self::Job } else { Self::Gate };
             return Some(if behind { Self::Update } else { gate });
         }
-        if matches!(rung, Rule::Dependents(_)) {
+        if matches!(rule, Rule::Dependents(_)) {
             return Some(Self::Dependents);
         }
-        if matches!(rung, Rule::Turn { .. }) { Some(Self::Turn) } else { None }
+        if matches!(rule, Rule::Turn { .. }) { Some(Self::Turn) } else { None }
     }
 }
 
@@ -53,20 +53,20 @@ impl Parking {
 #[derive(Clone, Debug, Default)]
 pub struct Parked {
     groups: BTreeMap<(GroupId, Parking), BTreeSet<u32>>,
-    /// How the gates stood when groups that have gates and are being updated were last decided.
-    updates: BTreeMap<GroupId, Passage>,
+    /// The dependency status of each updating group with dependencies, as of its last pass.
+    updates: BTreeMap<GroupId, DependencyStatus>,
 }
 
 impl Parked {
-    /// Takes over the slots that a pass found to wait.
+    /// Parks the slots that a pass reported as waiting, and empties `found`.
     pub fn park(&mut self, found: &mut Vec<(LogicalNodeId, Parking)>) {
         for (slot, parking) in found.drain(..) {
             self.groups.entry((slot.group, parking)).or_default().insert(slot.index);
         }
     }
 
-    /// Adds to `slots` whoever waits no longer: what these are to do is decided in the pass at hand. Whoever is in
-    /// `slots` already is decided there and waits here no more.
+    /// Moves the slots whose condition is met into `slots`, to be decided in this pass. Slots that
+    /// are already in `slots` are unparked too.
     pub fn release(&mut self, observed: &ClusterState, desired: &ClusterShape, slots: &mut Slots) {
         self.follow_updates(observed, desired, slots);
         if self.groups.is_empty() {
@@ -80,15 +80,13 @@ impl Parked {
             let spec = desired.group(group);
             let free = match parking {
                 Parking::Gate => spec.is_none_or(|spec| {
-                    dependencies::lacking(observed, desired, spec, false)
-                        .all(|lack| lack.is_of_job())
+                    dependencies::unmet(observed, desired, spec, false).all(|lack| lack.is_of_job())
                 }),
                 Parking::Job => spec.is_none_or(|spec| {
-                    dependencies::lacking(observed, desired, spec, false).next().is_none()
+                    dependencies::unmet(observed, desired, spec, false).next().is_none()
                 }),
-                Parking::Update => {
-                    spec.is_none_or(|spec| !Passage::of(observed, desired, spec).is_behind())
-                }
+                Parking::Update => spec
+                    .is_none_or(|spec| !DependencyStatus::of(observed, desired, spec).is_behind()),
                 Parking::Dependents => {
                     dependencies::dependents(observed, desired, group).is_empty()
                 }
@@ -108,33 +106,34 @@ impl Parked {
         self.groups.retain(|_, parked| !parked.is_empty());
     }
 
-    /// Adds every slot of an update whose gates stand otherwise now: they bear on its clock and on each node that is
-    /// to give way, whatever else that waits for.
+    /// Adds all slots of an updating group whose dependency status changed. The status affects the
+    /// update's deadline and every node to be replaced, whatever else that node waits for.
     fn follow_updates(
         &mut self,
         observed: &ClusterState,
         desired: &ClusterShape,
         slots: &mut Slots,
     ) {
-        let passage = |group: &GroupId| {
+        let dependency_status = |group: &GroupId| {
             let spec = desired.group(group).filter(|spec| !spec.policy.after.is_empty())?;
             let (outdated, _) = observed.group(group)?.outdated(spec.revision);
             let updated = outdated > 0 || observed.rollout(group).is_some();
-            updated.then(|| Passage::of(observed, desired, spec))
+            updated.then(|| DependencyStatus::of(observed, desired, spec))
         };
         self.updates.retain(|group, known| {
-            let same = passage(group) == Some(*known);
+            let same = dependency_status(group) == Some(*known);
             if let Some(seen) = observed.group(group).filter(|_| !same) {
                 slots.extend(seen.records().map(|record| record.slot.clone()));
             }
             same
         });
-        self.updates
-            .extend(slots.groups().filter_map(|group| Some((group.clone(), passage(group)?))));
+        self.updates.extend(
+            slots.groups().filter_map(|group| Some((group.clone(), dependency_status(group)?))),
+        );
     }
 }
 
-/// The slot whose turn it is, and those before it that do not need theirs any more.
+/// Unparks the next slot to restart, and any before it that no longer need a restart.
 fn next_in_turn(
     parked: &mut BTreeSet<u32>,
     seen: Option<&GroupState>,

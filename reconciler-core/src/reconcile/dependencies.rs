@@ -1,8 +1,9 @@
-//! Whether a group's gates are open, and whose end its own removal waits for: counts per group, never per slot.
+//! Checks whether a group's dependencies (`after`) are met, and which dependents must stop before
+//! it does. The checks use per-group counts and never walk all slots.
 //!
-//! A revision that is new to its group may need what is new in those that it waits for, so for it only their nodes of
-//! the wanted revision count. What has run before needs no more than it had, and is content with any.
-//! A node of a service that is repaired has been let through before, and waits for no job again.
+//! A new revision may rely on new behaviour of its dependencies, so for it only their nodes at the
+//! desired revision count. A revision that has run before accepts nodes of any revision. A service
+//! node that is being repaired does not wait for jobs again.
 
 use alloc::sync::Arc;
 use core::fmt;
@@ -15,79 +16,80 @@ use crate::{
     observed::{ClusterState, GroupState, NodeRecord},
 };
 
-/// What one group lacks before those that wait for it may go on.
+/// An unmet dependency.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lack {
-    /// Which group.
+    /// The group that is depended on.
     pub group: GroupId,
-    /// What is waited for.
+    /// The required condition.
     pub condition: GateCondition,
-    /// How many of its nodes have come to it.
+    /// The number of its nodes that meet the condition.
     pub have: u32,
-    /// How many should.
+    /// The number of its nodes that must meet it.
     pub want: u32,
-    /// How many of its slots are held.
+    /// The number of its slots that are held.
     pub held: u32,
-    /// How many of its slots are switched off.
+    /// The number of its slots that are stopped.
     pub off: u32,
-    /// How many of its nodes do not count because they are of another revision than the wanted one.
+    /// The number of its nodes that do not count because their revision is outdated.
     #[serde(default)]
     pub outdated: u32,
 }
 
-/// How the gates of a group stand for its wanted revision.
+/// The state of a group's dependencies, as seen by its desired revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Passage {
-    /// Nothing is lacking.
+pub(crate) enum DependencyStatus {
+    /// All dependencies are met.
     Open,
-    /// Something is lacking, whichever revisions count.
+    /// A dependency is unmet, regardless of revisions.
     Closed,
-    /// A group that is waited for has yet to come to its wanted revision, or an update waits for a job.
+    /// A dependency has not reached its own desired revision yet, or an update waits for a job.
     Behind {
-        /// True if the revision of who waits has passed before, and so may start beside any.
+        /// True if the dependent's revision has run before, and so accepts any revision.
         passed: bool,
     },
 }
 
-impl Passage {
-    /// How the gates of `spec` stand.
+impl DependencyStatus {
+    /// The state of the dependencies of `spec`.
     pub(crate) fn of(
         observed: &ClusterState,
         desired: &ClusterShape,
         spec: &RunNodeGroupSpec,
     ) -> Self {
-        // Nothing need be left of the old job, if there was one, while the nodes that ran without the new one are.
+        // A previous job may have left no record, so check the dependent's own nodes instead.
         let has_old = || {
             let seen = observed.group(&spec.group);
             spec.policy.kind == GroupKind::Service
                 && seen.is_some_and(|seen| seen.outdated(spec.revision).0 > 0)
         };
         let behind = |lack: Lack| lack.outdated > 0 || (lack.is_of_job() && has_old());
-        match lacking(observed, desired, spec, true).map(behind).max() {
+        match unmet(observed, desired, spec, true).map(behind).max() {
             None => Self::Open,
             Some(false) => Self::Closed,
             Some(true) => Self::Behind { passed: has_passed(observed, spec) },
         }
     }
 
-    /// True while the update of another group is waited for.
+    /// True while the group waits for another group's update.
     pub(super) const fn is_behind(self) -> bool {
         matches!(self, Self::Behind { .. })
     }
 
-    /// True if nothing of the wanted revision may start before the update of another group has come far enough.
-    pub(super) const fn bars_new(self) -> bool {
+    /// True if no node of the desired revision may start until another group's update progresses.
+    pub(super) const fn blocks_new_revision(self) -> bool {
         matches!(self, Self::Behind { passed: false })
     }
 
-    /// True if a lost node comes back at the revision that it had. A job does not: nobody asked for the old one.
+    /// True if a lost node is recreated at its old revision. A job is not, because that would rerun
+    /// the old job.
     pub(crate) fn keeps_old(self, spec: &RunNodeGroupSpec) -> bool {
-        self.bars_new() && spec.policy.kind == GroupKind::Service
+        self.blocks_new_revision() && spec.policy.kind == GroupKind::Service
     }
 }
 
 impl Lack {
-    /// True if the end of a job is waited for.
+    /// True if the condition is the completion of a job.
     pub(super) fn is_of_job(&self) -> bool {
         self.condition == GateCondition::Completed
     }
@@ -98,40 +100,40 @@ impl fmt::Display for Lack {
         let Self { group, condition, have, want, held, off, outdated } = self;
         write!(f, "{group} ({have} of {want} {}", condition.as_str())?;
         if *outdated > 0 {
-            write!(f, ", {outdated} of another revision")?;
+            write!(f, ", {outdated} outdated")?;
         }
         if *held > 0 {
             write!(f, ", {held} held")?;
         }
         if *off > 0 {
-            write!(f, ", {off} off")?;
+            write!(f, ", {off} stopped")?;
         }
         f.write_str(")")
     }
 }
 
-/// What the groups that `spec` waits for lack at their wanted revisions; nothing once its gates are open.
+/// The unmet dependencies of `spec`, counting only nodes at their desired revision.
 ///
-/// A group that wants no nodes holds nobody back.
+/// A dependency on a group with a count of zero is always met.
 pub fn lacks(
     observed: &ClusterState,
     desired: &ClusterShape,
     spec: &RunNodeGroupSpec,
 ) -> Arc<[Lack]> {
-    lacking(observed, desired, spec, true).collect()
+    unmet(observed, desired, spec, true).collect()
 }
 
-/// The same one by one; unless `as_wanted`, nodes of any revision count.
-pub(super) fn lacking(
+/// Iterates over the unmet dependencies. Unless `desired_only`, nodes of any revision count.
+pub(super) fn unmet(
     observed: &ClusterState,
     desired: &ClusterShape,
     spec: &RunNodeGroupSpec,
-    as_wanted: bool,
+    desired_only: bool,
 ) -> impl Iterator<Item = Lack> {
     let lack = move |(on, condition): (&GroupId, &GateCondition)| {
         let wanted = desired.group(on).filter(|wanted| wanted.count != 0)?;
         let seen = observed.group(on).map(AsRef::as_ref);
-        let only = as_wanted.then_some(wanted.revision);
+        let only = desired_only.then_some(wanted.revision);
         let have = seen.map_or(0, |seen| {
             reached(seen, *condition, only).saturating_sub(surplus(seen, wanted, *condition, only))
         });
@@ -148,7 +150,8 @@ pub(super) fn lacking(
     spec.policy.after.iter().filter_map(lack)
 }
 
-/// What holds nodes of a group back at present: nothing once its gates are open, or all that are to run do.
+/// The unmet dependencies that currently keep nodes of a group from starting. Empty if all nodes
+/// that should run have started.
 pub fn held_back(
     observed: &ClusterState,
     desired: &ClusterShape,
@@ -158,15 +161,21 @@ pub fn held_back(
     if spec.policy.after.is_empty() || started >= spec.count_on() {
         return Arc::default();
     }
-    lacking(observed, desired, spec, Passage::of(observed, desired, spec).bars_new()).collect()
+    unmet(
+        observed,
+        desired,
+        spec,
+        DependencyStatus::of(observed, desired, spec).blocks_new_revision(),
+    )
+    .collect()
 }
 
-/// True for a node of a service that follows a failed or lost one of its own revision and round.
+/// True for a service node that replaces a failed or lost one of the same revision and round.
 pub(super) fn is_repair(record: &NodeRecord) -> bool {
     record.policy.kind == GroupKind::Service && record.backoff.failures > 0
 }
 
-/// How many nodes of a group have come to what a gate waits for: all, or `only` those of one revision.
+/// The number of nodes that meet `condition`, optionally `only` those of one revision.
 fn reached(seen: &GroupState, condition: GateCondition, only: Option<RevisionDigest>) -> u32 {
     match (condition, only) {
         (GateCondition::Started, None) => seen.started(),
@@ -178,7 +187,8 @@ fn reached(seen: &GroupState, condition: GateCondition, only: Option<RevisionDig
     }
 }
 
-/// How many of those are beyond the count: what is about to go opens no gate.
+/// The number of such nodes beyond the count. They are about to be removed, so they satisfy no
+/// dependency.
 fn surplus(
     seen: &GroupState,
     wanted: &RunNodeGroupSpec,
@@ -194,7 +204,7 @@ fn surplus(
     u32::try_from(counted.count()).unwrap_or(u32::MAX)
 }
 
-/// True if the wanted revision of a group was let through its gates before.
+/// True if the group's desired revision has got past its dependencies before.
 fn has_passed(observed: &ClusterState, spec: &RunNodeGroupSpec) -> bool {
     let Some(seen) = observed.group(&spec.group) else { return false };
     let (update, wanted) = (observed.rollout(&spec.group), spec.revision);
@@ -208,9 +218,10 @@ fn has_passed(observed: &ClusterState, spec: &RunNodeGroupSpec) -> bool {
     served || seen.ready_at(wanted) > 0
 }
 
-/// The groups that wait for `group` and of which something that is to go or to rest may still run: they end first (R168).
+/// The dependents of `group` that still run a node which is to be removed or stopped. They must
+/// stop first.
 ///
-/// Who waits through a group of which nothing is to end, such as a completed job, is among them.
+/// This includes indirect dependents behind a group with nothing to stop, such as a completed job.
 pub(super) fn dependents(
     observed: &ClusterState,
     desired: &ClusterShape,
@@ -226,12 +237,12 @@ pub(super) fn dependents(
                 || spec.is_some_and(|spec| seen.runs_though_off(spec))
         })
     };
-    // Groups whose declarations crossed while they were changed must not wait for each other.
+    // While a dependency is being reversed, the two groups must not wait for each other.
     let one_way = |name: &&GroupId| waiters.nearest(name, |other| other == group).is_empty();
     waiters.nearest(group, runs).into_iter().filter(one_way).cloned().collect()
 }
 
-/// The gates of a group: as declared, or, where it is no longer, as its nodes were told.
+/// The declared dependencies of a group or, if it was removed, those recorded on its nodes.
 fn gates_of<'a>(
     desired: &'a ClusterShape,
     group: &GroupId,

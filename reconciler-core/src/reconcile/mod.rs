@@ -1,8 +1,8 @@
-//! Deciding: observed and desired state go in, at most one step per slot comes out.
+//! The reconciler: compares observed with desired state and decides at most one step per attempt.
 //!
-//! Pure and level-triggered: the same state, shape and time give the same plan, whatever woke the pass (R1 to
-//! R7). [`reconcile`] looks at every slot; [`reconcile_some`] asks the same question of the slots that may have
-//! an answer, and a property holds the two together.
+//! It is pure and level-triggered: the same state, shape and time give the same plan, whatever
+//! triggered the pass. [`reconcile`] decides every slot. [`reconcile_some`] decides only the given
+//! slots, and a property test checks that the two agree.
 
 mod blocked;
 mod dependencies;
@@ -12,7 +12,7 @@ mod pass;
 mod rollout;
 
 pub use blocked::{Parked, Parking};
-pub(crate) use dependencies::Passage;
+pub(crate) use dependencies::DependencyStatus;
 pub use dependencies::{Lack, held_back, lacks};
 pub use explain::{
     blockers::Blocker,

@@ -1,4 +1,4 @@
-//! One pass over the slots: topology diff, ladder, and the plan that comes of it.
+//! One reconcile pass: applies the rule list to each slot and collects the decisions.
 
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::cmp::Ordering;
@@ -29,62 +29,64 @@ use crate::{
     util::list::emplace,
 };
 
-/// A wanted slot that gets its first record.
+/// A desired slot that gets its first record.
 ///
-/// Its attempt is derived when the record is made, so that deciding costs no digest.
+/// The attempt id is derived when the record is created, so that deciding needs no hashing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Start {
     /// The slot.
     pub slot: LogicalNodeId,
-    /// What its group is.
+    /// The slot's group.
     pub group: Arc<RunNodeGroupSpec>,
-    /// The run that it belongs to.
+    /// The run.
     pub run: Uuid,
-    /// The generation in which it is wanted.
+    /// The generation in which the slot gets its record.
     pub born: Generation,
 }
 
 impl Start {
-    /// The slot's first attempt and what it is to implement.
+    /// The spec of the slot's first attempt.
     pub fn stamp(self) -> LogicalNodeSpec {
         self.group.stamp(self.run, self.slot, self.born, AttemptOrdinal::new(1))
     }
 }
 
-/// What a pass decided. In one pass an attempt gets a command or a transition, never both.
+/// The decisions of one pass. An attempt gets a command or a transition, never both.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[must_use = "a plan does nothing until it is journaled and carried out"]
 pub struct ReconcilePlan {
-    /// Wanted slots without a record: each gets one.
+    /// Desired slots that need a record.
     pub to_start: Vec<Start>,
-    /// Known slots that are no longer wanted: each begins to go.
+    /// Slots that are no longer desired and are marked for deletion.
     pub to_destroy: Vec<LogicalNodeId>,
     /// The next command or hook of each slot that has one.
     pub per_node: Vec<(LogicalNodeId, Action)>,
-    /// The next command or hook of each second attempt that has one.
+    /// The next command or hook of each surge attempt that has one.
     pub per_second: Vec<(LogicalNodeId, Action)>,
-    /// Other changes of records.
+    /// Other changes to records.
     pub transitions: Vec<(LogicalNodeId, Transition)>,
-    /// Slots whose unknown outcome is due for a look.
+    /// Slots that are due for an inspection because an outcome is unknown.
     pub looks: Vec<LogicalNodeId>,
-    /// Slots whose second attempt is to be looked at: its outcome is unknown, or it is about to take over.
+    /// Slots whose surge attempt is due for an inspection, because an outcome is unknown or it is
+    /// about to be promoted.
     pub second_looks: Vec<LogicalNodeId>,
-    /// When the next of the decided slots falls due by itself.
+    /// The earliest timer among the decided slots.
     pub requeue_at: Option<Timestamp>,
-    /// Why, for every slot that is not steady.
+    /// The reason for each slot that is not steady.
     pub reasons: Vec<(LogicalNodeId, Reason)>,
-    /// Why, for every second attempt.
+    /// The reason for each surge attempt.
     pub second_reasons: Vec<(LogicalNodeId, Reason)>,
-    /// What becomes of the updates of the groups at hand.
+    /// Changes to the updates of the decided groups.
     pub rollouts: Vec<(GroupId, RolloutChange)>,
-    /// Slots that wait for something outside their own record; they are to be asked again in every pass.
+    /// Slots that wait for something outside their record. They must be decided again in every
+    /// pass.
     pub waiting: Vec<LogicalNodeId>,
-    /// Slots that wait for what other slots come to; see [`Parked`](super::Parked).
+    /// Slots that wait for other slots; see [`Parked`](super::Parked).
     pub parked: Vec<(LogicalNodeId, Parking)>,
 }
 
 impl ReconcilePlan {
-    /// True if nothing happens.
+    /// True if the plan has no command and changes no record.
     pub fn is_empty(&self) -> bool {
         self.to_start.is_empty()
             && self.to_destroy.is_empty()
@@ -93,7 +95,7 @@ impl ReconcilePlan {
             && self.transitions.is_empty()
     }
 
-    /// Every change of a record that was decided, in the order of the lists.
+    /// Takes all record changes: inserts, then deletions, then the other transitions.
     pub fn take_transitions(
         &mut self,
     ) -> impl Iterator<Item = (LogicalNodeId, Transition)> + use<> {
@@ -104,21 +106,22 @@ impl ReconcilePlan {
         starts.chain(going).chain(core::mem::take(&mut self.transitions))
     }
 
-    /// Keeps at most `free` commands, in the order of the slots; the others wait for a place (R98).
+    /// Keeps the first `free` commands in slot order. The others move to `waiting`.
     pub fn admit(&mut self, free: usize) {
         let mut taken = 0..free;
         self.admit_where(|_, _| taken.next().is_some());
     }
 
-    /// Keeps the commands that `may` go out; the others wait for a place (R98).
+    /// Keeps the commands for which `may` returns true. The others move to `waiting`.
     ///
-    /// Asked in the order of the slots: first for every present attempt, then for every second one.
+    /// `may` is called in slot order, first for all current attempts and then for all surge
+    /// attempts.
     pub fn admit_where(&mut self, mut may: impl FnMut(&LogicalNodeId, AttemptSide) -> bool) {
         for (steps, reasons, side) in [
             (&mut self.per_node, &mut self.reasons, AttemptSide::Present),
             (&mut self.per_second, &mut self.second_reasons, AttemptSide::Second),
         ] {
-            // Both lists are in the order of the slots.
+            // Both lists are in slot order.
             let mut reasons = reasons.iter_mut();
             for (slot, _) in steps.extract_if(.., |(slot, _)| !may(slot, side)) {
                 if let Some((_, reason)) = reasons.find(|(of, _)| *of == slot) {
@@ -129,7 +132,7 @@ impl ReconcilePlan {
         }
     }
 
-    /// Decides both attempts of a slot; where the second takes over, that is all that happens to the slot.
+    /// Decides both attempts of a slot. A promotion excludes any other decision for the slot.
     fn decide(
         &mut self,
         name: &GroupId,
@@ -143,11 +146,11 @@ impl ReconcilePlan {
         if let Some(record) = record
             && let Some(second) = &record.second
         {
-            let beside = surge::decide(record, second, group, now);
-            if matches!(beside, Decision::Move(Transition::Promote)) {
-                return self.add(slot(), beside, shape, now);
+            let surge_decision = surge::decide(record, second, group, now);
+            if matches!(surge_decision, Decision::Move(Transition::Promote)) {
+                return self.add(slot(), surge_decision, shape, now);
             }
-            self.add_second(&slot(), beside, now);
+            self.add_second(&slot(), surge_decision, now);
         }
         let decision = match group.returned.remove(&index) {
             Some(returned) => Decision::Move(Transition::ComeBack(returned)),
@@ -166,12 +169,12 @@ impl ReconcilePlan {
         }
     }
 
-    /// Makes room for all that are on their way: lists that grow side by side are copied again and again.
-    fn make_room(&mut self, observed: &ClusterState, desired: &ClusterShape) {
+    /// Reserves capacity for every slot that may need a reason, to avoid repeated reallocation.
+    fn reserve(&mut self, observed: &ClusterState, desired: &ClusterShape) {
         let moving = observed.groups().map(|(name, group)| {
             let outdated = desired.group(name).map_or(0, |spec| group.outdated(spec.revision).0);
-            let resting = group.in_stage(StageName::Dormant).saturating_sub(outdated);
-            group.len().saturating_sub(resting as usize)
+            let stable = group.in_stage(StageName::Dormant).saturating_sub(outdated);
+            group.len().saturating_sub(stable as usize)
         });
         let missing = desired.groups().map(|spec| {
             let known = observed.group(&spec.group).map_or(0, |group| group.len());
@@ -191,15 +194,15 @@ impl ReconcilePlan {
         self.requeue(reason.until, now);
         match decision {
             Decision::Steady | Decision::Start(_) => {}
-            Decision::Wait(Reason { rung, until }) => {
-                let wants_look = matches!(rung, Rule::Ambiguous(_) | Rule::Verifying);
-                if wants_look && until.is_none_or(|at| at <= now) {
+            Decision::Wait(Reason { rung: rule, until }) => {
+                let needs_inspection = matches!(rule, Rule::Ambiguous(_) | Rule::Verifying);
+                if needs_inspection && until.is_none_or(|at| at <= now) {
                     self.second_looks.push(slot.clone());
                 }
-                if matches!(rung, Rule::Overshoot { .. } | Rule::ProviderPaused) {
+                if matches!(rule, Rule::Overshoot { .. } | Rule::ProviderPaused) {
                     self.waiting.push(slot.clone());
                 }
-                if let Some(parking) = Parking::of(&rung) {
+                if let Some(parking) = Parking::of(&rule) {
                     self.parked.push((slot.clone(), parking));
                 }
             }
@@ -242,33 +245,33 @@ impl ReconcilePlan {
                 self.to_destroy.push(slot);
             }
             Decision::Move(transition) => {
-                self.add_reason(&slot, || reason::rung_of(&transition));
+                self.add_reason(&slot, || reason::rule_of(&transition));
                 append(&mut self.transitions, &self.reasons, || (slot, transition));
             }
         }
     }
 
-    fn add_reason(&mut self, slot: &LogicalNodeId, rung: impl FnOnce() -> Rule) {
-        emplace(&mut self.reasons, || (slot.clone(), Reason { rung: rung(), until: None }));
+    fn add_reason(&mut self, slot: &LogicalNodeId, rule: impl FnOnce() -> Rule) {
+        emplace(&mut self.reasons, || (slot.clone(), Reason { rung: rule(), until: None }));
     }
 
     fn add_wait(&mut self, slot: LogicalNodeId, reason: Reason, now: Timestamp) {
-        let Reason { rung, until } = &reason;
+        let Reason { rung: rule, until } = &reason;
         self.requeue(*until, now);
-        if matches!(rung, Rule::Ambiguous(_)) && until.is_some_and(|at| at <= now) {
+        if matches!(rule, Rule::Ambiguous(_)) && until.is_some_and(|at| at <= now) {
             self.looks.push(slot.clone());
         }
-        if matches!(rung, Rule::Overshoot { .. } | Rule::ProviderPaused) {
+        if matches!(rule, Rule::Overshoot { .. } | Rule::ProviderPaused) {
             self.waiting.push(slot.clone());
         }
-        if let Some(parking) = Parking::of(rung) {
+        if let Some(parking) = Parking::of(rule) {
             self.parked.push((slot.clone(), parking));
         }
         emplace(&mut self.reasons, || (slot, reason));
     }
 }
 
-/// Appends to `list`, which grows at once by as many as are yet to get their reason.
+/// Appends to `list`. If it is full, it grows by the number of slots still to be decided.
 fn append<T, R>(list: &mut Vec<T>, reasons: &Vec<R>, make: impl FnOnce() -> T) {
     if list.len() == list.capacity() {
         list.reserve(reasons.capacity().saturating_sub(reasons.len()).saturating_add(1));
@@ -276,12 +279,12 @@ fn append<T, R>(list: &mut Vec<T>, reasons: &Vec<R>, make: impl FnOnce() -> T) {
     emplace(list, make);
 }
 
-/// Decides every slot that is wanted or known.
+/// Decides every slot that is desired or has a record.
 pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
     let mut plan = ReconcilePlan::default();
     let mut wanted = desired.briefs().iter().peekable();
     let mut known = observed.briefs().peekable();
-    let mut has_room = false;
+    let mut reserved = false;
     loop {
         let order = match (wanted.peek(), known.peek()) {
             (Some((name, _)), Some((other, _))) => name.cmp(other),
@@ -300,22 +303,22 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
         }
         let (spec, state) = (desired.group(group), observed.group(group));
         let whole = spec.zip(state).is_some_and(|(spec, state)| state.is_settled_as(spec));
-        // A fleet that is just as wanted needs an update as little: nothing more of its group is read.
+        // Skip a group that is fully converged and has no update.
         if whole && observed.rollout(group).is_none() {
             continue;
         }
         let mut context = GroupContext::of(observed, desired, group, now);
         plan.add_rollout(&context, now);
         if !whole {
-            if !core::mem::replace(&mut has_room, true) {
-                plan.make_room(observed, desired);
+            if !core::mem::replace(&mut reserved, true) {
+                plan.reserve(observed, desired);
             }
             whole_group(&mut plan, group, spec, state, &mut context, now);
         }
     }
 }
 
-/// Decides the slots of `slots` alone; equal to [`reconcile`] where the others have nothing to decide.
+/// Decides only `slots`. The result equals that of [`reconcile`] if no other slot needs a decision.
 pub fn reconcile_some(
     observed: &ClusterState,
     desired: &ClusterShape,
@@ -328,18 +331,18 @@ pub fn reconcile_some(
     while let Some(&(name, _)) = rows.peek() {
         let mut group = GroupContext::of(observed, desired, name, now);
         plan.add_rollout(&group, now);
-        let mut turns = called(&group).into_iter().peekable();
+        let mut turns = extra_slots(&group).into_iter().peekable();
         let state = observed.group(name);
         let mut decide = |index: u32| {
             let record = state.and_then(|state| state.record(index)).map(Shared::as_ref);
             plan.decide(name, index, record, &mut group, now);
         };
-        // Who is called for is asked as well: it waits for others, not for itself.
+        // Merge in the slots that changes to other slots have unblocked.
         while let Some((_, row)) = rows.next_if(|(group, _)| *group == name) {
             for index in row {
-                while let Some(called) = turns.next_if(|called| *called <= index) {
-                    if called != index {
-                        decide(called);
+                while let Some(extra) = turns.next_if(|extra| *extra <= index) {
+                    if extra != index {
+                        decide(extra);
                     }
                 }
                 decide(index);
@@ -350,13 +353,14 @@ pub fn reconcile_some(
     plan
 }
 
-/// Who is asked whenever its group is: whom the update's budget lets go next, and where something came back.
-fn called(group: &GroupContext<'_>) -> Vec<u32> {
+/// The slots to decide whenever their group is: the next ones to update, and those with a
+/// reappeared resource.
+fn extra_slots(group: &GroupContext<'_>) -> Vec<u32> {
     let turns = group.budget.iter().flat_map(Budget::turns);
-    let mut called: Vec<u32> = turns.chain(group.returned.keys().copied()).collect();
-    called.sort_unstable();
-    called.dedup();
-    called
+    let mut extra_slots: Vec<u32> = turns.chain(group.returned.keys().copied()).collect();
+    extra_slots.sort_unstable();
+    extra_slots.dedup();
+    extra_slots
 }
 
 fn whole_group(
@@ -367,8 +371,8 @@ fn whole_group(
     context: &mut GroupContext<'_>,
     now: Timestamp,
 ) {
-    let called: Vec<u32> = context.returned.keys().copied().collect();
-    let is_called = |index: u32| called.binary_search(&index).is_ok();
+    let extra_slots: Vec<u32> = context.returned.keys().copied().collect();
+    let is_extra = |index: u32| extra_slots.binary_search(&index).is_ok();
     let mut decide = |index: u32, record: Option<&NodeRecord>| {
         plan.decide(group, index, record, context, now);
     };
@@ -379,12 +383,12 @@ fn whole_group(
         let end = first.saturating_add(Fleet::LEAF);
         next = next.max(end);
         let settled = spec.map_or(0, |spec| leaf.settled_as(spec));
-        let quiet = called.is_empty() || !(first..end).any(is_called);
+        let quiet = extra_slots.is_empty() || !(first..end).any(is_extra);
         if settled == u64::MAX && end <= count && quiet {
             continue;
         }
         for ((index, cell), bit) in (first..).zip(leaf.cells()).zip(0..) {
-            let is_settled = index < count && (settled >> bit) & 1 == 1 && !is_called(index);
+            let is_settled = index < count && (settled >> bit) & 1 == 1 && !is_extra(index);
             if !is_settled && (cell.is_some() || index < count) {
                 decide(index, cell.map(Shared::as_ref));
             }

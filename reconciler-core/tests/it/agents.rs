@@ -77,7 +77,7 @@ fn nobody_says_when_a_node_joins_whose_agent_is_waited_for() {
         let told = explain(&slot("web-0"), reason, state, &shape, T0);
         told.facts.into_iter().map(|(name, _)| name).collect::<Vec<_>>()
     };
-    assert!(!names(&state).contains(&"joined at") && names(&state).contains(&"given up at"));
+    assert!(!names(&state).contains(&"joined at") && names(&state).contains(&"times out at"));
     assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
     assert!(!names(&state).contains(&"joined at"));
     assert_eq!(report(&mut state, 1 << 33, SessionStage::Converged), Verdict::Applied);
@@ -316,10 +316,7 @@ fn who_never_joins_is_quoted() {
     let decided = Fact::Decided { slot: slot("web-0"), transition };
     assert_eq!(state.fold(decided, until), Verdict::Applied);
     let NodeStage::Failed { failure, .. } = record(&state).stage else { panic!("it failed") };
-    assert_eq!(
-        failure.message.as_str(),
-        format!("it did not join in time; its last lines: {words}")
-    );
+    assert_eq!(failure.message.as_str(), format!("it did not join in time; last output: {words}"));
     assert_eq!(say(&mut state, session, "too late"), Verdict::Unchanged);
 }
 

@@ -354,6 +354,6 @@ fn the_brake_tells_its_numbers_as_of_its_beginning() {
     list(&mut state, &[0, 1, 2, 3, 4, 5], &[], at(LATER));
     let _seen = looked(&mut state, "web-0", present("l-0", running()), at(LATER + STEP));
     let drifts = reconciler_core::drift::classify(&state, &shape, None);
-    let then = "when the hold began, fake gave signs that 6 of 10 nodes were broken";
+    let then = "when the hold began, fake reported 6 of 10 nodes as broken";
     assert!(drifts.iter().any(|drift| drift.found.as_str().starts_with(then)), "{drifts:?}");
 }

@@ -156,8 +156,8 @@ fn a_dependent_waits_and_names_what_is_lacking() {
         let found = plan.reasons.iter().find(|(s, _)| *s == slot(text)).expect("a reason");
         found.1.to_string()
     };
-    assert_eq!(reason("app-0"), "waits for db (1 of 2 ready)");
-    assert_eq!(reason("front-0"), "waits for app (0 of 1 started)");
+    assert_eq!(reason("app-0"), "waiting for db (1 of 2 ready)");
+    assert_eq!(reason("front-0"), "waiting for app (0 of 1 started)");
     assert_eq!(standing(&seen, &shape).gated, 2);
 }
 
@@ -269,7 +269,7 @@ fn a_gate_that_stays_closed_blocks() {
     let shown = plan(&world, &more);
     let blocked: Vec<_> = shown.blocked.iter().map(|(s, r)| (s.to_string(), &r.rung)).collect();
     assert!(matches!(&blocked[..], [(s, Rule::Gate(_))] if s == "app-1"), "{blocked:?}");
-    assert_eq!(shown.blocked[0].1.to_string(), "waits for db (0 of 1 ready, 1 off)");
+    assert_eq!(shown.blocked[0].1.to_string(), "waiting for db (0 of 1 ready, 1 stopped)");
 }
 
 /// R167: what could not start again yet is not ended either: a restart waits for the gates of its group.

@@ -142,7 +142,7 @@ fn a_lost_node_comes_back_beside_any_revision() {
         let back = record(&world, "web-0");
         assert!(back.is_ready() && back.revision == lost.revision && back.attempt != lost.attempt);
         let why = rung(&reconcile(&world.state, &world.shape, world.now), "web-0").to_string();
-        assert_eq!(why == "waits for db (1 of 2 ready, 1 of another revision)", image == "v2");
+        assert_eq!(why == "waiting for db (1 of 2 ready, 1 outdated)", image == "v2");
         assert_eq!(world.state.fold(Fact::Paused(group("db"), false), world.now), Verdict::Applied);
         converges(&mut world);
     }
@@ -244,7 +244,7 @@ fn a_slot_with_a_gated_candidate_is_told_once_and_by_that_gate() {
     let (at, beside) = &plan.second_reasons[0];
     let mut told = explain(at, None, state, shape, now);
     told.add_beside(beside, state, shape);
-    assert_eq!(told.blockers[0].to_string(), "db (0 of 1 ready, 1 off); levelhead start db");
+    assert_eq!(told.blockers[0].to_string(), "db (0 of 1 ready, 1 stopped); levelhead start db");
 }
 
 /// P7: nobody knows when a job ends.
@@ -289,7 +289,7 @@ fn a_candidate_takes_over_only_while_its_gates_are_open() {
     live(&mut world, 400, None);
     assert_eq!((record(&world, "web-0").attempt.ordinal.get(), world.reverts), (1, 0));
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert!(plan.second_reasons[0].1.to_string().contains("db (0 of 1 ready, 1 off)"));
+    assert!(plan.second_reasons[0].1.to_string().contains("db (0 of 1 ready, 1 stopped)"));
     switch(&mut world, "db", false);
     converges(&mut world);
     assert_eq!((record(&world, "web-0").attempt.ordinal.get(), world.reverts), (2, 0));

@@ -127,7 +127,7 @@ fn a_hook_in_doubt_is_held_and_never_repeated() {
         let why = explain(&slot("web-0"), reason, &world.state, &world.shape, world.now);
         let text = why.to_string();
         let session = node(&world).hooks.doubt.expect("a doubt").session;
-        let doubt = format!("hook in doubt: {} of session {session}", point.as_str());
+        let doubt = format!("hook outcome unknown: {} of session {session}", point.as_str());
         assert!(text.contains(&doubt) && text.contains("levelhead release web-0"), "{text}");
         // Another driver holds it as well.
         world.restart();

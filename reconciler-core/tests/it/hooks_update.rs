@@ -50,7 +50,7 @@ fn a_completed_hook_blocks_the_way_back() {
     run(&mut world, 3_000, unstarted);
     assert_eq!((held(&world), world.reverts), (Some(HoldCode::IrreversibleHook), 0));
     let hold = world.state.group(&group("web")).and_then(|g| g.hold().cloned()).expect("a hold");
-    for part in ["has failed", "pre-start hook of web-", "cannot be taken back", "release"] {
+    for part in ["has failed", "pre-start hook of web-", "cannot be undone", "release"] {
         assert!(hold.text.as_str().contains(part), "{}", hold.text);
     }
     assert_eq!(hooked(&world).map(|hooked| hooked.point), Some(HookPoint::PreStart));

@@ -66,7 +66,7 @@ fn a_name_that_is_taken_is_held_back_and_no_other() {
     assert!(reason.to_string().contains("web-3.1 (process 4711, directory /runs/web-3.1)"));
     let explained = explain(&slot("web-3"), Some(reason), &state, &shape, at(20)).to_string();
     assert!(
-        explained.contains("waits for: a person, who ends web-3.1 (process 4711"),
+        explained.contains("waits for: the manual removal of web-3.1 (process 4711"),
         "{explained}"
     );
     let outlook = outlook(&state, &shape, &plan, at(20));

@@ -173,6 +173,6 @@ const fn with_generation_of(mut shape: ClusterShape, other: &ClusterShape) -> Cl
 fn a_plan_says_that_a_slot_owns_nothing() {
     for (name, nothing) in [(StageName::New, true), (StageName::LeaseCreated, false)] {
         let plan = plan_of(&state([node(name)]), &shape(&[("web", 0)]), Scope::All, T0);
-        assert_eq!(plan.changes[0].why.contains("owns nothing"), nothing);
+        assert_eq!(plan.changes[0].why.contains("has no resources"), nothing);
     }
 }

@@ -62,7 +62,7 @@ fn behind(
 fn a_gate_on_what_is_off_waits_for_a_person() {
     let (state, shape) = behind(|power| power.switched(true), StageName::EndpointKnown);
     let outlook = seen(&state, &shape, at(1));
-    let why = "app-0: waits for db (0 of 1 ready, 1 off)".to_owned();
+    let why = "app-0: waiting for db (0 of 1 ready, 1 stopped)".to_owned();
     assert_eq!(told(&outlook), [(why, 2, WaitsFor::Others, Some("levelhead start db"))]);
     assert!(outlook.is_stuck());
 }
@@ -91,7 +91,7 @@ fn a_gate_on_what_is_held_waits_for_a_person() {
     let outlook = of_world(&world);
     let rows = told(&outlook);
     assert_eq!(rows.len(), 2, "{rows:?}");
-    assert!(rows[0].0.starts_with("app-0: waits for db (0 of 1 ready, 1 held)"), "{rows:?}");
+    assert!(rows[0].0.starts_with("app-0: waiting for db (0 of 1 ready, 1 held)"), "{rows:?}");
     assert!(rows[1].0.starts_with("db-0: held, restart.crash-loop"), "{rows:?}");
     assert_eq!(rows[1].3, Some("levelhead release db-0"));
     assert!(outlook.is_stuck());
@@ -111,7 +111,7 @@ fn a_paused_update_waits_for_a_person() {
     let outlook = of_world(&world);
     let rows = told(&outlook);
     assert_eq!(rows.len(), 1, "{rows:?}");
-    assert!(rows[0].0.ends_with(": of another revision; the update is paused"), "{rows:?}");
+    assert!(rows[0].0.ends_with(": outdated; the update is paused"), "{rows:?}");
     assert_eq!(rows[0].3, Some("levelhead update web --resume"));
     assert!(outlook.is_stuck());
 }
@@ -175,7 +175,7 @@ fn an_orphan_waits_for_a_person_and_a_blind_spot_does_not() {
     let outlook = list(Listing::Complete(vec![own, stray]));
     let rows = told(&outlook);
     assert_eq!(rows.len(), 1, "{rows:?}");
-    assert!(rows[0].0.contains("web: fake holds what no record accounts for"), "{rows:?}");
+    assert!(rows[0].0.contains("web: fake has orphaned resources"), "{rows:?}");
     assert!(outlook.is_stuck());
 
     let blind = shape_seen_by_nobody();

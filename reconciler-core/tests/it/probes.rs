@@ -200,7 +200,7 @@ fn startup_is_waited_for_and_its_failure_is_the_end() {
     };
     let mut coming = begun();
     let awaits = rung(&reconcile(&coming, &shape, at(5_000)), "web-0");
-    assert_eq!(awaits.to_string(), "waits for its startup probe to pass");
+    assert_eq!(awaits.to_string(), "waiting for its startup probe to pass");
     let _one = startup(&mut coming, ProbeAnswer::Passed);
     let _two = startup(&mut coming, ProbeAnswer::Passed);
     assert_eq!(step(&coming, &shape, 5_000), Some(Transition::Settle));

@@ -67,7 +67,8 @@ fn a_node_is_replaced_as_often_as_its_budget_allows() {
     let record = of(&world.state, "web-0");
     let hold = record.hold.as_ref().expect("a hold");
     assert_eq!(hold.code, HoldCode::CrashLoop);
-    let text = "its liveness probe failed: connection refused; its slot was given 2 new nodes for that within";
+    let text =
+        "its liveness probe failed: connection refused; the limit of 2 liveness restarts within";
     assert!(hold.text.as_str().starts_with(text), "{}", hold.text);
     assert_eq!(record.stage.name(), StageName::Dormant, "what is held is not ended");
     assert!(!world.is_settled(), "what waits for a person is not as it should be");

@@ -161,7 +161,7 @@ fn a_trial_is_told_in_counts_and_words() {
         ("ppf", Some("passing, 1 of 3 failures")),
         ("fff", Some("failing: connection refused")),
         ("fffp", Some("failing, 1 of 2 passes: connection refused")),
-        ("?", Some("unproven; it cannot be asked: no room")),
+        ("?", Some("unproven; cannot run the probe: no room")),
         ("", None),
     ];
     for (answers, want) in rows {
@@ -181,5 +181,5 @@ fn a_trial_is_told_in_counts_and_words() {
     let budget = probed(&[]).probes.budget.restarts;
     assert_eq!(known.map(|(_, known)| known.to_string()), Some(format!("1 of {budget} times")));
     let over = Rule::GiveUp(ProbeKind::Liveness).to_string();
-    assert_eq!(over, "its liveness probe fails: the attempt is over");
+    assert_eq!(over, "terminating: its liveness probe failed");
 }

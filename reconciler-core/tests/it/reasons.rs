@@ -105,7 +105,7 @@ fn failed(record: &NodeRecord) -> String {
 fn of_step(command: ActionKind, record: &NodeRecord) -> Vec<String> {
     let mut facts = vec![command.as_str().to_owned()];
     facts.extend(record.stage.lease().map(|lease| lease.id.to_string()));
-    let room = ["count", "owned with a record", "owned without one"];
+    let room = ["count", "managed leases", "orphans"];
     let creates = command == CommandKind::CreateLease;
     facts.extend(room.iter().filter(|_| creates).map(ToString::to_string));
     facts
@@ -222,7 +222,7 @@ fn waiting_names_its_numbers_and_its_end() {
     let explained = told(&state([record.clone()]), &shape, "web-0", at(1));
     assert_eq!((explained.rung, explained.due), ("await-endpoint", Some(at(2_000))));
     let mut facts = read(&Rule::AwaitEndpoint, &record);
-    facts.push(format!("next look: {}", ms(at(2_000))));
+    facts.push(format!("next inspection: {}", ms(at(2_000))));
     names(&explained, &facts);
 
     let late = at(300_000);
@@ -281,7 +281,7 @@ fn an_overshoot_names_who_takes_the_place() {
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(1));
     let explained = told(&state, &shape, "web-0", at(2));
     assert_eq!(explained.rung, "overshoot");
-    let facts = ["count: 1", "owned with a record: 0", "owned without one: 1", "fake holds stray"];
+    let facts = ["count: 1", "managed leases: 0", "orphans: 1", "orphan stray at provider fake"];
     names(&explained, &facts.map(str::to_owned));
 }
 
@@ -317,14 +317,14 @@ fn what_other_groups_hold_back_names_them() {
     let up = ["db-0", "web-0", "web-1"].map(|s| in_stage(&shape, s, stage(StageName::Dormant)));
     let explained = told(&state(up.clone()), &shape.emptied(), "db-0", at(1));
     assert_eq!(explained.rung, "dependents");
-    names(&explained, &["nodes of web that go first".to_owned()]);
+    names(&explained, &["the nodes of web to stop".to_owned()]);
 
     let anew = powered(&shape, "web", DesiredRunState::anew);
     let explained = told(&state(up.clone()), &anew, "web-1", at(1));
     assert_eq!(explained.rung, "turn");
     names(
         &explained,
-        &["round: 0", "wanted round: 1", "2 of 2 nodes are ready"].map(str::to_owned),
+        &["round: 0", "wanted round: 1", "all nodes to be ready (2 of 2)"].map(str::to_owned),
     );
 
     let off = powered(&shape, "web", |power| power.switched(true));

@@ -53,14 +53,14 @@ fn a_doubt_and_a_retry_are_told_in_full() {
     };
     let explained =
         told(&state([with(node(), |r| r.ambiguity = Some(Box::new(open)))]), &one, "web-0");
-    let names = ["effect", "step", "unknown since", "looks in vain", "next look"];
+    let names = ["effect", "step", "unknown since", "inconclusive inspections", "next inspection"];
     let want = [
         "effect: StartBootstrap".to_owned(),
         "step: 7".to_owned(),
         // No time of a record lies ahead of the clock by which it was read.
         format!("unknown since: {}", ms(0)),
-        "looks in vain: 3".to_owned(),
-        format!("next look: {}", ms(400)),
+        "inconclusive inspections: 3".to_owned(),
+        format!("next inspection: {}", ms(400)),
     ];
     assert_eq!(facts(&explained, &names), want);
     let retry = Retry { tries: 2, at: at(700), message: Redacted::new("no answer") };
@@ -97,7 +97,7 @@ fn an_update_is_told_in_full() {
     };
     let state = state([first, node("web-1"), node("web-2")]);
     let state = state.with_rollouts([(group("web"), rollout)], T0);
-    let names = ["update to", "fails at", "failed at", "beside"];
+    let names = ["update to", "fails at", "failed at", "surge stage"];
     let mut want = vec![
         format!("update to: {}", revision.short()),
         format!("fails at: {}", ms(900)),
@@ -132,7 +132,7 @@ fn what_has_to_come_first_is_named() {
     let _sent = dispatch(&mut paused, "web-0", CommandKind::CreateLease, 1, at(0));
     let limited = FailureClass::RateLimited { retry_after: Millis::from_secs(30) };
     let _told = reported(&mut paused, "web-0", 1, Err(definite(limited)), at(0));
-    assert_eq!(blockers(&told(&paused, &one, "web-0")), ["fake asked for a pause"]);
+    assert_eq!(blockers(&told(&paused, &one, "web-0")), ["the rate limit of provider fake"]);
 
     let groups: [Gated<'_>; 2] = [
         ("db", 1, GroupKind::Service, &[]),
@@ -142,7 +142,7 @@ fn what_has_to_come_first_is_named() {
     let waits = state([in_stage(&gate, "web-0", stage(StageName::New))]);
     assert_eq!(blockers(&told(&waits, &gate, "web-0")), ["db (0 of 1 ready)"]);
     let off = powered(&gate, "db", |power: &DesiredRunState| power.switched(true));
-    let led = ["db (0 of 1 ready, 1 off); levelhead start db"];
+    let led = ["db (0 of 1 ready, 1 stopped); levelhead start db"];
     assert_eq!(blockers(&told(&waits, &off, "web-0")), led);
 }
 
@@ -165,8 +165,8 @@ fn who_takes_the_places_is_named() {
         let explained = told(&state, &two, "web-1");
         assert_eq!(explained.rung, "overshoot");
         let named: Vec<_> = explained.blockers.iter().map(ToString::to_string).collect();
-        let mut want = vec!["fake holds stray, which no record accounts for".to_owned()];
-        want.extend(going.then(|| "1 nodes of the group are on their way out".to_owned()));
+        let mut want = vec!["the removal of orphan stray at provider fake".to_owned()];
+        want.extend(going.then(|| "1 terminating node(s) of the group".to_owned()));
         assert_eq!(named, want);
     }
 }

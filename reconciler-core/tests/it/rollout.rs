@@ -98,11 +98,11 @@ const READY: StageName = StageName::Dormant;
 fn without_surge_as_many_go_as_may_be_missing() {
     let policy = policy(0, 2);
     let plan = reconcile(&state(nodes(&[READY; 4], "v1", &policy)), &web(2, 4, "v2", &policy), T0);
-    let goes = |text: &str| (text.to_owned(), "goes: another revision is wanted".to_owned());
+    let goes = |text: &str| (text.to_owned(), "goes: replaced by another revision".to_owned());
     assert_eq!(moves(&plan), [goes("web-0"), goes("web-1")]);
     let waits = Rule::AwaitTurn { unavailable: 0, unavailable_max: 2, surge: 0, surge_max: 0 };
     assert_eq!((rung(&plan, "web-2"), rung(&plan, "web-3")), (waits.clone(), waits.clone()));
-    assert!(waits.to_string().contains("0 missing and 2 may be"), "{waits}");
+    assert!(waits.to_string().contains("0 unavailable (max 2)"), "{waits}");
 }
 
 /// C10: what does not serve is replaced at once and never waited for, whatever the budget.
@@ -111,7 +111,10 @@ fn a_node_that_does_not_serve_gives_way_first() {
     let policy = policy(0, 1);
     let stages = [READY, READY, StageName::BootstrapRunning];
     let plan = reconcile(&state(nodes(&stages, "v1", &policy)), &web(2, 3, "v2", &policy), T0);
-    assert_eq!(moves(&plan), [("web-2".to_owned(), "goes: another revision is wanted".to_owned())]);
+    assert_eq!(
+        moves(&plan),
+        [("web-2".to_owned(), "goes: replaced by another revision".to_owned())]
+    );
     let failed = [READY, READY, StageName::Failed];
     let plan = reconcile(&state(nodes(&failed, "v1", &policy)), &web(2, 3, "v2", &policy), T0);
     assert_eq!(moves(&plan), [("web-2".to_owned(), "goes: it failed".to_owned())]);
@@ -130,7 +133,10 @@ fn a_group_that_is_short_of_nodes_replaces_none_that_serves() {
     // What is beyond the count does not help the others.
     let three = state(nodes(&[READY, StageName::New, READY], "v1", &policy));
     let plan = reconcile(&three, &web(2, 2, "v2", &policy), T0);
-    assert_eq!(moves(&plan), [("web-1".to_owned(), "goes: another revision is wanted".to_owned())]);
+    assert_eq!(
+        moves(&plan),
+        [("web-1".to_owned(), "goes: replaced by another revision".to_owned())]
+    );
     assert_eq!(plan.to_destroy, [slot("web-2")]);
 }
 
@@ -160,7 +166,10 @@ fn recreate_takes_all_down_before_it_makes_one() {
     assert_eq!(moves(&plan).len(), 3);
     let half = [StageName::Destroyed, READY, StageName::Destroyed];
     let plan = reconcile(&state(nodes(&half, "v1", &policy)), &two, T0);
-    assert_eq!(moves(&plan), [("web-1".to_owned(), "goes: another revision is wanted".to_owned())]);
+    assert_eq!(
+        moves(&plan),
+        [("web-1".to_owned(), "goes: replaced by another revision".to_owned())]
+    );
     assert_eq!(rung(&plan, "web-0"), Rule::AwaitOthersGone { left: 1 });
     let plan = reconcile(&state(nodes(&[StageName::Destroyed; 3], "v1", &policy)), &two, T0);
     assert!(moves(&plan).iter().all(|(_, what)| what == "restarts as 2"), "{plan:?}");

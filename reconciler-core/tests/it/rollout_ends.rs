@@ -118,7 +118,7 @@ fn never_a_revert_of_a_revert() {
     assert_eq!(world.reverts, 1);
     let hold = world.state.group(&group("web")).and_then(|g| g.hold().cloned()).expect("a hold");
     assert_eq!(hold.code, HoldCode::RestoredHealthFailed);
-    assert!(hold.text.to_string().contains("it was itself a way back"), "{}", hold.text);
+    assert!(hold.text.to_string().contains("it was already a rollback"), "{}", hold.text);
     // Going down is planned to its end, though the group is held.
     let down = plan_of(&world.state, &world.shape.emptied(), Scope::All, world.now);
     assert!(down.changes.iter().all(|change| change.kind == ChangeKind::Destroy), "{down:?}");

@@ -262,13 +262,13 @@ fn an_update_is_told_from_its_beginning_to_its_end() {
     let paused = |paused| Fact::Paused(group("web"), paused);
     let revert = RolloutChange::Revert { to: prior(), text: Redacted::new("goes back") };
     let rows = [
-        (change(begin(None, false)), format!("an update to {to} begins")),
-        (change(begin(Some(prior()), false)), format!("an update from {from} to {to} begins")),
-        (change(begin(Some(prior()), true)), format!("goes back to {to}")),
+        (change(begin(None, false)), format!("updating to {to}")),
+        (change(begin(Some(prior()), false)), format!("updating from {from} to {to}")),
+        (change(begin(Some(prior()), true)), format!("rolling back to {to}")),
         (paused(true), "the update is paused".to_owned()),
-        (paused(false), "the update goes on".to_owned()),
+        (paused(false), "the update is resumed".to_owned()),
         (change(revert), "goes back".to_owned()),
-        (change(RolloutChange::End), format!("the update to {to} is over")),
+        (change(RolloutChange::End), format!("the update to {to} has finished")),
     ];
     let mut state = state([]);
     for (fact, want) in rows {

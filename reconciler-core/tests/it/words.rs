@@ -232,8 +232,8 @@ fn a_wait_is_told_from_a_hold() {
 fn what_is_too_much_is_told_in_numbers() {
     assert_eq!(
         Rule::Overshoot { owning: 2, orphans: 1, count: 3 }.to_string(),
-        "would be one too many: 2 with a record and 1 without one exist, 3 are wanted"
+        "no room in its group: 2 managed and 1 orphaned, limit 3"
     );
     let back = Rule::CameBack(AttemptOrdinal::new(4));
-    assert_eq!(back.to_string(), "serves; what attempt 4 had is there again, and goes");
+    assert_eq!(back.to_string(), "ready; removing the reappeared lease of attempt 4");
 }

@@ -110,7 +110,7 @@ fn a_node_joins_by_its_agent() {
     let all = pairs(&world, &["web-0", "web-1"]);
     let told = explained(&world, "web-0");
     assert!(told.contains("agent of session 1"), "{told}");
-    assert!(!told.contains("agent not heard since"), "{told}");
+    assert!(!told.contains("agent lost since"), "{told}");
     let events = world.events_of("agent", "web-1");
     assert!(events.iter().any(|event| event["text"] == "its agent joined"), "{events:?}");
     for (agent, workload) in all.values() {
@@ -207,7 +207,7 @@ fn the_end_of_a_job_waits_for_a_driver() {
     let job = web(1, &command, "").replacen("count = 1\n", "count = 1\nkind = \"job\"\n", 1);
     world.write(&job);
     world.drive();
-    until_true("the job runs", || reason(&world, "web-0").contains("job runs"));
+    until_true("the job runs", || reason(&world, "web-0").contains("job is still running"));
     let (agent, workload) = pairs(&world, &["web-0"])["web-0"];
     world.end_driver(Signal::KILL);
     fs::write(go, "").unwrap();
@@ -296,13 +296,13 @@ fn an_agent_asks_its_workload() {
     let (agent, workload) = pairs(&world, &["web-0"])["web-0"];
     let tell = |signal| kill_process(Pid::from_raw(agent).unwrap(), signal).unwrap();
     tell(Signal::STOP);
-    until_true("it is missed", || explained(&world, "web-0").contains("agent not heard since"));
+    until_true("it is missed", || explained(&world, "web-0").contains("agent lost since"));
     assert!(reason(&world, "web-0").starts_with("suspect"));
     assert_eq!(node(&world.status(), "web-0")["ready"], true, "silence is not failure");
     fs::remove_file(format!("{}.web-0", mark.display())).unwrap();
     until_true("the driver asks", || reason(&world, "web-0").contains(waits));
     tell(Signal::CONT);
-    until_true("it is back", || !explained(&world, "web-0").contains("agent not heard since"));
+    until_true("it is back", || !explained(&world, "web-0").contains("agent lost since"));
     assert_eq!(pairs(&world, &["web-0"])["web-0"], (agent, workload));
 }
 

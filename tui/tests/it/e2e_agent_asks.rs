@@ -44,11 +44,13 @@ fn an_agent_asks_over_the_network_of_its_node() {
     // Whoever asks is the agent: until it is missed nobody else does.
     tell(agent, Signal::STOP);
     until_true("it cannot be asked", || {
-        explained(&world, "web-0").contains("it cannot be asked: its agent is not heard of")
+        explained(&world, "web-0").contains("cannot run the probe: its agent is not heard of")
     });
     assert_eq!(node(&world.status(), "web-0")["ready"], true, "unknown is not failure");
     tell(agent, Signal::CONT);
-    until_true("it is asked again", || !explained(&world, "web-0").contains("it cannot be asked"));
+    until_true("it is asked again", || {
+        !explained(&world, "web-0").contains("cannot run the probe")
+    });
     assert_eq!(pairs(&world, &["web-0"])["web-0"], (agent, workload));
 }
 
@@ -144,7 +146,7 @@ fn an_agent_that_never_joins_is_quoted() {
     world.drive();
     until_true("its failure is told", || {
         let why = world.status()["holds"].to_string();
-        why.contains("it did not join in time; its last lines: ")
+        why.contains("it did not join in time; last output: ")
             && why.contains("the driver cannot be reached: Connection refused")
     });
 }

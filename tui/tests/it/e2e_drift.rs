@@ -48,7 +48,7 @@ fn a_slot_is_explained_in_one_line_and_in_full() {
     let short = world.expect(0, &["explain", "web", "--short", "--file", "FILE"]);
     assert_eq!(short.out.lines().count(), 2, "{short:?}");
     assert!(
-        short.out.starts_with("web-0: ready; waits for the stable interval; due "),
+        short.out.starts_with("web-0: ready; waiting for the stable interval; due "),
         "{short:?}"
     );
     let full = world.expect(0, &["explain", "web-0", "--file", "FILE"]);

@@ -122,7 +122,7 @@ fn a_hook_whose_exit_status_is_lost_is_held_and_not_repeated() {
     let world = hook_that_outlives_its_driver(true);
     until_true("its end is in doubt", || node(&world.status(), "web-0")["hold"] == "hook.unknown");
     let why = world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
-    for part in ["post-start", "nobody saw how it ended", "levelhead release web-0"] {
+    for part in ["post-start", "its exit status is unknown", "levelhead release web-0"] {
         assert!(why.contains(part), "{why}");
     }
     release(&world, "web-0");
@@ -186,7 +186,7 @@ fn a_completed_hook_keeps_a_failed_update_from_going_back() {
     world.write(&broken);
     until_true("it went back", || {
         let told = world.events_of("update", "group/web");
-        let back = |event: &Value| event["text"].as_str().unwrap().contains("; back to ");
+        let back = |event: &Value| event["text"].as_str().unwrap().contains("; rolling back to ");
         told.iter().any(back) && world.status()["state"] == "held"
     });
     assert_eq!(world.pids(), serving);
@@ -200,7 +200,7 @@ fn a_completed_hook_keeps_a_failed_update_from_going_back() {
     });
     assert!(held["ready"] == 1 && world.pids() == serving, "{held}");
     let why = world.expect(0, &["status", "FILE", "--problems"]).out;
-    assert!(why.contains("cannot be taken back") && why.contains("levelhead release web"), "{why}");
+    assert!(why.contains("cannot be undone") && why.contains("levelhead release web"), "{why}");
     // The way out: another file, or the release of the group.
     world.write(&web(AFTER, &says(&world, "pre_start")));
     until_true("the next file is followed", || {

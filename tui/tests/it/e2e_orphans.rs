@@ -45,7 +45,7 @@ fn an_orphan_is_told_with_its_process_and_its_place() {
             let shown = world.expect(0, words).out;
             assert!(shown.contains(&stray.to_string()), "{words:?}: {shown}");
             assert!(shown.contains("web-3.1"), "{words:?}: {shown}");
-            assert!(!shown.contains("takes the step"), "{words:?}: {shown}");
+            assert!(!shown.contains("next step: "), "{words:?}: {shown}");
         }
     };
     told(&world);
@@ -69,7 +69,7 @@ fn the_name_of_an_orphan_is_waited_for() {
     let (mut world, stray) = strayed();
     let done = world.run(&["scale", "web=5", "--yes", "--file", "FILE"]);
     assert_eq!(done.code, 72, "{done:?}");
-    assert!(done.err.contains("its name is taken: process holds web-3.1"), "{done:?}");
+    assert!(done.err.contains("its name is taken by orphan web-3.1"), "{done:?}");
     assert!(world.pids().contains_key("web-4"), "the next one is made");
     assert_eq!(world.pids()["web-3"], stray);
     assert_eq!(world.events_of("failure", "web-3"), Vec::<Value>::new());
@@ -101,7 +101,7 @@ fn remove(world: &World, stray: i32) {
 fn a_verb_beside_a_driver_sees_that_an_orphan_is_gone() {
     let (world, stray) = strayed();
     let held = world.expect(72, &["up", "--yes", "FILE"]);
-    assert!(held.err.contains("orphaned: web: process holds what no record"), "{held:?}");
+    assert!(held.err.contains("orphaned: web: process has orphaned resources"), "{held:?}");
     remove(&world, stray);
     world.expect(0, &["up", "--yes", "FILE"]);
 }
@@ -125,7 +125,10 @@ fn an_orphan_that_was_told_of_is_a_reason_without_a_driver() {
     world.expect(72, &["up", "--yes", "FILE"]);
     for words in ["status FILE", "explain web-0 --file FILE", "plan FILE", "plan --offline FILE"] {
         let shown = world.expect(0, &words.split(' ').collect::<Vec<_>>()).out;
-        assert!(shown.contains("would be one too many") && !shown.contains("is to go"), "{shown}");
+        assert!(
+            shown.contains("no room in its group") && !shown.contains("terminating: "),
+            "{shown}"
+        );
     }
 }
 

@@ -63,7 +63,7 @@ fn a_stopped_group_rests_until_it_is_started() {
     world.drive();
     let view = world.until_state("converged");
     assert_eq!(node(&view, "web-0")["stage"], "endpoint-known");
-    assert_eq!(node(&view, "web-0")["reason"], "switched off: rests without a workload");
+    assert_eq!(node(&view, "web-0")["reason"], "stopped on request");
     assert_eq!((view["groups"][0]["off"].as_u64(), view["want"].as_u64()), (Some(2), Some(0)));
     let told = world.expect(0, &["status", "FILE"]).out;
     assert!(
@@ -166,7 +166,7 @@ fn a_job_completes_and_runs_again_when_asked() {
         (setup["completed"].as_bool(), setup["stage"].as_str()),
         (Some(true), Some("dormant"))
     );
-    assert_eq!(setup["reason"], "completed: its workload ended well");
+    assert_eq!(setup["reason"], "completed successfully");
     assert_eq!(view["groups"][0]["completed"], 1);
     assert_eq!(ran(&world), 1);
     world.expect(0, &["up", "--yes", "FILE"]);

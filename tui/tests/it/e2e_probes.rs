@@ -107,7 +107,7 @@ fn liveness_replaces_within_its_budget() {
     let why = reason(&world, "web-1");
     assert!(why.contains("its liveness probe failed: the command exited with 1"), "{why}");
     let shown = world.expect(0, &["status", "FILE", "--problems"]).out;
-    assert!(shown.contains("as many as its budget allows"), "{shown}");
+    assert!(shown.contains("liveness restarts within"), "{shown}");
     world.end_driver(Signal::KILL);
     world.drive();
     until_true("the hold is there again", || {

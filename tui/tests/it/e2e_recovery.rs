@@ -83,7 +83,7 @@ fn what_is_shown_is_taken_back_without_a_driver() {
     let before = world.alive();
     let rollback = ["recovery", "rollback", &id, "--file", "FILE"];
     let dry = world.expect(0, &[&rollback[..], &["--dry-run"]].concat());
-    assert!(dry.out.contains("web-0  (it stays, and the candidate beside it is ended"), "{dry:?}");
+    assert!(dry.out.contains("web-0  (kept; its surge replacement is removed"), "{dry:?}");
     assert_eq!(only(&world), id);
     let wrong = "0".repeat(64);
     let refused = world.expect(70, &[&rollback[..], &["--confirm", &wrong]].concat());

@@ -177,7 +177,7 @@ fn no_secret_of_a_workload_stands_in_any_byte() {
         node(&case.world.status(), "web-0")["hold"] == "restart.crash-loop"
     });
     let shown = case.everything_shown();
-    assert!(shown.contains("its last lines") && shown.contains("[redacted] indeed"), "{shown}");
+    assert!(shown.contains("last output") && shown.contains("[redacted] indeed"), "{shown}");
     case.assert_nowhere(&shown);
     case.world.end_driver(Signal::TERM);
     case.assert_nowhere(&case.everything_shown());

@@ -44,7 +44,7 @@ fn printed(done: &Done) -> Vec<String> {
 fn a_verb_does_not_wait_for_a_paused_update() {
     let world = paused();
     let up = world.expect(72, &["up", "--yes", "--timeout", "80s", "FILE"]);
-    let told = "outstanding: web-1 and 1 more: of another revision; the update is paused";
+    let told = "outstanding: web-1 and 1 more: outdated; the update is paused";
     assert!(up.err.contains(told), "{up:?}");
     let next = printed(&up);
     assert!(next[0].starts_with("levelhead update web --resume --file "), "{next:?}");
@@ -169,6 +169,6 @@ fn a_timeout_names_what_a_node_failed_of() {
          policy.restart.initial = \"1m\"\n",
     );
     let told = world.run(&["up", "FILE", "--yes", "--timeout", "4s"]).err;
-    let (_, cause) = told.rsplit_once("backs off after failure 1 of 5: ").expect(&told);
+    let (_, cause) = told.rsplit_once("backing off after failure 1 of 5: ").expect(&told);
     assert!(cause.contains("no-luck"), "{told}");
 }

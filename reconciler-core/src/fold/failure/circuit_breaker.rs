@@ -1,10 +1,10 @@
-//! The brake on mass remediation: when too much of a group looks broken at once by signs that prove nothing, the
-//! group is held instead of replaced (C9, D6).
+//! Prevents mass replacement. If too many nodes of a group appear broken at once without proof, the
+//! group is held instead.
 //!
-//! A sign is a listing that says that a workload ended, or that lacks a lease for the second time, or a liveness probe
-//! that fails. An exit that was
-//! seen, a look by id and an effect's own answer are proof; they never count here. A doubted node keeps its stage
-//! and is looked at by its id: what the look proves is acted on, what it clears was never broken.
+//! An unproven signal is a listing that shows a workload as exited, a second listing that lacks a
+//! lease, or a failing liveness probe. An observed exit, an inspection by id and an effect's own
+//! result are proof, and never count here. A suspected node keeps its stage until an inspection
+//! confirms or clears the suspicion.
 
 use alloc::{format, vec::Vec};
 use core::fmt::Display;
@@ -12,7 +12,7 @@ use core::fmt::Display;
 use crate::{
     desired::GroupKind,
     effect::{ExitStatus, OwnedLease, WorkloadState},
-    fold::{EventKind, Verdict, exit, node_update::Folding},
+    fold::{EventKind, Verdict, exit, node_update::NodeUpdate},
     hold::{Hold, HoldCode},
     id::{AttemptId, GroupId, LogicalNodeId},
     limits,
@@ -21,54 +21,56 @@ use crate::{
     time::Timestamp,
 };
 
-/// Signs of one listing that so many nodes of a group are broken.
-pub(crate) struct Signs {
+/// Unproven signals that `count` of the `known` nodes of a group are broken.
+pub(crate) struct Signals {
     pub(crate) count: u32,
     pub(crate) known: u32,
-    /// How many are believed within a window.
-    pub(crate) believed_max: u32,
+    /// The most signals that are acted on within one window.
+    pub(crate) limit: u32,
 }
 
 impl ClusterState {
-    /// True if `signs` are few enough to be believed; they count from now on. Otherwise the group is held.
-    pub(crate) fn believes(
+    /// Counts `signals` and returns true if they are few enough to act on. Otherwise holds the
+    /// group.
+    pub(crate) fn accept_signals(
         &mut self,
         group: &GroupId,
-        signs: &Signs,
-        who: &dyn Display,
+        signals: &Signals,
+        source: &dyn Display,
         now: Timestamp,
     ) -> bool {
         let Some(state) = self.group_mut(group) else { return true };
         let recent = state.recent_doubts(now);
-        if recent.saturating_add(signs.count) <= signs.believed_max {
-            if signs.count > 0 {
-                state.doubts.push((now, signs.count));
+        if recent.saturating_add(signals.count) <= signals.limit {
+            if signals.count > 0 {
+                state.doubts.push((now, signals.count));
             }
             return true;
         }
         if state.hold.is_some() {
             return false;
         }
-        // The text is journaled once and outlasts its numbers, so it says of when they are.
+        // The text is journaled once and its numbers go stale, so it says when they applied.
         let text = format!(
-            "when the hold began, {who} gave signs that {} of {} nodes were broken, after {recent} in the {} minutes \
-             before; at most {} were believed without proof; nothing is created or destroyed, each is looked at by its id",
-            signs.count,
-            signs.known,
+            "when the hold began, {source} reported {} of {} nodes as broken, after {recent} in \
+             the previous {} minutes; the limit without confirmation is {}, so no node is created \
+             or destroyed while they are inspected",
+            signals.count,
+            signals.known,
             limits::MASS_WINDOW.get() / 60_000,
-            signs.believed_max,
+            signals.limit,
         );
         let text = Redacted::new(&text);
-        let note = EventKind::Held(HoldCode::MassUnhealthy, text.clone());
+        let event = EventKind::Held(HoldCode::MassUnhealthy, text.clone());
         state.hold = Some(Hold { code: HoldCode::MassUnhealthy, text, since: now });
-        self.tell(group, note);
+        self.tell(group, event);
         self.mark_hold(group);
         self.mark_group(group, 0);
         false
     }
 
-    /// Ends the brake once what is still in doubt would be believed (C17).
-    pub(crate) fn heal_mass(&mut self, group: &GroupId, now: Timestamp) {
+    /// Releases the hold once the remaining suspects are within the limit.
+    pub(crate) fn reset_breaker(&mut self, group: &GroupId, now: Timestamp) {
         let Some(state) = self.group(group) else { return };
         if state.hold().is_none_or(|hold| hold.code != HoldCode::MassUnhealthy) {
             return;
@@ -82,26 +84,28 @@ impl ClusterState {
         }
     }
 
-    /// Ends the brakes that a listing resolved.
-    pub(crate) fn heal_masses(&mut self, now: Timestamp) {
-        let braked = |hold: &Hold| hold.code == HoldCode::MassUnhealthy;
+    /// Releases the holds that a listing has resolved.
+    pub(crate) fn reset_breakers(&mut self, now: Timestamp) {
+        let tripped = |hold: &Hold| hold.code == HoldCode::MassUnhealthy;
         let held: Vec<GroupId> = self
             .groups()
-            .filter(|(_, group)| group.hold().is_some_and(braked))
+            .filter(|(_, group)| group.hold().is_some_and(tripped))
             .map(|(name, _)| name.clone())
             .collect();
         for group in held {
-            self.heal_mass(&group, now);
+            self.reset_breaker(&group, now);
         }
     }
 
-    /// An operator believes the signs: what is still in doubt counts as ended.
-    pub(crate) fn believe_suspects(&mut self, group: &GroupId, now: Timestamp) {
-        self.believe_probes(group, now);
+    /// Treats every remaining suspect as exited, after an operator released the group.
+    pub(crate) fn confirm_suspects(&mut self, group: &GroupId, now: Timestamp) {
+        self.confirm_probe_failures(group, now);
         let suspect = |record: &NodeRecord| record.suspect_since.is_some();
-        for (slot, attempt) in self.group(group).map_or_else(Vec::new, |g| those(g, suspect)) {
+        for (slot, attempt) in
+            self.group(group).map_or_else(Vec::new, |g| attempts_where(g, suspect))
+        {
             let _ended = self.with(&slot, attempt, now, |f| {
-                believe_ended(f);
+                confirm_exit(f);
                 Verdict::Applied
             });
         }
@@ -111,11 +115,11 @@ impl ClusterState {
     }
 }
 
-/// True if a listing begun at `asked_at` says that the workload of `record` ended although nothing ended it.
-pub(crate) fn says_ended(record: &NodeRecord, lease: &OwnedLease, asked_at: Timestamp) -> bool {
+/// True if a listing requested at `asked_at` shows an unexpected exit of the record's workload.
+pub(crate) fn shows_exit(record: &NodeRecord, lease: &OwnedLease, asked_at: Timestamp) -> bool {
     let job = record.policy.kind == GroupKind::Job;
     let ended = match &lease.workload {
-        // A job is there to end well: that many do so at once is no bad sign.
+        // Many jobs succeeding at once is normal.
         WorkloadState::Exited { status, .. } => !(job && *status == ExitStatus::Code(0)),
         WorkloadState::Absent => true,
         WorkloadState::Running { .. } | WorkloadState::Unknown => false,
@@ -129,8 +133,8 @@ pub(crate) fn says_ended(record: &NodeRecord, lease: &OwnedLease, asked_at: Time
         && record.since < asked_at
 }
 
-/// Notes that a sign was not believed; the node gets a look by its id.
-pub(crate) fn suspect(f: &mut Folding<'_>) -> Verdict {
+/// Marks the node as suspected, so that it is inspected by its id.
+pub(crate) fn suspect(f: &mut NodeUpdate<'_>) -> Verdict {
     if f.record.suspect_since.is_some() {
         return Verdict::Unchanged;
     }
@@ -138,17 +142,17 @@ pub(crate) fn suspect(f: &mut Folding<'_>) -> Verdict {
     Verdict::Applied
 }
 
-fn believe_ended(f: &mut Folding<'_>) {
+fn confirm_exit(f: &mut NodeUpdate<'_>) {
     let Some(lease) = f.record.stage.lease().cloned() else { return };
-    let message = Redacted::new("it was still said to have ended when the group was released");
+    let message = Redacted::new("it was still listed as exited when the group was released");
     exit::ended(f, lease, &ExitStatus::Unknown, message);
 }
 
-/// The attempts of a group of which `holds` is true.
-pub(crate) fn those(
+/// The attempts of a group that satisfy `predicate`.
+pub(crate) fn attempts_where(
     group: &GroupState,
-    holds: impl Fn(&NodeRecord) -> bool,
+    predicate: impl Fn(&NodeRecord) -> bool,
 ) -> Vec<(LogicalNodeId, AttemptId)> {
     let attempts = group.records().flat_map(|record| record.attempts());
-    attempts.filter(|one| holds(one)).map(|one| (one.slot.clone(), one.attempt)).collect()
+    attempts.filter(|one| predicate(one)).map(|one| (one.slot.clone(), one.attempt)).collect()
 }

@@ -1,11 +1,12 @@
-//! Keeps the facts that retries of a crash loop depend on, and ends the hold when the slot recovers.
+//! Keeps the facts that retries of a crash loop depend on, and ends the hold when the slot
+//! recovers.
 
 use alloc::boxed::Box;
 
 use crate::{
     desired::JoinMode,
     effect::FailureClass,
-    fold::{EventKind, node_update::Folding},
+    fold::{EventKind, node_update::NodeUpdate},
     hold::HoldCode,
     limits,
     observed::{NodeRecord, NodeStage, Retries, is_outage},
@@ -14,14 +15,14 @@ use crate::{
 };
 
 /// The retry facts of the record, or `None` if crash loops are not retried on its provider.
-fn retries<'r>(f: &'r mut Folding<'_>) -> Option<&'r mut Retries> {
+fn retries<'r>(f: &'r mut NodeUpdate<'_>) -> Option<&'r mut Retries> {
     let unlimited = *f.providers.get(&f.record.spec.provider)?;
     let fresh = || Box::new(Retries { unlimited, ..Retries::default() });
     Some(f.record.retries.get_or_insert_with(fresh))
 }
 
 /// Records a failure. `leased` is true if the attempt got a lease, which may have cost money.
-pub(crate) fn note_failure(f: &mut Folding<'_>, class: FailureClass, leased: bool) {
+pub(crate) fn note_failure(f: &mut NodeUpdate<'_>, class: FailureClass, leased: bool) {
     let (now, started) = (f.now, f.record.stage.has_workload());
     let Some(retries) = retries(f) else { return };
     let reported = core::mem::take(&mut retries.outage_reported) && class == FailureClass::NotFound;
@@ -32,8 +33,9 @@ pub(crate) fn note_failure(f: &mut Folding<'_>, class: FailureClass, leased: boo
     (retries.failed_at, retries.running) = (now, false);
 }
 
-/// Records an outage that left the outcome of a create request unknown. It counts as one if no lease was made.
-pub(crate) fn note_ambiguous(f: &mut Folding<'_>, class: FailureClass) {
+/// Records an outage that left the outcome of a create request unknown. It counts as one if no
+/// lease was made.
+pub(crate) fn note_ambiguous(f: &mut NodeUpdate<'_>, class: FailureClass) {
     if is_outage(class)
         && matches!(f.record.stage, NodeStage::LeaseRequested)
         && let Some(retries) = retries(f)
@@ -42,8 +44,9 @@ pub(crate) fn note_ambiguous(f: &mut Folding<'_>, class: FailureClass) {
     }
 }
 
-/// Prepares a crash-loop hold. Returns true if the slot has one already: it then gets the new text and keeps its time.
-pub(crate) fn renew(f: &mut Folding<'_>, text: &Redacted) -> bool {
+/// Prepares a crash-loop hold. Returns true if the slot has one already: it then gets the new text
+/// and keeps its time.
+pub(crate) fn renew(f: &mut NodeUpdate<'_>, text: &Redacted) -> bool {
     let now = f.now;
     let Some(retries) = retries(f) else { return false };
     (retries.failed_at, retries.running) = (now, false);
@@ -71,16 +74,16 @@ pub(crate) fn begin_retry(record: &mut NodeRecord) {
 
 /// Ends the crash-loop hold if the node is healthy again.
 #[cold]
-pub(crate) fn end_if_recovered(f: &mut Folding<'_>) {
+pub(crate) fn end_if_recovered(f: &mut NodeUpdate<'_>) {
     if f.record.has_recovered() {
         end(f);
     }
 }
 
 /// Ends the crash-loop hold, if there is one.
-pub(crate) fn end(f: &mut Folding<'_>) {
+pub(crate) fn end(f: &mut NodeUpdate<'_>) {
     if f.record.hold.take_if(|hold| hold.code == HoldCode::CrashLoop).is_some() {
-        f.tell(EventKind::Released(HoldCode::CrashLoop));
+        f.emit(EventKind::Released(HoldCode::CrashLoop));
     }
     if f.record.backoff.failures == 0 {
         f.record.retries = None;
@@ -89,8 +92,9 @@ pub(crate) fn end(f: &mut Folding<'_>) {
     }
 }
 
-/// True if a service that has just exited with status 0 ran long enough, and restarting it rents no machine.
-pub(crate) fn forgives_clean_exit(f: &Folding<'_>) -> bool {
+/// True if a service that has just exited with status 0 ran long enough, and restarting it rents no
+/// machine.
+pub(crate) fn forgives_clean_exit(f: &NodeUpdate<'_>) -> bool {
     let record = &*f.record;
     let ran = match &record.stage {
         NodeStage::BootstrapRunning { session, .. } | NodeStage::SwactorJoined { session, .. } => {

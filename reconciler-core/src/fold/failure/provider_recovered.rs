@@ -1,8 +1,7 @@
-//! A provider that answers again after a time without answers: what waits for its next look is looked at now, instead
-//! of when the waits have grown to.
+//! Resets the inspection backoff when an unreachable provider responds again.
 //!
-//! Such waits double because nobody answers, so the first answer ends the reason for them. What waits because it may
-//! not be visible yet is left alone: that takes its time whoever answers (C3).
+//! The backoff grew only because the provider did not respond, so its first response makes all such
+//! inspections due. Attempts that wait out the provider's visibility delay are not affected.
 
 use alloc::vec::Vec;
 
@@ -15,25 +14,27 @@ use crate::{
 };
 
 impl ClusterState {
-    /// The provider that `look` is an answer of, if looks at the attempt told nothing before.
-    pub(crate) fn answers_again(
+    /// The attempt's provider, if `look` is its first response after failed inspections.
+    pub(crate) fn recovered_provider(
         &self,
         slot: &LogicalNodeId,
         attempt: AttemptId,
-        look: &Inspection,
+        inspection: &Inspection,
     ) -> Option<ProviderName> {
-        let answered = !matches!(look, Inspection::Unknown { .. });
+        let answered = !matches!(inspection, Inspection::Unknown { .. });
         let record = self.record(slot)?.of_attempt(attempt).filter(|_| answered)?;
         let open = unanswered(record)?;
-        // Without the workload's state the command may stay ambiguous, and its tries must keep counting.
-        let partial = matches!(look, Inspection::Present { workload: WorkloadState::Unknown, .. })
-            && record.stage.lease().is_some()
-            && matches!(open.command, ActionKind::Command(_));
+        // Without the workload's state the command may stay ambiguous, and its tries must keep
+        // counting.
+        let partial =
+            matches!(inspection, Inspection::Present { workload: WorkloadState::Unknown, .. })
+                && record.stage.lease().is_some()
+                && matches!(open.command, ActionKind::Command(_));
         (!partial).then(|| record.spec.provider.clone())
     }
 
-    /// Has everything of `provider` looked at now whose looks told nothing so far.
-    pub(crate) fn look_at_once(&mut self, provider: &ProviderName, now: Timestamp) {
+    /// Makes every inspection at `provider` that is backing off due now.
+    pub(crate) fn inspect_now(&mut self, provider: &ProviderName, now: Timestamp) {
         let waiting: Vec<(LogicalNodeId, AttemptId)> = self
             .groups()
             .flat_map(|(_, group)| group.records())
@@ -51,7 +52,7 @@ impl ClusterState {
     }
 }
 
-/// The open outcome of an attempt, if looks at it told nothing so far.
+/// The attempt's unknown outcome, if all its inspections have failed so far.
 fn unanswered(record: &NodeRecord) -> Option<&Ambiguity> {
     record.ambiguity.as_deref().filter(|open| open.looks > 0 && open.first_miss.is_none())
 }

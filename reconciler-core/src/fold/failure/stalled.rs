@@ -1,7 +1,8 @@
-//! Holds a slot when an ambiguous effect or a failing cleanup is still unresolved after three tries.
+//! Holds a slot when an ambiguous effect or a failing cleanup is still unresolved after three
+//! tries.
 //!
-//! These holds make the problem visible. They stop neither inspections nor cleanup, and they end by themselves once
-//! the step is resolved.
+//! These holds make the problem visible. They stop neither inspections nor cleanup, and they end by
+//! themselves once the step is resolved.
 
 use alloc::format;
 
@@ -10,8 +11,8 @@ use crate::{
     effect::{ActionKind, CommandKind, Inspection},
     fold::{
         EventKind, StepEnd, hooks,
-        node_update::Folding,
-        observation::{common::look_again, verify},
+        node_update::NodeUpdate,
+        observation::{common::inspect_again, verify},
         stages,
     },
     hold::HoldCode,
@@ -22,27 +23,27 @@ use crate::{
 };
 
 /// Folds an inspection that gave no answer about an ambiguous effect.
-pub(crate) fn inspection_failed(f: &mut Folding<'_>, open: Ambiguity, why: &Redacted) {
+pub(crate) fn inspection_failed(f: &mut NodeUpdate<'_>, open: Ambiguity, why: &Redacted) {
     if why.as_str() != Inspection::NOT_VISIBLE_YET {
         return inconclusive(f, open, why, false);
     }
     // Not a failure: the provider answers once its visibility delay is over.
     let accepted = verify::is_accepted(f.record, open.command);
-    let _applied = look_again(f, open);
+    let _applied = inspect_again(f, open);
     if let Some(open) = f.record.ambiguity.as_mut().filter(|_| accepted) {
         open.look_at = open.look_at.min(f.now.after(limits::ENDPOINT_PROBE));
     }
 }
 
 /// Folds an inspection that found the lease but not the state of its workload.
-pub(crate) fn workload_unknown(f: &mut Folding<'_>, open: Ambiguity) {
+pub(crate) fn workload_unknown(f: &mut NodeUpdate<'_>, open: Ambiguity) {
     let why = Redacted::new("the provider does not report the state of the workload");
     inconclusive(f, open, &why, true);
 }
 
-fn inconclusive(f: &mut Folding<'_>, open: Ambiguity, why: &Redacted, lease_seen: bool) {
+fn inconclusive(f: &mut NodeUpdate<'_>, open: Ambiguity, why: &Redacted, lease_seen: bool) {
     let (action, tries) = (open.command, open.looks.saturating_add(1));
-    let _applied = look_again(f, open);
+    let _applied = inspect_again(f, open);
     if tries < EFFECT_TRIES_MAX {
         return;
     }
@@ -56,12 +57,13 @@ fn inconclusive(f: &mut Folding<'_>, open: Ambiguity, why: &Redacted, lease_seen
     }
 }
 
-/// Gives up on the ambiguous step of an attempt that is being deleted, because its lease may cost money.
+/// Gives up on the ambiguous step of an attempt that is being deleted, because its lease may cost
+/// money.
 ///
-/// This is safe: stopping and destroying are idempotent, and the lease is forgotten only once it is seen to be gone.
-/// Returns false if the step has to stay open.
+/// This is safe: stopping and destroying are idempotent, and the lease is forgotten only once it is
+/// seen to be gone. Returns false if the step has to stay open.
 fn continue_cleanup(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     action: ActionKind,
     text: &Redacted,
     lease_seen: bool,
@@ -85,7 +87,7 @@ fn continue_cleanup(
     f.record.retry = None;
     if let ActionKind::Hook(point) = action {
         f.hooked = Some(point);
-        hooks::pass_by(f, point);
+        hooks::skip(f, point);
     } else if stops {
         f.enter(stages::without_workload(f.record.stage.clone()));
     }
@@ -96,7 +98,7 @@ fn continue_cleanup(
 ///
 /// `retrying_since` is the start of the hold on a cleanup that was being retried before the change.
 #[cold]
-pub(crate) fn review(f: &mut Folding<'_>, retrying_since: Option<Timestamp>) {
+pub(crate) fn review(f: &mut NodeUpdate<'_>, retrying_since: Option<Timestamp>) {
     let failing = f.record.deletion.is_some() && f.record.stage.lease().is_some();
     let failing =
         f.record.retry.as_deref().filter(|retry| failing && retry.tries >= EFFECT_TRIES_MAX);
@@ -108,7 +110,7 @@ pub(crate) fn review(f: &mut Folding<'_>, retrying_since: Option<Timestamp>) {
                 && failing.is_none())
     });
     if let Some(hold) = resolved {
-        f.tell(EventKind::Released(hold.code));
+        f.emit(EventKind::Released(hold.code));
         if hold.code == HoldCode::CleanupRefused {
             classify::hold_if_used_up(f);
         }
@@ -117,7 +119,8 @@ pub(crate) fn review(f: &mut Folding<'_>, retrying_since: Option<Timestamp>) {
     let free = f.record.hold.is_none() || f.record.is_stuck();
     if let Some(error) = failing.filter(|_| free && !f.record.is_open()) {
         let text = format!(
-            "cleanup keeps failing and the lease may still exist: {error}; a running driver keeps retrying"
+            "cleanup keeps failing and the lease may still exist: {error}; a running driver \
+             keeps retrying"
         );
         classify::hold(f, HoldCode::CleanupRefused, &Redacted::new(&text));
     }

@@ -1,17 +1,17 @@
-//! Folding an attempt that a look showed, where nothing of it is open; and putting off a look that told nothing.
+//! Helpers shared by inspections and listings.
 
 use alloc::boxed::Box;
 
 use super::adopt_workload;
 use crate::{
     effect::{CommandKind, ExitStatus, WorkloadState},
-    fold::{EventKind, Verdict, exit, failure::classify, node_update::Folding},
+    fold::{EventKind, Verdict, exit, failure::classify, node_update::NodeUpdate},
     observed::{Ambiguity, Endpoint, LeaseFacts, NodeStage, Remains, delay},
     redact::Redacted,
 };
 
-/// The look told nothing: the next one comes later, each time after a longer while.
-pub(crate) fn look_again(f: &mut Folding<'_>, mut open: Ambiguity) -> Verdict {
+/// Schedules the next inspection after an inconclusive one, with exponential backoff.
+pub(crate) fn inspect_again(f: &mut NodeUpdate<'_>, mut open: Ambiguity) -> Verdict {
     let nth = open.looks;
     open.looks = nth.saturating_add(1);
     let wait = delay(&f.record.policy.restart, nth, f.record.attempt);
@@ -20,9 +20,9 @@ pub(crate) fn look_again(f: &mut Folding<'_>, mut open: Ambiguity) -> Verdict {
     Verdict::Applied
 }
 
-/// The attempt is there, and nothing was on its way.
+/// Folds an attempt that exists and has no open step.
 pub(crate) fn present(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     lease: LeaseFacts,
     endpoint: Option<Endpoint>,
     workload: WorkloadState,
@@ -60,9 +60,9 @@ pub(crate) fn present(
     Verdict::Applied
 }
 
-/// A lease is there that was thought gone or never made: it is owned, so it is taken over (C2, C3).
+/// Adopts a lease that was thought to be gone or never created, so that it cannot leak.
 pub(crate) fn found(
-    f: &mut Folding<'_>,
+    f: &mut NodeUpdate<'_>,
     lease: LeaseFacts,
     endpoint: Option<Endpoint>,
     workload: WorkloadState,
@@ -82,8 +82,8 @@ pub(crate) fn found(
         | NodeStage::Destroyed { .. } => return Verdict::Unchanged,
     };
     f.record.missing_since = None;
-    f.tell(EventKind::Adopted(CommandKind::CreateLease.into()));
+    f.emit(EventKind::Adopted(CommandKind::CreateLease.into()));
     f.enter(next);
-    adopt_workload::came_with_lease(f, workload);
+    adopt_workload::adopt_with_lease(f, workload);
     Verdict::Applied
 }

@@ -1,4 +1,4 @@
-//! Folding a look by id: the only way by which an unknown outcome or an absence is resolved (D6, D7).
+//! Folds an inspection by id, which resolves an unknown outcome or proves an absence.
 
 use alloc::boxed::Box;
 
@@ -10,7 +10,7 @@ use crate::{
         EventKind, StepEnd, Verdict, exit,
         failure::{classify, stalled},
         hooks,
-        node_update::{Folding, ambiguity},
+        node_update::{NodeUpdate, ambiguity},
         stages,
         stages::without_lease,
     },
@@ -21,37 +21,41 @@ use crate::{
     time::Millis,
 };
 
-/// Folds a look; `idle` is the session that the record was idle before when the look was asked for.
-pub(crate) fn looked(
-    f: &mut Folding<'_>,
-    look: Inspection,
+/// Folds an inspection. `idle` is the value of `NodeRecord::idle_before` when it was requested.
+pub(crate) fn fold_requested_inspection(
+    f: &mut NodeUpdate<'_>,
+    inspection: Inspection,
     visibility: Millis,
     idle: Option<SessionId>,
 ) -> Verdict {
-    let (Some(_), Inspection::Present { lease, workload, .. }) = (idle, &look) else {
-        return fold_look(f, look, visibility);
+    let (Some(_), Inspection::Present { lease, workload, .. }) = (idle, &inspection) else {
+        return fold_inspection(f, inspection, visibility);
     };
     if idle != f.record.idle_before() {
-        // That nothing ran before a start is not the end of what was started.
-        let why = Redacted::new("the node went on meanwhile");
-        return fold_look(f, Inspection::Unknown { why }, visibility);
+        // The inspection predates a start, so it says nothing about the new workload.
+        let why = Redacted::new("the node changed during the inspection");
+        return fold_inspection(f, Inspection::Unknown { why }, visibility);
     }
     let own = f.record.stage.lease().is_some_and(|known| known.id == lease.id);
     let workload = workload.clone();
-    let verdict = fold_look(f, look, visibility);
+    let verdict = fold_inspection(f, inspection, visibility);
     let (true, WorkloadState::Running { workload }) = (own, workload) else { return verdict };
-    // It may be of a start of this journal that took effect late, and then the post-start hook is still owed.
+    // This may be our own start taking effect late, so the post-start hook still has to run.
     adopt_workload::adopt(f, workload, HookPoint::PreStart);
     Verdict::Applied
 }
 
-/// Folds one look at the record's attempt.
-pub(crate) fn fold_look(f: &mut Folding<'_>, look: Inspection, visibility: Millis) -> Verdict {
+/// Folds one inspection of the record's attempt.
+pub(crate) fn fold_inspection(
+    f: &mut NodeUpdate<'_>,
+    inspection: Inspection,
+    visibility: Millis,
+) -> Verdict {
     if f.record.pending.is_some() {
-        // What is on its way will tell by itself.
+        // The effect in flight will report its own result.
         return Verdict::Unchanged;
     }
-    match (f.record.ambiguity.clone(), look) {
+    match (f.record.ambiguity.clone(), inspection) {
         (Some(open), Inspection::Unknown { why }) => {
             stalled::inspection_failed(f, *open, &why);
             Verdict::Applied
@@ -73,14 +77,14 @@ pub(crate) fn fold_look(f: &mut Folding<'_>, look: Inspection, visibility: Milli
     }
 }
 
-/// The attempt is not there, and an effect's outcome was open.
-fn absent_after_effect(f: &mut Folding<'_>, mut open: Ambiguity, visibility: Millis) -> Verdict {
+/// Handles an absent attempt while the outcome of an effect is unknown.
+fn absent_after_effect(f: &mut NodeUpdate<'_>, mut open: Ambiguity, visibility: Millis) -> Verdict {
     let accepted = verify::is_accepted(f.record, open.command);
     let creates = open.command == CommandKind::CreateLease && !accepted;
     let first = *open.first_miss.get_or_insert(f.now);
     let young = !f.record.stage.is_ready() && f.now.since(f.record.since) < visibility;
     if (creates || young) && f.now.since(first) < visibility {
-        // It may exist and not be visible yet (C3): a second look after that long proves it.
+        // The lease may exist but not be visible yet. A second miss after the delay is proof.
         open.look_at = first.after(visibility);
         if accepted {
             open.look_at = open.look_at.min(f.now.after(limits::ENDPOINT_PROBE));
@@ -93,7 +97,7 @@ fn absent_after_effect(f: &mut Folding<'_>, mut open: Ambiguity, visibility: Mil
         open.command == CommandKind::DestroyLease || open.command == CommandKind::CancelBootstrap;
     let cleanup = ends && !stops;
     let message = match (creates, cleanup) {
-        (true, _) => "the lease was not made",
+        (true, _) => "the lease was not created",
         (false, true) => "",
         (false, false) => "the lease is gone",
     };
@@ -110,7 +114,7 @@ fn absent_after_effect(f: &mut Folding<'_>, mut open: Ambiguity, visibility: Mil
     } else {
         let lost = classify::lost(f.now, message);
         if creates {
-            // Same attempt, same key: it was never made, so it is made once (C2).
+            // The lease was never created, so retry with the same attempt and idempotency key.
             f.record.retry = None;
             classify::charge(f, &lost, false);
             f.enter(NodeStage::New);
@@ -121,18 +125,18 @@ fn absent_after_effect(f: &mut Folding<'_>, mut open: Ambiguity, visibility: Mil
     Verdict::Applied
 }
 
-/// The attempt is there, and an effect's outcome was open.
-fn resolve(f: &mut Folding<'_>, open: &Ambiguity, command: CommandKind, seen: Inspection) {
+/// Handles an existing attempt while the outcome of a command is unknown.
+fn resolve(f: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen: Inspection) {
     let Inspection::Present { lease, endpoint, workload, hook: _ } = seen else { return };
     let stage = f.record.stage.clone();
-    let cannot_say = matches!(workload, WorkloadState::Unknown);
+    let is_unknown = matches!(workload, WorkloadState::Unknown);
     let about_workload = match command {
         CommandKind::StartBootstrap | CommandKind::CancelBootstrap => true,
         // Closing a session that has not failed yet is idempotent, so it is simply repeated.
         CommandKind::BootstrapConvergenceObserved => f.record.retry.is_some(),
         CommandKind::CreateLease | CommandKind::LookupEndpoint | CommandKind::DestroyLease => false,
     };
-    if about_workload && cannot_say {
+    if about_workload && is_unknown {
         return stalled::workload_unknown(f, open.clone());
     }
     let happened = happened(command, &workload);
@@ -140,12 +144,12 @@ fn resolve(f: &mut Folding<'_>, open: &Ambiguity, command: CommandKind, seen: In
     f.record.ambiguity = None;
     if happened {
         f.record.retry = None;
-        f.tell(EventKind::Adopted(open.command));
+        f.emit(EventKind::Adopted(open.command));
     }
     match (command, workload) {
         (CommandKind::CreateLease, workload) => {
             f.enter(NodeStage::LeaseCreated { lease, endpoint, probe_at: None });
-            adopt_workload::came_with_lease(f, workload);
+            adopt_workload::adopt_with_lease(f, workload);
         }
         (CommandKind::StartBootstrap, WorkloadState::Running { workload }) => {
             stages::started(f, workload);
@@ -169,7 +173,7 @@ fn resolve(f: &mut Folding<'_>, open: &Ambiguity, command: CommandKind, seen: In
         (CommandKind::StartBootstrap, WorkloadState::Exited { status, tail })
             if f.record.deletion.is_none() =>
         {
-            // It may be the end of an earlier session of this attempt: how this one ended was not seen.
+            // The exit may belong to an earlier session of this attempt, so the status is unknown.
             let again = f.record.next_session > SessionId::new(1);
             let status = if again { ExitStatus::Unknown } else { status };
             let message = classify::exit_text(&status, &tail);
@@ -182,7 +186,7 @@ fn resolve(f: &mut Folding<'_>, open: &Ambiguity, command: CommandKind, seen: In
     }
 }
 
-/// True if what is seen shows that the command took effect.
+/// True if the workload's state shows that the command took effect.
 const fn happened(command: CommandKind, seen: &WorkloadState) -> bool {
     match command {
         CommandKind::CreateLease => true,
@@ -194,18 +198,18 @@ const fn happened(command: CommandKind, seen: &WorkloadState) -> bool {
     }
 }
 
-/// The session could not be closed as often as one attempt allows: the attempt failed.
-fn fail_handoff(f: &mut Folding<'_>, stage: NodeStage) {
+/// Fails the attempt because all tries to close its session failed.
+fn fail_handoff(f: &mut NodeUpdate<'_>, stage: NodeStage) {
     let NodeStage::SwactorJoined { lease, session, .. } = stage else { return };
     let message = Redacted::new("its bootstrap session could not be closed in three tries");
     let facts = FailureFacts { at: f.now, class: FailureClass::Unavailable, message };
     classify::fail(f, facts, Remains::Session { lease, session });
 }
 
-/// The attempt is not there although nothing was on its way.
-fn absent(f: &mut Folding<'_>, visibility: Millis) -> Verdict {
+/// Handles an absent attempt that has no open step.
+fn absent(f: &mut NodeUpdate<'_>, visibility: Millis) -> Verdict {
     if f.record.stage.lease().is_none() || f.record.is_completed() {
-        // That the lease of a finished job is gone takes nothing from what it did.
+        // A completed job stays completed even if its lease is gone.
         return Verdict::Unchanged;
     }
     let new = matches!(f.record.stage, NodeStage::LeaseCreated { .. });
@@ -217,14 +221,15 @@ fn absent(f: &mut Folding<'_>, visibility: Millis) -> Verdict {
         let stage = f.record.stage.clone();
         f.enter(without_lease(stage));
     } else {
-        let lost = classify::lost(f.now, "the provider says that the lease does not exist");
+        let lost = classify::lost(f.now, "the provider reports that the lease does not exist");
         classify::fail(f, lost, Remains::Nothing);
     }
     Verdict::Applied
 }
 
-/// A destroy reported success: the lease is forgotten only when its absence was seen (D8, C5).
-pub(crate) fn fold_released(f: &mut Folding<'_>, seen: Option<&Inspection>) {
+/// Folds a successful destroy. The lease is forgotten only once an inspection shows that it is
+/// gone.
+pub(crate) fn fold_released(f: &mut NodeUpdate<'_>, seen: Option<&Inspection>) {
     match seen {
         Some(Inspection::Absent) => {
             f.settle(StepEnd::Verified, Redacted::default());
@@ -235,10 +240,10 @@ pub(crate) fn fold_released(f: &mut Folding<'_>, seen: Option<&Inspection>) {
         }
         Some(Inspection::Present { .. }) => {
             let message =
-                Redacted::new("the provider reported success, and the lease is still there");
+                Redacted::new("the provider reported success, but the lease still exists");
             f.settle(StepEnd::NotDone, message.clone());
             f.record.pending = None;
-            f.tell(EventKind::Failure {
+            f.emit(EventKind::Failure {
                 command: Some(CommandKind::DestroyLease.into()),
                 message: message.clone(),
             });
@@ -249,7 +254,10 @@ pub(crate) fn fold_released(f: &mut Folding<'_>, seen: Option<&Inspection>) {
             let mut open = ambiguity(&pending, f.now);
             open.look_at = f.now.after(limits::ENDPOINT_PROBE);
             f.record.ambiguity = Some(Box::new(open));
-            f.settle(StepEnd::Ambiguous, Redacted::new("the release could not be seen"));
+            f.settle(
+                StepEnd::Ambiguous,
+                Redacted::new("no inspection has confirmed that the lease is gone"),
+            );
         }
     }
 }

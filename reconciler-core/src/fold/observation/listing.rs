@@ -1,5 +1,5 @@
-//! Folding a listing: presence is believed at once, absence needs proof, and too much absence is not believed
-//! at all (D6, C1, C3, C4).
+//! Folds a provider's listing. Presence is accepted at once, absence needs proof, and too many
+//! absences at once put the group on hold.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -12,10 +12,10 @@ use crate::{
     fold::{
         EventKind, Verdict,
         failure::{
-            circuit_breaker::{Signs, those},
+            circuit_breaker::{Signals, attempts_where},
             classify,
         },
-        node_update::Folding,
+        node_update::NodeUpdate,
     },
     hold::{Hold, HoldCode},
     id::{AttemptId, Fence, GroupId, LogicalNodeId, ProviderName, Uuid},
@@ -24,15 +24,15 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// The circumstances of one listing.
-pub(crate) struct Round {
+/// The context of one listing.
+pub(crate) struct ListingContext {
     pub(crate) provider: ProviderName,
     pub(crate) asked_at: Timestamp,
     pub(crate) grace: Millis,
     pub(crate) fence: Fence,
 }
 
-/// What one group lacks in a complete listing.
+/// The attempts of one group that a complete listing lacks.
 #[derive(Default)]
 struct Missing {
     attempts: Vec<(LogicalNodeId, AttemptId)>,
@@ -44,36 +44,36 @@ struct Missing {
 impl ClusterState {
     pub(crate) fn fold_listing(
         &mut self,
-        round: &Round,
+        round: &ListingContext,
         listing: Listing,
         now: Timestamp,
     ) -> Verdict {
         let (owned, complete, trouble) = match listing {
-            Listing::Unknown(why) => return self.not_in_full(&round.provider, why, false),
+            Listing::Unknown(why) => return self.record_incomplete(&round.provider, why, false),
             Listing::Partial(owned, why) => (owned, false, Some(why)),
             Listing::Complete(owned) => (owned, true, None),
         };
         let seen: BTreeSet<Uuid> =
             owned.iter().filter(|o| self.shows_attempt(o)).map(|o| o.attempt).collect();
-        self.note_presence(round, owned, complete, now);
+        self.fold_present_leases(round, owned, complete, now);
         if complete {
-            self.note_absence(round, &seen, now);
+            self.fold_absent(round, &seen, now);
         }
-        self.heal_masses(now);
+        self.reset_breakers(now);
         if let Some(why) = trouble {
-            return self.not_in_full(&round.provider, why, true);
+            return self.record_incomplete(&round.provider, why, true);
         }
         let provider = self.providers.entry(round.provider.clone()).or_default();
         provider.listed_at = Some(round.asked_at);
         provider.partial = false;
         if provider.trouble.take().is_some() {
-            self.look_at_once(&round.provider, now);
+            self.inspect_now(&round.provider, now);
         }
         Verdict::Applied
     }
 
-    /// A provider that showed nothing or a part: what is not shown does not change (C1).
-    fn not_in_full(&mut self, name: &ProviderName, why: Redacted, partial: bool) -> Verdict {
+    /// Records a failed or partial listing. Nodes that it does not show are left unchanged.
+    fn record_incomplete(&mut self, name: &ProviderName, why: Redacted, partial: bool) -> Verdict {
         let provider = self.providers.entry(name.clone()).or_default();
         let was_partial = core::mem::replace(&mut provider.partial, partial);
         if provider.trouble.as_ref() == Some(&why) {
@@ -84,7 +84,7 @@ impl ClusterState {
         Verdict::Applied
     }
 
-    fn note_absence(&mut self, round: &Round, seen: &BTreeSet<Uuid>, now: Timestamp) {
+    fn fold_absent(&mut self, round: &ListingContext, seen: &BTreeSet<Uuid>, now: Timestamp) {
         let mut lacking: BTreeMap<GroupId, Missing> = BTreeMap::new();
         for (group, state) in self.groups() {
             let all = u32::try_from(state.len()).unwrap_or(u32::MAX);
@@ -104,16 +104,22 @@ impl ClusterState {
         }
     }
 
-    fn judge_absence(&mut self, group: &GroupId, missing: &Missing, round: &Round, now: Timestamp) {
+    fn judge_absence(
+        &mut self,
+        group: &GroupId,
+        missing: &Missing,
+        round: &ListingContext,
+        now: Timestamp,
+    ) {
         let lost = u32::try_from(missing.attempts.len()).unwrap_or(u32::MAX);
         let plausible = lost <= missing.lost_max;
         self.hold_implausible(group, (!plausible).then_some((lost, missing)), &round.provider, now);
-        // Few at once may still be many within a while (C9).
+        // A few losses per listing can still add up within the circuit breaker's window.
         let plausible = plausible && {
             let count = u32::try_from(self.overdue(missing, round)).unwrap_or(u32::MAX);
-            let (known, believed_max) = (missing.known, missing.mass_max);
-            let signs = Signs { count, known, believed_max };
-            self.believes(group, &signs, &round.provider, now)
+            let (known, limit) = (missing.known, missing.mass_max);
+            let signals = Signals { count, known, limit };
+            self.accept_signals(group, &signals, &round.provider, now)
         };
         for (slot, attempt) in &missing.attempts {
             let _judged = self.with(slot, *attempt, now, |f| {
@@ -124,14 +130,14 @@ impl ClusterState {
                 if !plausible || round.asked_at.since(since) < round.grace {
                     return Verdict::Unchanged;
                 }
-                presume_lost(f, "two complete listings lack it");
+                presume_lost(f, "it was missing from two complete listings");
                 Verdict::Applied
             });
         }
     }
 
-    /// How many of the missing have been so for the grace.
-    fn overdue(&self, missing: &Missing, round: &Round) -> usize {
+    /// The number of attempts that have been missing for the grace period.
+    fn overdue(&self, missing: &Missing, round: &ListingContext) -> usize {
         let since = |(slot, attempt): &(LogicalNodeId, AttemptId)| {
             self.record(slot)?.of_attempt(*attempt)?.missing_since
         };
@@ -139,7 +145,8 @@ impl ClusterState {
         missing.attempts.iter().filter_map(since).filter(|at| over(*at)).count()
     }
 
-    /// Begins or ends the hold on a group whose listing is not believable; it heals by itself (C17).
+    /// Holds a group that lost implausibly many nodes at once, or releases it once the listing is
+    /// plausible again.
     fn hold_implausible(
         &mut self,
         group: &GroupId,
@@ -148,38 +155,39 @@ impl ClusterState {
         now: Timestamp,
     ) {
         let held = self.group(group).and_then(|g| g.hold.clone());
-        let held_so = held.as_ref().is_some_and(|h| h.code == HoldCode::Implausible);
+        let is_implausible = held.as_ref().is_some_and(|h| h.code == HoldCode::Implausible);
         match lack {
             Some((lost, missing)) if held.is_none() => {
                 let text = format!(
-                    "{provider} suddenly lacks {lost} of {} nodes, more than the {} that are believed at once; \
-                     nothing is created or destroyed",
+                    "{lost} of {} nodes are suddenly missing at provider {provider}, more than \
+                     the {} that max_lost_per_pass allows; no node is created or destroyed",
                     missing.known, missing.lost_max,
                 );
                 let text = Redacted::new(&text);
-                let note = EventKind::Held(HoldCode::Implausible, text.clone());
-                self.tell(group, note);
+                let event = EventKind::Held(HoldCode::Implausible, text.clone());
+                self.tell(group, event);
                 self.mark_hold(group);
                 if let Some(state) = self.group_mut(group) {
                     state.hold = Some(Hold { code: HoldCode::Implausible, text, since: now });
                 }
                 self.mark_group(group, 0);
             }
-            None if held_so => self.release_group(group),
+            None if is_implausible => self.release_group(group),
             Some(_) | None => {}
         }
     }
 
-    /// Ends that hold once looks by id have left nothing unproven: proven losses never count towards it (D6).
-    pub(crate) fn heal_implausible(&mut self, group: &GroupId) {
+    /// Releases that hold once inspections have resolved every suspect. Proven losses never count
+    /// towards it.
+    pub(crate) fn release_if_plausible(&mut self, group: &GroupId) {
         let Some(state) = self.group(group) else { return };
-        let held_so = state.hold().is_some_and(|hold| hold.code == HoldCode::Implausible);
-        if held_so && state.doubted() == 0 {
+        let is_implausible = state.hold().is_some_and(|hold| hold.code == HoldCode::Implausible);
+        if is_implausible && state.doubted() == 0 {
             self.release_group(group);
         }
     }
 
-    /// Ends the hold of a group, if it has one.
+    /// Releases the hold of a group, if it has one.
     pub(crate) fn release_group(&mut self, group: &GroupId) {
         if let Some(hold) = self.group_mut(group).and_then(|state| state.hold.take()) {
             self.tell(group, EventKind::Released(hold.code));
@@ -201,9 +209,11 @@ impl ClusterState {
             return Verdict::Unchanged;
         }
         self.release_group(group);
-        self.believe_suspects(group, now);
+        self.confirm_suspects(group, now);
         let missing = |record: &NodeRecord| record.missing_since.is_some();
-        for (slot, attempt) in self.group(group).map_or_else(Vec::new, |g| those(g, missing)) {
+        for (slot, attempt) in
+            self.group(group).map_or_else(Vec::new, |g| attempts_where(g, missing))
+        {
             let _lost = self.with(&slot, attempt, now, |f| {
                 presume_lost(f, "it was still missing when the group was released");
                 Verdict::Applied
@@ -222,27 +232,27 @@ impl ClusterState {
         self.group(group).is_some_and(|g| g.reaped_at >= asked_at)
     }
 
-    /// Every attempt that wants a look by its id: the last complete listing lacked its lease, or said without being
-    /// believed that its workload ended.
+    /// The attempts that need an inspection by id: the last complete listing lacked their lease, or
+    /// showed an exit that is unconfirmed.
     pub fn missing(&self) -> Vec<(LogicalNodeId, AttemptId)> {
         let doubted = |record: &NodeRecord| record.missing_since.or(record.suspect_since).is_some();
-        self.groups().flat_map(|(_, group)| those(group, doubted)).collect()
+        self.groups().flat_map(|(_, group)| attempts_where(group, doubted)).collect()
     }
 }
 
-/// True if the listing should have shown the record's lease and did not.
-fn is_missing(record: &NodeRecord, round: &Round, seen: &BTreeSet<Uuid>) -> bool {
-    // What a finished job did stands, whatever becomes of its lease.
+/// True if the listing should have shown the record's lease but did not.
+fn is_missing(record: &NodeRecord, round: &ListingContext, seen: &BTreeSet<Uuid>) -> bool {
+    // A completed job stays completed whatever happens to its lease.
     let owns =
         record.stage.lease().is_some() && record.deletion.is_none() && !record.is_completed();
-    // A listing may lag behind a creation by the grace (C3); a node that is ready yet is older than that lag.
+    // A listing may miss a new lease for the grace period. A ready node is past that lag.
     let young = !record.stage.is_ready() && round.asked_at.since(record.since) < round.grace;
     let open = record.pending.is_some() || record.ambiguity.is_some();
     let moving = open || record.since >= round.asked_at;
     owns && !young && !moving && !seen.contains(&record.attempt.uuid)
 }
 
-fn presume_lost(f: &mut Folding<'_>, message: &str) {
+fn presume_lost(f: &mut NodeUpdate<'_>, message: &str) {
     f.record.missing_since = None;
     let lost = classify::lost(f.now, message);
     classify::fail(f, lost, Remains::Nothing);

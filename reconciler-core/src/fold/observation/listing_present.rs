@@ -1,6 +1,6 @@
-//! Folding what a listing shows: a lease of a present attempt, or one that no record accounts for (C2, C4, C12).
+//! Folds the leases that a listing shows: those of recorded attempts, and orphans.
 //!
-//! What it lacks stands in `listing`, and what too many signs at once do in `brake`.
+//! `listing` handles missing leases, and `circuit_breaker` handles too many failures at once.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -8,13 +8,13 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{inspection::fold_look, listing::Round};
+use super::{inspection::fold_inspection, listing::ListingContext};
 use crate::{
     effect::{ActionKind, HookSight, Inspection, OwnedLease, WorkloadState},
     fold::{
         EventKind, Verdict,
         failure::{
-            circuit_breaker::{Signs, says_ended, suspect},
+            circuit_breaker::{Signals, shows_exit, suspect},
             classify,
         },
     },
@@ -25,18 +25,18 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// An attempt that is to be held as a duplicate, with the hold's text, or one that is so no longer.
+/// An attempt to hold as a duplicate, with the hold's text, or to release (`None`).
 type Duplicate = (LogicalNodeId, AttemptId, Option<Redacted>);
 
 impl ClusterState {
-    pub(crate) fn note_presence(
+    pub(crate) fn fold_present_leases(
         &mut self,
-        round: &Round,
+        round: &ListingContext,
         owned: Vec<OwnedLease>,
         complete: bool,
         now: Timestamp,
     ) {
-        let doubtful = self.disbelieved(round, &owned, now);
+        let doubtful = self.groups_with_mass_exit(round, &owned, now);
         let mut orphans: BTreeMap<GroupId, Vec<OwnedLease>> = BTreeMap::new();
         for lease in owned {
             let record = self.record(&lease.slot).cloned();
@@ -46,8 +46,9 @@ impl ClusterState {
                     let doubted = doubtful.contains(&lease.slot.group);
                     self.seen(one, lease, round, doubted, now);
                 }
-                // A listing from before a change says nothing new of what changed; what was known stays known.
-                None if !self.is_stray(&round.provider, &lease)
+                // A listing that predates a record change cannot reveal a new orphan. Known orphans
+                // stay.
+                None if !self.is_known_orphan(&round.provider, &lease)
                     && (attempts().any(|one| one.since >= round.asked_at)
                         || self.reaped_since(&lease.slot.group, round.asked_at)) => {}
                 None => {
@@ -55,25 +56,25 @@ impl ClusterState {
                 }
             }
         }
-        self.note_orphans(&round.provider, orphans, complete);
-        self.note_duplicates(&round.provider, now);
+        self.record_orphans(&round.provider, orphans, complete);
+        self.hold_duplicates(&round.provider, now);
     }
 
-    /// True if `lease` shows that its attempt is there; a copy of it does not.
+    /// True if `lease` proves that its attempt exists. A copy of a lease does not.
     pub(crate) fn shows_attempt(&self, lease: &OwnedLease) -> bool {
         let knows = |record: &NodeRecord| record.attempts().any(|one| accounts_for(one, lease));
         !lease.site.unproven || self.record(&lease.slot).is_some_and(|record| knows(record))
     }
 
-    /// What `look` says of the attempt itself. A look goes by identity alone, so it may show an orphan of another
-    /// revision, which the attempt did not make (R150).
-    pub(crate) fn own_look(
+    /// Turns `look` into `Absent` if it found an orphan of another revision. An inspection goes by
+    /// id alone, so it can find a resource that this attempt did not create.
+    pub(crate) fn own_inspection(
         &self,
         slot: &LogicalNodeId,
         attempt: AttemptId,
-        look: Inspection,
+        inspection: Inspection,
     ) -> Inspection {
-        let Inspection::Present { lease, .. } = &look else { return look };
+        let Inspection::Present { lease, .. } = &inspection else { return inspection };
         let mut orphans = self.group(&slot.group).into_iter().flat_map(|group| group.orphans());
         let shown =
             orphans.find(|(_, one)| one.attempt == attempt.uuid && one.lease.id == lease.id);
@@ -83,61 +84,63 @@ impl ClusterState {
                 one.stage.lease().is_none() && orphan.is_other_than(one.revision)
             })
         });
-        if other { Inspection::Absent } else { look }
+        if other { Inspection::Absent } else { inspection }
     }
 
-    /// True if `lease` was seen at `provider` before, and no record accounted for it.
-    fn is_stray(&self, provider: &ProviderName, lease: &OwnedLease) -> bool {
+    /// True if `lease` is already a known orphan at `provider`.
+    fn is_known_orphan(&self, provider: &ProviderName, lease: &OwnedLease) -> bool {
         let known = self.group(&lease.slot.group).and_then(|group| group.orphans.get(provider));
         known.into_iter().flatten().any(|one| is_same(one, lease))
     }
 
-    /// The groups of which too many workloads are said to have ended at once for that to be believed.
-    fn disbelieved(
+    /// The groups in which the listing shows too many exits at once to act on them.
+    fn groups_with_mass_exit(
         &mut self,
-        round: &Round,
+        round: &ListingContext,
         owned: &[OwnedLease],
         now: Timestamp,
     ) -> BTreeSet<GroupId> {
-        let mut ended: BTreeMap<GroupId, Signs> = BTreeMap::new();
+        let mut ended: BTreeMap<GroupId, Signals> = BTreeMap::new();
         for lease in owned {
             let attempts = self.record(&lease.slot).into_iter().flat_map(|r| r.attempts());
             let Some(record) = attempts.into_iter().find(|one| accounts_for(one, lease)) else {
                 continue;
             };
-            if !says_ended(record, lease, round.asked_at) {
+            if !shows_exit(record, lease, round.asked_at) {
                 continue;
             }
             let known = self.group(&lease.slot.group).map_or(0, |group| group.len());
             let known = u32::try_from(known).unwrap_or(u32::MAX);
-            let believed_max = record.policy.mass_max(known);
-            let signs = ended.entry(lease.slot.group.clone());
-            let signs = signs.or_insert(Signs { count: 0, known, believed_max });
-            signs.count = signs.count.saturating_add(1);
+            let limit = record.policy.mass_max(known);
+            let signals = ended.entry(lease.slot.group.clone());
+            let signals = signals.or_insert(Signals { count: 0, known, limit });
+            signals.count = signals.count.saturating_add(1);
         }
-        let believed =
-            |(group, signs): &(GroupId, Signs)| !self.believes(group, signs, &round.provider, now);
-        ended.into_iter().filter(believed).map(|(group, _)| group).collect()
+        let is_rejected = |(group, signals): &(GroupId, Signals)| {
+            !self.accept_signals(group, signals, &round.provider, now)
+        };
+        ended.into_iter().filter(is_rejected).map(|(group, _)| group).collect()
     }
 
-    /// A listed lease of a present attempt; `doubted` if the end of its workload is not believed.
+    /// Folds a listed lease of a recorded attempt. `doubted` is true if a listed exit needs
+    /// confirmation.
     fn seen(
         &mut self,
         record: &NodeRecord,
         lease: OwnedLease,
-        round: &Round,
+        round: &ListingContext,
         doubted: bool,
         now: Timestamp,
     ) {
         let newer = lease.fence > round.fence;
-        // A listing is a look at the past: what moved since it was asked for is newer.
+        // A record change after the listing was requested is newer than the listing.
         let fresh = record.since < round.asked_at;
-        // What was thought gone or never made and is there all the same is believed.
+        // A lease that was thought to be gone or never created is adopted.
         let late = record.ambiguity.is_some() || fresh;
         let adopts = record.stage.lease().is_none() && record.pending.is_none() && late;
         let ended = matches!(lease.workload, WorkloadState::Exited { .. } | WorkloadState::Absent);
         let ended = ended && fresh;
-        let doubted = doubted && says_ended(record, &lease, round.asked_at);
+        let doubted = doubted && shows_exit(record, &lease, round.asked_at);
         let cleared = record.missing_since.or(record.suspect_since).is_some();
         let runs = matches!(lease.workload, WorkloadState::Running { .. });
         let cleared_by_run = runs && fresh && record.suspect_since.is_some() && !record.is_open();
@@ -146,8 +149,10 @@ impl ClusterState {
         }
         let _applied = self.with(&lease.slot.clone(), record.attempt, now, |f| {
             if newer && f.record.blocking_hold().is_none() {
-                let text =
-                    format!("its lease carries fence {}, newer than {}", lease.fence, round.fence);
+                let text = format!(
+                    "its lease has fence {}, which is newer than this driver's fence {}",
+                    lease.fence, round.fence
+                );
                 classify::hold(f, HoldCode::NewerFence, &Redacted::new(&text));
                 return Verdict::Applied;
             }
@@ -157,26 +162,29 @@ impl ClusterState {
                 WorkloadState::Unknown
             };
             if let Some(ActionKind::Hook(_)) = f.record.under_way() {
-                // A listing says nothing of hooks: the look by id comes first.
+                // A listing says nothing about hooks, so wait for the inspection by id.
                 return Verdict::Unchanged;
             }
             let (hook, endpoint) = (HookSight::Untold, lease.endpoint);
-            let look = Inspection::Present { lease: lease.lease, endpoint, workload, hook };
-            let seen = fold_look(f, look, Millis::ZERO);
+            let inspection = Inspection::Present { lease: lease.lease, endpoint, workload, hook };
+            let seen = fold_inspection(f, inspection, Millis::ZERO);
             if doubted && suspect(f) == Verdict::Applied { Verdict::Applied } else { seen }
         });
     }
 
-    /// Takes back resources without a record as they were told of, for who decides without a listing.
-    pub fn recall_orphans(&mut self, told: impl IntoIterator<Item = (ProviderName, OwnedLease)>) {
-        for (provider, owned) in told {
+    /// Restores previously reported orphans, for a caller that decides without a fresh listing.
+    pub fn recall_orphans(
+        &mut self,
+        orphans: impl IntoIterator<Item = (ProviderName, OwnedLease)>,
+    ) {
+        for (provider, owned) in orphans {
             if let Some(state) = self.group_mut(&owned.slot.group) {
                 state.orphans.entry(provider).or_default().push(owned);
             }
         }
     }
 
-    fn note_orphans(
+    fn record_orphans(
         &mut self,
         provider: &ProviderName,
         mut found: BTreeMap<GroupId, Vec<OwnedLease>>,
@@ -188,7 +196,7 @@ impl ClusterState {
             let mut now_there = found.remove(&group).unwrap_or_default();
             let before = self.group(&group).and_then(|g| g.orphans.get(provider)).cloned();
             if !complete {
-                // What a partial listing does not show may be there all the same.
+                // An orphan that a partial listing omits may still exist.
                 let hidden = before.iter().flatten().filter(|b| !now_there.contains(b));
                 now_there.extend(hidden.cloned().collect::<Vec<_>>());
             }
@@ -201,8 +209,8 @@ impl ClusterState {
             }
             for orphan in &now_there {
                 if !before.iter().flatten().any(|known| is_same(known, orphan)) {
-                    let note = EventKind::Orphan(provider.clone(), orphan.told());
-                    self.tell(&orphan.slot, note);
+                    let event = EventKind::Orphan(provider.clone(), orphan.told());
+                    self.tell(&orphan.slot, event);
                 }
             }
             for gone in before.into_iter().flatten() {
@@ -221,23 +229,23 @@ impl ClusterState {
         }
     }
 
-    /// Holds the slots of which one attempt has a second lease, and ends the holds of those that have none any more:
-    /// which of the two is the node is not guessed (R160).
-    fn note_duplicates(&mut self, provider: &ProviderName, now: Timestamp) {
+    /// Holds each slot whose attempt has two leases, and releases those that no longer do. The
+    /// reconciler never guesses which lease is the real node.
+    fn hold_duplicates(&mut self, provider: &ProviderName, now: Timestamp) {
         for (slot, attempt, text) in self.duplicates(provider) {
             let _held = self.with(&slot, attempt, now, |f| {
                 if let Some(text) = &text {
                     classify::hold(f, HoldCode::DuplicateIdentity, text);
                 } else {
                     f.record.hold = None;
-                    f.tell(EventKind::Released(HoldCode::DuplicateIdentity));
+                    f.emit(EventKind::Released(HoldCode::DuplicateIdentity));
                 }
                 Verdict::Applied
             });
         }
     }
 
-    /// Attempts that are to be held as duplicates, and attempts that are so no longer.
+    /// The attempts to hold as duplicates, and those to release.
     fn duplicates(&self, provider: &ProviderName) -> Vec<Duplicate> {
         let doubtful = |group: &GroupState| group.held() > 0 || group.orphans().next().is_some();
         let groups = self.groups().map(|(_, group)| group).filter(|group| doubtful(group));
@@ -246,7 +254,7 @@ impl ClusterState {
             let attempts = group.records().flat_map(|record| record.attempts());
             for record in attempts.filter(|record| record.spec.provider == *provider) {
                 let code = record.hold.as_ref().map(|hold| hold.code);
-                match twins(group, record) {
+                match duplicate_leases(group, record) {
                     Some(text) if code.is_none_or(|code| !forbids_everything(code)) => {
                         found.push((record.slot.clone(), record.attempt, Some(text)));
                     }
@@ -261,31 +269,32 @@ impl ClusterState {
     }
 }
 
-/// What is said of other leases of the record's own attempt, if there are any.
-fn twins(group: &GroupState, record: &NodeRecord) -> Option<Redacted> {
+/// The hold text if the record's attempt has further leases.
+fn duplicate_leases(group: &GroupState, record: &NodeRecord) -> Option<Redacted> {
     let known = record.stage.lease()?;
-    let twin = |owned: &OwnedLease| {
+    let is_duplicate = |owned: &OwnedLease| {
         let same = owned.slot == record.slot && owned.attempt == record.attempt.uuid;
         same && owned.lease.id != known.id && !owned.site.unproven
     };
-    let twins = group.orphans().filter(|(_, owned)| twin(owned));
-    let twins: Vec<_> = twins.map(|(_, owned)| identifier(owned.lease.id.as_str())).collect();
+    let duplicate_leases = group.orphans().filter(|(_, owned)| is_duplicate(owned));
+    let duplicate_leases: Vec<_> =
+        duplicate_leases.map(|(_, owned)| identifier(owned.lease.id.as_str())).collect();
     let provider = &record.spec.provider;
     let text = format!(
-        "{provider} holds {} and {} for one attempt; end the one that is not wanted there",
+        "provider {provider} has both {} and {} for the same attempt; remove the unwanted one \
+         manually",
         identifier(known.id.as_str()),
-        twins.join(", ")
+        duplicate_leases.join(", ")
     );
-    (!twins.is_empty()).then(|| Redacted::new(&text))
+    (!duplicate_leases.is_empty()).then(|| Redacted::new(&text))
 }
 
-/// True if both are the same thing, whatever else is said of it.
+/// True if both describe the same resource.
 fn is_same(one: &OwnedLease, other: &OwnedLease) -> bool {
     one.attempt == other.attempt && one.lease.id == other.lease.id
 }
 
-/// True if the record knows this very lease, or would take it over; false once it says for good that nothing of
-/// the attempt is left.
+/// True if the record has this lease or would adopt it. Always false once the attempt is destroyed.
 fn accounts_for(record: &NodeRecord, lease: &OwnedLease) -> bool {
     let over = matches!(record.stage, NodeStage::Destroyed { .. });
     let unfit = || lease.site.unproven || lease.is_other_than(record.revision);

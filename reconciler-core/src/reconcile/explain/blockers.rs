@@ -1,4 +1,4 @@
-//! What stands in a slot's way, and the command that leads on where a person is needed (P6, P7).
+//! Lists the things that block a slot, with the command that resolves each where there is one.
 
 use alloc::{
     format,
@@ -16,12 +16,12 @@ use crate::{
     reconcile::dependencies::Lack,
 };
 
-/// What has to go or to come before a slot moves.
+/// Something that must happen before a slot can progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blocker {
-    /// What it is.
+    /// A description for display.
     pub what: String,
-    /// The command that leads on, where a person is needed.
+    /// The command that resolves it, if an operator has to act.
     pub way_out: Option<String>,
 }
 
@@ -42,7 +42,8 @@ impl fmt::Display for Blocker {
 }
 
 impl Rule {
-    /// True where no time ends the wait: what falls due meanwhile, such as a stable interval, is another matter.
+    /// True if the wait has no deadline. Unrelated timers, such as the stable interval, may still
+    /// fire.
     pub const fn is_open_ended(&self) -> bool {
         matches!(
             self,
@@ -57,14 +58,14 @@ impl Rule {
         )
     }
 
-    /// The command with which a person leads on a slot that stands here, where there is one.
+    /// The command that unblocks a slot under this rule, if there is one.
     pub(crate) fn way_out(&self, slot: &LogicalNodeId) -> Option<String> {
         match self {
             Self::GroupHeld(_) => Some(Hold::way_out(slot.group.as_str())),
             Self::Held(..) => Some(Hold::way_out(&slot.to_string())),
             Self::UpdatePaused => Some(format!("levelhead update {} --resume", slot.group)),
             Self::Off => Some(format!("levelhead start {slot}")),
-            Self::Gate(lacks) => switched_on(lacks),
+            Self::Gate(lacks) => start_command(lacks),
             Self::Steady
             | Self::Step(_)
             | Self::Insert
@@ -108,72 +109,73 @@ impl Rule {
     }
 }
 
-/// The command that starts what a gate lacks because it is switched off.
-fn switched_on(lacks: &[Lack]) -> Option<String> {
+/// The command that starts the dependencies that are stopped.
+fn start_command(lacks: &[Lack]) -> Option<String> {
     let off: Vec<&str> =
         lacks.iter().filter(|lack| lack.off > 0).map(|lack| lack.group.as_str()).collect();
     (!off.is_empty()).then(|| format!("levelhead start {}", off.join(" ")))
 }
 
 impl ExplainInputs<'_> {
-    fn asked_for_pause(&self) -> Vec<Blocker> {
+    fn rate_limit(&self) -> Vec<Blocker> {
         let provider = self.record.map(|record| &record.spec.provider);
-        let asked = provider.map(|provider| format!("{provider} asked for a pause"));
-        asked.into_iter().map(Blocker::only).collect()
+        let limited = provider.map(|provider| format!("the rate limit of provider {provider}"));
+        limited.into_iter().map(Blocker::only).collect()
     }
 
-    /// What takes the places that the slot would need.
-    fn takers(&self) -> Vec<Blocker> {
+    /// The orphans and terminating nodes that use up the group's count.
+    fn capacity_users(&self) -> Vec<Blocker> {
         let orphans = self.state.into_iter().flat_map(GroupState::orphans);
         let named = orphans.filter(|(_, owned)| !owned.site.spent).map(|(provider, owned)| {
-            format!("{provider} holds {}, which no record accounts for", owned.told())
+            format!("the removal of orphan {} at provider {provider}", owned.told())
         });
         let deleting = self.state.map_or(0, GroupState::deleting);
-        let going =
-            (deleting > 0).then(|| format!("{deleting} nodes of the group are on their way out"));
-        named.chain(going).map(Blocker::only).collect()
+        let terminating =
+            (deleting > 0).then(|| format!("{deleting} terminating node(s) of the group"));
+        named.chain(terminating).map(Blocker::only).collect()
     }
 
-    /// What has the name of the slot, and is a person's to end.
-    fn squatters(&self, provider: &ProviderName) -> Vec<Blocker> {
+    /// The orphan that has the slot's name. An operator must remove it.
+    fn name_conflicts(&self, provider: &ProviderName) -> Vec<Blocker> {
         let squatter = self.state.zip(self.record).and_then(|(state, one)| state.squatter(one));
-        let named = squatter.map(|owned| {
-            format!("a person, who ends {} at {provider} or removes what it left", owned.told())
-        });
+        let named = squatter
+            .map(|owned| format!("the manual removal of {} at provider {provider}", owned.told()));
         named.into_iter().map(Blocker::only).collect()
     }
 
-    /// What has to go or to come before the slot moves.
-    pub(crate) fn blockers(&self, rung: &Rule) -> Vec<Blocker> {
-        let led = |what: String| vec![Blocker { what, way_out: rung.way_out(self.slot) }];
-        match rung {
-            Rule::GroupHeld(code) => led(format!("{} on the group", code.as_str())),
-            Rule::Held(code, _) => led(code.as_str().to_string()),
-            Rule::Overshoot { .. } => self.takers(),
-            Rule::Occupied(provider, _) => self.squatters(provider),
-            Rule::ProviderPaused => self.asked_for_pause(),
+    /// The things that block the slot under `rule`.
+    pub(crate) fn blockers(&self, rule: &Rule) -> Vec<Blocker> {
+        let single = |what: String| vec![Blocker { what, way_out: rule.way_out(self.slot) }];
+        match rule {
+            Rule::GroupHeld(code) => single(format!("{} on the group", code.as_str())),
+            Rule::Held(code, _) => single(code.as_str().to_string()),
+            Rule::Overshoot { .. } => self.capacity_users(),
+            Rule::Occupied(provider, _) => self.name_conflicts(provider),
+            Rule::ProviderPaused => self.rate_limit(),
             Rule::Parallelism => {
-                led(String::from("as many effects are on their way as are allowed"))
+                single(String::from("other steps to finish (parallelism limit reached)"))
             }
-            Rule::UpdatePaused => led(String::from("a pause")),
+            Rule::UpdatePaused => single(String::from("the update to be resumed")),
             Rule::EffectPending(command) | Rule::Ambiguous(command) => {
-                led(format!("the outcome of {}", command.as_str()))
+                single(format!("the outcome of {}", command.as_str()))
             }
             Rule::Gate(lacks) => lacks
                 .iter()
                 .map(|lack| Blocker {
                     what: lack.to_string(),
-                    way_out: switched_on(core::slice::from_ref(lack)),
+                    way_out: start_command(core::slice::from_ref(lack)),
                 })
                 .collect(),
             Rule::Dependents(groups) => {
-                let named = groups.iter().map(|group| format!("nodes of {group} that go first"));
+                let named = groups.iter().map(|group| format!("the nodes of {group} to stop"));
                 named.map(Blocker::only).collect()
             }
-            Rule::Off => led(String::from("it is off")),
-            Rule::AwaitAgent => led(String::from("its agent")),
-            Rule::AwaitProbe(kind, ..) => led(format!("its {} probe", kind.as_str())),
-            Rule::Turn { ready, want } => led(format!("{ready} of {want} nodes are ready")),
+            Rule::Off => single(String::from("a start request")),
+            Rule::AwaitAgent => single(String::from("its agent")),
+            Rule::AwaitProbe(kind, ..) => single(format!("its {} probe", kind.as_str())),
+            Rule::Turn { ready, want } => {
+                single(format!("all nodes to be ready ({ready} of {want})"))
+            }
             Rule::Steady
             | Rule::Working
             | Rule::Completed

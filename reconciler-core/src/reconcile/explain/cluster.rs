@@ -1,7 +1,8 @@
-//! What keeps a run from being as it should be, and whether it comes to that by itself or needs a person (P6, P7).
+//! Explains why a run has not converged, and whether it will do so without an operator.
 //!
-//! Read from the decisions on the same state: what the decider does next, or waits for a time or an answer to do,
-//! moves by itself; what waits for other nodes moves if any of them does. Where nothing moves, waiting is over.
+//! The answer is derived from the decisions of a pass. A slot progresses by itself if it has a next
+//! step, or waits for a timer or a response. A slot that waits for other nodes progresses if any of
+//! them does. If nothing progresses, the run is stuck and further waiting is pointless.
 
 use alloc::{string::String, vec::Vec};
 use core::fmt;
@@ -16,77 +17,81 @@ use crate::{
     id::{GroupId, LogicalNodeId, ProviderName},
     limits,
     observed::{ClusterState, Freeze, GroupState, NodeRecord, ProviderState},
-    reconcile::{dependencies::lacks, node::probes, pass::ReconcilePlan, rollout::budget::young},
+    reconcile::{
+        dependencies::lacks, node::probes, pass::ReconcilePlan, rollout::budget::unproven,
+    },
     time::Timestamp,
 };
 
-/// Whom something waits for.
+/// The party that must act before something progresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitsFor {
-    /// Nobody: it moves by itself, now or at its time.
+    /// No one: it progresses by itself, now or when its timer fires.
     Itself,
-    /// Other nodes, of its group or of others.
+    /// Other nodes, in this group or another.
     Others,
-    /// A person.
+    /// An operator.
     Person,
 }
 
-/// Why something is not as it should be.
+/// The reason that part of a run has not converged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// The rung on which slots stand.
+    /// The rule that applies to the slots.
     Rung(Rule),
-    /// The hold of the whole group.
+    /// A hold on the whole group.
     Hold(Hold),
-    /// A provider holds things of the group that no record accounts for.
+    /// This provider has resources of the group that no record accounts for.
     Orphan(ProviderName),
-    /// The provider cannot be observed, so nothing is claimed of the group.
+    /// This provider cannot be listed, so the state of the group is unknown.
     Unobserved(ProviderName),
 }
 
 impl Why {
-    /// What is said of a provider that holds orphans.
-    pub const ORPHANS: &str = "holds what no record accounts for; end it there by hand";
+    /// The text that follows the name of a provider with orphans.
+    pub const ORPHANS: &str = "has orphaned resources; remove them manually at the provider";
 }
 
-/// Slots of one group that stand where they are for one reason, or the group itself.
+/// Slots of one group that have not converged for the same reason, or a problem of the group
+/// itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outstanding {
     /// The group.
     pub group: GroupId,
-    /// The first of the slots; none where it is about the group itself.
+    /// The first of the slots, or `None` for the group itself.
     pub slot: Option<LogicalNodeId>,
-    /// How many slots, or things.
+    /// The number of slots or orphans.
     pub count: u32,
-    /// Why.
+    /// The reason.
     pub why: Why,
-    /// Whom it waits for.
+    /// The party that must act.
     pub waits_for: WaitsFor,
-    /// The command that leads on, where there is one.
+    /// The command that resolves it, if there is one.
     pub way_out: Option<String>,
 }
 
-/// What keeps a run from being as it should be; nothing if it is.
+/// Everything that keeps a run from converging. Empty if it has converged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outlook {
-    /// In the order of the groups.
+    /// The open items, sorted by group and slot.
     pub outstanding: Vec<Outstanding>,
 }
 
 impl Outlook {
-    /// True if something is not as it should be, and nothing of it moves before a person acts.
+    /// True if the run has not converged and nothing will progress until an operator acts.
     ///
-    /// What a provider does not show moves nothing; where that is all that is missing, the next listing may tell.
+    /// A provider that cannot be listed is ignored, because the next listing may succeed.
     pub fn is_stuck(&self) -> bool {
-        let told = |one: &&Outstanding| !matches!(one.why, Why::Unobserved(_));
-        let mut all = self.outstanding.iter().filter(told).peekable();
+        let observed = |one: &&Outstanding| !matches!(one.why, Why::Unobserved(_));
+        let mut all = self.outstanding.iter().filter(observed).peekable();
         all.peek().is_some() && all.all(|one| one.waits_for != WaitsFor::Itself)
     }
 }
 
-/// Says what is not as it should be; `plan` is what was decided on the same state at the same time.
+/// Lists the reasons that the run has not converged. `plan` must have been decided on the same
+/// state at the same time.
 ///
-/// Costs the number of groups where the run is as it should be, else that of the reasons.
+/// The cost is linear in the groups for a converged run, and otherwise in the plan's reasons.
 pub fn outlook(
     observed: &ClusterState,
     desired: &ClusterShape,
@@ -100,14 +105,14 @@ pub fn outlook(
     for name in declared.chain(gone) {
         let seen = observed.group(name).map(AsRef::as_ref);
         let wanted = desired.group(name).map(AsRef::as_ref);
-        let sight = Group { name, seen, wanted, observed, desired, now };
-        outlook.outstanding.extend(sight.outstanding(plan));
+        let group = Group { name, seen, wanted, observed, desired, now };
+        outlook.outstanding.extend(group.outstanding(plan));
     }
     outlook.outstanding.sort_by(|a, b| (&a.group, &a.slot).cmp(&(&b.group, &b.slot)));
     outlook
 }
 
-/// One group as it is looked at.
+/// The observed and desired state of one group.
 struct Group<'a> {
     name: &'a GroupId,
     seen: Option<&'a GroupState>,
@@ -129,23 +134,23 @@ impl Group<'_> {
             way_out: Some(Hold::way_out(self.name.as_str())),
             ..self.about(Why::Hold(hold.clone()), WaitsFor::Person, 1)
         }));
-        let quiet = |slot: &LogicalNodeId| of(&plan.reasons, slot).is_none();
-        let beside = self.of_group(&plan.second_reasons).filter(|(slot, _)| quiet(slot));
-        for (slot, reason) in self.of_group(&plan.reasons).chain(beside) {
+        let quiet = |slot: &LogicalNodeId| reason_of(&plan.reasons, slot).is_none();
+        let surges = self.of_group(&plan.second_reasons).filter(|(slot, _)| quiet(slot));
+        for (slot, reason) in self.of_group(&plan.reasons).chain(surges) {
             let kept =
-                self.still_crashing(slot).or_else(|| self.rests_outdated(slot, &reason.rung));
-            let rung = kept.as_ref().unwrap_or(&reason.rung);
-            let second = of(&plan.second_reasons, slot).map(|second| &second.rung);
-            let second = second.filter(|second| self.speaks_for(second, rung));
-            let rung = second.unwrap_or(rung);
-            self.add(&mut rows, slot, self.stalled(slot, rung).as_ref().unwrap_or(rung));
+                self.still_crashing(slot).or_else(|| self.stopped_and_outdated(slot, &reason.rung));
+            let rule = kept.as_ref().unwrap_or(&reason.rung);
+            let second = reason_of(&plan.second_reasons, slot).map(|second| &second.rung);
+            let second = second.filter(|second| self.represents_slot(second, rule));
+            let rule = second.unwrap_or(rule);
+            self.add(&mut rows, slot, self.stalled(slot, rule).as_ref().unwrap_or(rule));
         }
         let records = self.seen.into_iter().flat_map(GroupState::records);
         for record in records.filter(|record| record.is_working() && quiet(&record.slot)) {
             self.add(&mut rows, &record.slot, &Rule::Working);
         }
         if on_trial {
-            self.add_trials(&mut rows);
+            self.add_awaited_probes(&mut rows);
             if rows.is_empty() {
                 rows.push(self.about(Why::Rung(Rule::Observing), WaitsFor::Itself, 1));
             }
@@ -156,11 +161,11 @@ impl Group<'_> {
         orphans.sort_unstable();
         for same in orphans.chunk_by(|a, b| a == b) {
             let count = u32::try_from(same.len()).unwrap_or(u32::MAX);
-            let whose = same.first().map(|name| Why::Orphan((*name).clone()));
-            rows.extend(whose.map(|why| self.about(why, WaitsFor::Person, count)));
+            let why = same.first().map(|name| Why::Orphan((*name).clone()));
+            rows.extend(why.map(|why| self.about(why, WaitsFor::Person, count)));
         }
         if plan.rollouts.iter().any(|(group, _)| group == self.name) {
-            // What becomes of the update is decided, and not folded yet.
+            // A change to the update has been decided and not yet folded.
             for row in &mut rows {
                 row.waits_for = WaitsFor::Itself;
             }
@@ -169,24 +174,25 @@ impl Group<'_> {
     }
 
     /// Reports a slot as held while it waits to retry a step that three tries did not resolve.
-    fn stalled(&self, slot: &LogicalNodeId, rung: &Rule) -> Option<Rule> {
-        let retries = matches!(rung, Rule::Ambiguous(_) | Rule::Retry { .. });
+    fn stalled(&self, slot: &LogicalNodeId, rule: &Rule) -> Option<Rule> {
+        let retries = matches!(rule, Rule::Ambiguous(_) | Rule::Retry { .. });
         let record = self.seen.filter(|_| retries)?.record(slot.index)?;
         let hold = record.attempts().find_map(NodeRecord::stalled)?;
         Some(Rule::Held(hold.code, hold.text.clone()))
     }
 
-    /// A slot is told once: by its second attempt where that moves, or is all that the present one lacks.
-    fn speaks_for(&self, second: &Rule, present: &Rule) -> bool {
+    /// True if the slot is reported by its surge attempt: that one progresses, or is all that the
+    /// current attempt waits for.
+    fn represents_slot(&self, second: &Rule, present: &Rule) -> bool {
         let awaited = matches!(present, Rule::AwaitCandidate(_) | Rule::AwaitSecondGone(_));
-        let told = self.waits_for(second).filter(|_| !matches!(second, Rule::GroupHeld(_)));
-        told.is_some_and(|whom| {
-            whom == WaitsFor::Itself || awaited || self.waits_for(present).is_none()
+        let party = self.waits_for(second).filter(|_| !matches!(second, Rule::GroupHeld(_)));
+        party.is_some_and(|party| {
+            party == WaitsFor::Itself || awaited || self.waits_for(present).is_none()
         })
     }
 
-    /// The nodes that ask for nothing themselves, and whose liveness probe their update waits for.
-    fn add_trials(&self, rows: &mut Vec<Outstanding>) {
+    /// Adds otherwise idle nodes whose liveness probe the update is waiting for.
+    fn add_awaited_probes(&self, rows: &mut Vec<Outstanding>) {
         let target = self.observed.rollout(self.name).map(|rollout| rollout.target);
         let records = self.seen.into_iter().flat_map(GroupState::records);
         for record in records.filter(|one| Some(one.revision) == target && one.is_on_trial()) {
@@ -198,8 +204,8 @@ impl Group<'_> {
 
     /// The hold of a slot that is being retried, if this driver has seen it fail.
     ///
-    /// Only the first retry under a driver is waited for. In a large group some retry is always in progress, and a
-    /// command that waited for each would never report the crash loop.
+    /// Only the first retry under a driver is waited for. In a large group some retry is always in
+    /// progress, and a command that waited for each would never report the crash loop.
     fn still_crashing(&self, slot: &LogicalNodeId) -> Option<Rule> {
         let record = self.seen.filter(|seen| seen.held() > 0)?.record(slot.index)?;
         let retries = record.retries.as_deref().filter(|retries| retries.running)?;
@@ -208,9 +214,9 @@ impl Group<'_> {
         Some(Rule::Held(hold.code, hold.text.clone()))
     }
 
-    /// What keeps a node that rests as it is to at another revision: a pause of its update, or a gate.
-    fn rests_outdated(&self, slot: &LogicalNodeId, rung: &Rule) -> Option<Rule> {
-        let record = self.seen?.record(slot.index).filter(|_| matches!(rung, Rule::Off))?;
+    /// The rule that keeps a stopped node at an outdated revision: a paused update or a dependency.
+    fn stopped_and_outdated(&self, slot: &LogicalNodeId, rule: &Rule) -> Option<Rule> {
+        let record = self.seen?.record(slot.index).filter(|_| matches!(rule, Rule::Off))?;
         let wanted = self.wanted.filter(|wanted| wanted.revision != record.revision)?;
         if self.observed.freeze(self.name, wanted.revision) == Some(Freeze::Paused) {
             return Some(Rule::UpdatePaused);
@@ -240,15 +246,15 @@ impl Group<'_> {
         reasons.get(first..after).into_iter().flatten()
     }
 
-    fn add(&self, rows: &mut Vec<Outstanding>, slot: &LogicalNodeId, rung: &Rule) {
-        // The hold of the group stands for itself.
-        let Some(waits_for) = self.waits_for(rung).filter(|_| !matches!(rung, Rule::GroupHeld(_)))
+    fn add(&self, rows: &mut Vec<Outstanding>, slot: &LogicalNodeId, rule: &Rule) {
+        // A group hold has its own row.
+        let Some(waits_for) = self.waits_for(rule).filter(|_| !matches!(rule, Rule::GroupHeld(_)))
         else {
             return;
         };
-        let same = |row: &Outstanding| matches!(&row.why, Why::Rung(known) if known == rung);
+        let same = |row: &Outstanding| matches!(&row.why, Why::Rung(known) if known == rule);
         let alike =
-            |row: &Outstanding| matches!(&row.why, Why::Rung(known) if known.name() == rung.name());
+            |row: &Outstanding| matches!(&row.why, Why::Rung(known) if known.name() == rule.name());
         let full = rows.len() >= limits::OUTSTANDING_MAX;
         let at =
             rows.iter().position(same).or_else(|| rows.iter().position(alike).filter(|_| full));
@@ -258,20 +264,20 @@ impl Group<'_> {
         }
         rows.push(Outstanding {
             slot: Some(slot.clone()),
-            way_out: rung.way_out(slot),
-            ..self.about(Why::Rung(rung.clone()), waits_for, 1)
+            way_out: rule.way_out(slot),
+            ..self.about(Why::Rung(rule.clone()), waits_for, 1)
         });
     }
 
-    /// Whom a slot on `rung` waits for; nobody asks that of one that is as it should be.
-    fn waits_for(&self, rung: &Rule) -> Option<WaitsFor> {
-        match rung {
+    /// The party that a slot under `rule` waits for, or `None` if it has converged.
+    fn waits_for(&self, rule: &Rule) -> Option<WaitsFor> {
+        match rule {
             Rule::Steady | Rule::Stabilising | Rule::Off | Rule::Completed => None,
             Rule::Held(..) | Rule::GroupHeld(_) | Rule::UpdatePaused | Rule::Occupied(..) => {
                 Some(WaitsFor::Person)
             }
             Rule::AwaitTurn { .. } if self.observes() => Some(WaitsFor::Itself),
-            // These have no deadline but that of the update, which does not run under a hold.
+            // Only the update's deadline limits these probes, and it does not run during a hold.
             Rule::AwaitProbe(ProbeKind::Readiness | ProbeKind::Liveness, ..) if self.is_held() => {
                 Some(WaitsFor::Person)
             }
@@ -318,14 +324,19 @@ impl Group<'_> {
         self.seen.and_then(GroupState::hold).is_some()
     }
 
-    /// True while a node of the wanted revision has yet to prove itself.
+    /// True while a node of the desired revision is still under observation.
     fn observes(&self) -> bool {
-        self.seen.zip(self.wanted).is_some_and(|(seen, wanted)| young(seen, wanted, self.now) > 0)
+        self.seen
+            .zip(self.wanted)
+            .is_some_and(|(seen, wanted)| unproven(seen, wanted, self.now) > 0)
     }
 }
 
-/// The reason of one slot among `reasons`, which are in the order of the slots.
-fn of<'p>(reasons: &'p [(LogicalNodeId, Reason)], slot: &LogicalNodeId) -> Option<&'p Reason> {
+/// Looks up a slot in `reasons`, which are sorted by slot.
+fn reason_of<'p>(
+    reasons: &'p [(LogicalNodeId, Reason)],
+    slot: &LogicalNodeId,
+) -> Option<&'p Reason> {
     let at = reasons.binary_search_by(|(known, _)| known.cmp(slot)).ok()?;
     reasons.get(at).map(|(_, reason)| reason)
 }
@@ -333,12 +344,12 @@ fn of<'p>(reasons: &'p [(LogicalNodeId, Reason)], slot: &LogicalNodeId) -> Optio
 impl fmt::Display for Why {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Rung(rung) => rung.fmt(f),
+            Self::Rung(rule) => rule.fmt(f),
             Self::Hold(hold) => write!(f, "{}: {}", hold.code.as_str(), hold.text),
             Self::Orphan(provider) => {
                 write!(f, "{provider} {}", Self::ORPHANS)
             }
-            Self::Unobserved(provider) => write!(f, "{provider} cannot be observed"),
+            Self::Unobserved(provider) => write!(f, "cannot list the nodes of provider {provider}"),
         }
     }
 }

@@ -1,16 +1,16 @@
-//! The value of a fact that an explanation names.
+//! The value of a fact in an explanation.
 
 use alloc::string::String;
 
 use crate::time::Timestamp;
 
-/// What a fact says.
+/// The value of a fact in an [`Explanation`](super::node::Explanation).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Known {
-    /// A text.
+    /// Text.
     Text(String),
     /// A number.
     Count(u64),
-    /// A time.
+    /// A point in time.
     At(Timestamp),
 }

@@ -1,4 +1,4 @@
-//! What a slot is explained from: the same that the ladder reads.
+//! The inputs of an explanation, which are the same that the rules read.
 
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
@@ -6,7 +6,7 @@ use crate::{
     observed::{AttemptSide, ClusterState, GroupState, NodeRecord},
 };
 
-/// All that is known of one slot where it is explained.
+/// The observed and desired state of one attempt.
 pub(crate) struct ExplainInputs<'a> {
     pub(crate) slot: &'a LogicalNodeId,
     pub(crate) record: Option<&'a NodeRecord>,
@@ -16,7 +16,7 @@ pub(crate) struct ExplainInputs<'a> {
 }
 
 impl<'a> ExplainInputs<'a> {
-    /// What is known of the attempt on one side of `slot`.
+    /// The inputs for the current or the surge attempt of `slot`.
     pub(crate) fn of(
         slot: &'a LogicalNodeId,
         side: AttemptSide,

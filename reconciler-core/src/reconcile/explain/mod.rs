@@ -8,3 +8,4 @@ pub(crate) mod inputs;
 pub(crate) mod node;
 pub(crate) mod probes;
 pub(crate) mod reason;
+mod reason_text;

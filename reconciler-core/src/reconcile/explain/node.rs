@@ -1,8 +1,7 @@
-//! A slot explained in full: the rung that held, every fact that it read, what stands in the way, and when that
-//! changes by itself (P7).
+//! Explains a slot: the rule that applies, the facts it read, the blockers, and the next deadline.
 //!
-//! The line is the reason's own text, and each fact is read where the ladder read it, so that there is no second
-//! account of a decision. Times are left as times: how they look is for a face.
+//! The summary is the rule's own text and the facts come from the same state, so an explanation
+//! cannot contradict the decision. Front ends format the timestamps.
 
 use alloc::{
     string::{String, ToString},
@@ -30,24 +29,25 @@ use crate::{
     time::Timestamp,
 };
 
-/// A slot explained in full.
+/// The full explanation of a slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
-    /// Which slot.
+    /// The slot.
     pub slot: LogicalNodeId,
-    /// The name of the rung that held.
+    /// The name of the rule that applies; see [`Rule::name`].
     pub rung: &'static str,
-    /// Why, in one line.
+    /// The reason, in one line.
     pub line: String,
-    /// Every fact that the rung read, by name.
+    /// The facts that the rule read, each with a label.
     pub facts: Vec<(&'static str, Known)>,
-    /// What stands in its way.
+    /// The things that block the slot.
     pub blockers: Vec<Blocker>,
-    /// When its answer changes by itself, if it does.
+    /// The time at which the decision changes by itself, if it does.
     pub due: Option<Timestamp>,
 }
 
-/// Explains one slot by `reason`, which a decision on the same state gave for it; without one it is steady.
+/// Explains a slot. `reason` must come from a pass on the same state; `None` means that the slot is
+/// steady.
 pub fn explain(
     slot: &LogicalNodeId,
     reason: Option<&Reason>,
@@ -58,33 +58,34 @@ pub fn explain(
     let record = observed.record(slot).map(AsRef::as_ref);
     let steady = Reason { rung: record.map_or(Rule::Steady, Rule::at_rest), until: None };
     let reason = reason.unwrap_or(&steady);
-    let sight = ExplainInputs::of(slot, AttemptSide::Present, observed, desired);
-    let mut facts = sight.common();
-    sight.of_rung(&reason.rung, &mut facts);
-    let by_itself = record.and_then(|record| next_due(record, now));
+    let inputs = ExplainInputs::of(slot, AttemptSide::Present, observed, desired);
+    let mut facts = inputs.common();
+    inputs.rule_facts(&reason.rung, &mut facts);
+    let next_timer = record.and_then(|record| next_due(record, now));
     Explanation {
         slot: slot.clone(),
         rung: reason.rung.name(),
         line: reason.to_string(),
         facts,
-        blockers: sight.blockers(&reason.rung),
-        due: reason.until.or(by_itself),
+        blockers: inputs.blockers(&reason.rung),
+        due: reason.until.or(next_timer),
     }
 }
 
 impl Explanation {
-    /// Adds why the attempt beside the present one stands where it does, and what is in its way.
+    /// Adds the reason and the blockers of the slot's surge attempt.
     pub fn add_beside(&mut self, reason: &Reason, observed: &ClusterState, desired: &ClusterShape) {
-        self.facts.push(("beside because", text(reason)));
+        self.facts.push(("surge reason", text(reason)));
         if let (Rule::Observing, Some(end)) = (&reason.rung, reason.until) {
             self.facts.push(("observed until", Known::At(end)));
-            // That either attempt becomes stable meanwhile changes nothing for who waits for the candidate.
+            // A slot that waits for its candidate is not affected by either attempt becoming
+            // stable.
             if self.rung == Rule::AwaitCandidate(AttemptOrdinal::default()).name() {
                 self.due = Some(end);
             }
         }
-        let sight = ExplainInputs::of(&self.slot, AttemptSide::Second, observed, desired);
-        let mut more = sight.blockers(&reason.rung);
+        let inputs = ExplainInputs::of(&self.slot, AttemptSide::Second, observed, desired);
+        let mut more = inputs.blockers(&reason.rung);
         more.retain(|blocker| !self.blockers.contains(blocker));
         self.blockers.append(&mut more);
     }
@@ -101,7 +102,7 @@ fn count(value: impl Into<u64>) -> Known {
 }
 
 impl ExplainInputs<'_> {
-    /// What every rung starts from: whether the slot is wanted, and where its attempt is.
+    /// The facts shared by all rules: whether the slot is desired, and the state of its attempt.
     fn common(&self) -> Facts {
         let wanted = self.group.filter(|group| self.slot.index < group.count);
         let mut facts = alloc::vec![("wanted", text(if wanted.is_some() { "yes" } else { "no" }))];
@@ -125,19 +126,19 @@ impl ExplainInputs<'_> {
         }
         if let Some(agent) = &record.agent {
             facts.push(("agent of session", count(agent.session.get())));
-            facts.extend(agent.lost_since.map(|at| ("agent not heard since", Known::At(at))));
+            facts.extend(agent.lost_since.map(|at| ("agent lost since", Known::At(at))));
         }
         facts.extend(probes::facts(record));
         let HookFacts { passed, completed, doubt, stopped: _ } = &record.hooks;
         let hooks =
-            [("hook done", passed), ("hook completed", completed), ("hook in doubt", doubt)];
+            [("hook done", passed), ("hook completed", completed), ("hook outcome unknown", doubt)];
         facts.extend(hooks.iter().filter_map(|(name, mark)| Some((*name, text(mark.as_ref()?)))));
         facts
     }
 
-    /// What the rung read beyond that.
-    fn of_rung(&self, rung: &Rule, facts: &mut Facts) {
-        match rung {
+    /// The facts specific to `rule`.
+    fn rule_facts(&self, rule: &Rule, facts: &mut Facts) {
+        match rule {
             Rule::Steady
             | Rule::MarkDestroyed
             | Rule::Reap
@@ -203,7 +204,7 @@ impl ExplainInputs<'_> {
         self.times(facts);
     }
 
-    /// The hold of the record; one that contradicts itself is held with this very decision.
+    /// The record's hold. An inconsistent record has none yet, because this decision creates it.
     fn held(&self, code: HoldCode, why: &Redacted, facts: &mut Facts) {
         let known = self.record.and_then(|record| record.hold.as_ref());
         match known.filter(|known| known.code == code) {
@@ -212,7 +213,7 @@ impl ExplainInputs<'_> {
         }
     }
 
-    /// What is asked of the workload.
+    /// The requested run state of the workload.
     fn power(&self, facts: &mut Facts) {
         let Some((group, record)) = self.group.zip(self.record) else { return };
         let off = group.power.is_off(self.slot.index);
@@ -221,14 +222,14 @@ impl ExplainInputs<'_> {
         facts.push(("wanted round", count(group.power.round(self.slot.index))));
     }
 
-    /// How the update of the group stands, and the attempt beside this one.
+    /// The state of the group's update and of the slot's surge attempt.
     fn update(&self, facts: &mut Facts) {
         if let Some(rollout) = self.observed.rollout(&self.slot.group) {
             facts.push(("update to", text(rollout.target.short())));
             facts.extend(rollout.deadline.map(|at| ("fails at", Known::At(at))));
             let hooked = rollout.hooked.as_ref();
             facts.extend(hooked.map(|Hooked { slot, point }| {
-                ("no way back past", text(format_args!("the {} hook of {slot}", point.as_str())))
+                ("rollback blocked by", text(format_args!("the {} hook of {slot}", point.as_str())))
             }));
             let failing = rollout.failing.as_ref();
             facts.extend(
@@ -238,15 +239,15 @@ impl ExplainInputs<'_> {
             );
         }
         let second = self.record.and_then(|record| record.side(AttemptSide::Second));
-        facts.extend(second.map(|second| ("beside", text(second.stage.name().as_str()))));
+        facts.extend(second.map(|second| ("surge stage", text(second.stage.name().as_str()))));
     }
 
     fn room(&self, facts: &mut Facts) {
         let owning = self.state.map_or(0, GroupState::owning);
         let orphans = self.state.map_or(0, GroupState::strays);
         facts.push(("count", count(self.group.map_or(0, |group| group.count))));
-        facts.push(("owned with a record", count(owning)));
-        facts.push(("owned without one", count(orphans)));
+        facts.push(("managed leases", count(owning)));
+        facts.push(("orphans", count(orphans)));
     }
 
     fn failure(&self, facts: &mut Facts) {
@@ -270,7 +271,7 @@ impl ExplainInputs<'_> {
         }
     }
 
-    /// The times that the stage waits for.
+    /// The timers of the current stage.
     fn times(&self, facts: &mut Facts) {
         let Some(record) = self.record else { return };
         let timeouts = &record.policy.timeouts;
@@ -278,19 +279,19 @@ impl ExplainInputs<'_> {
             NodeStage::LeaseCreated { endpoint, probe_at, .. } => {
                 if endpoint.is_none() {
                     facts.push(("endpoint", text("not known")));
-                    facts.push(("given up at", Known::At(record.since.after(timeouts.endpoint))));
+                    facts.push(("times out at", Known::At(record.since.after(timeouts.endpoint))));
                 }
-                facts.extend(probe_at.map(|at| ("next look", Known::At(at))));
+                facts.extend(probe_at.map(|at| ("next inspection", Known::At(at))));
             }
             NodeStage::BootstrapRunning { session, settle_at, .. } => {
                 facts.push(("started", Known::At(session.started_at)));
-                // Where its agent or its startup probe is waited for, nobody knows when it joins.
+                // The join time is unknown while the agent or the startup probe is pending.
                 if !record.awaits_agent() && record.passes(ProbeKind::Startup) {
                     facts.push(("joined at", Known::At(*settle_at)));
                 }
-                facts.push(("given up at", Known::At(record.since.after(timeouts.bootstrap))));
+                facts.push(("times out at", Known::At(record.since.after(timeouts.bootstrap))));
             }
-            // While its readiness fails it proves nothing: neither time is meant then.
+            // Neither time applies while the readiness probe fails.
             NodeStage::HandedOff { stable_at, .. } if record.is_ready() => {
                 facts.extend(record.ready_since().map(|at| ("ready since", Known::At(at))));
                 facts.push(("stable at", Known::At(*stable_at)));
@@ -312,7 +313,7 @@ impl ExplainInputs<'_> {
         let Some(pending) = self.record.and_then(|record| record.pending.as_ref()) else { return };
         facts.push(("effect", text(pending.command.as_str())));
         facts.push(("step", count(pending.step.get())));
-        facts.push(("answer due", Known::At(pending.deadline)));
+        facts.push(("response due", Known::At(pending.deadline)));
     }
 
     fn ambiguity(&self, facts: &mut Facts) {
@@ -320,8 +321,8 @@ impl ExplainInputs<'_> {
         facts.push(("effect", text(open.command.as_str())));
         facts.push(("step", count(open.step.get())));
         facts.push(("unknown since", Known::At(open.since)));
-        facts.push(("looks in vain", count(open.looks)));
-        facts.push(("next look", Known::At(open.look_at)));
+        facts.push(("inconclusive inspections", count(open.looks)));
+        facts.push(("next inspection", Known::At(open.look_at)));
     }
 
     fn retry(&self, facts: &mut Facts) {
@@ -365,8 +366,8 @@ impl fmt::Display for Known {
 
 impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { slot, rung, line, facts, blockers, due } = self;
-        write!(f, "{slot}: {line}\n  rung: {rung}")?;
+        let Self { slot, rung: rule, line, facts, blockers, due } = self;
+        write!(f, "{slot}: {line}\n  rule: {rule}")?;
         for (name, known) in facts {
             write!(f, "\n  {name}: {known}")?;
         }

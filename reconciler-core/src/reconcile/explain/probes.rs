@@ -1,4 +1,4 @@
-//! What the probes of a node have shown, in the words of an explanation.
+//! Describes the probe results of a node for an explanation.
 
 use alloc::{format, string::ToString, vec::Vec};
 use core::fmt;
@@ -9,7 +9,7 @@ use crate::{
     observed::{NodeRecord, ProbeStatus, ProbeVerdict},
 };
 
-/// The facts that the probes of `record` come to.
+/// The facts about the probes of `record`.
 pub(crate) fn facts(record: &NodeRecord) -> Vec<(&'static str, Known)> {
     let names = [
         ("startup probe", "startup since"),
@@ -21,7 +21,7 @@ pub(crate) fn facts(record: &NodeRecord) -> Vec<(&'static str, Known)> {
         let (Some(probe), Some(trial)) = (record.policy.probes.of(kind), record.trial(kind)) else {
             continue;
         };
-        facts.push((name, Known::Text(Told { trial, probe }.to_string())));
+        facts.push((name, Known::Text(ProbeText { trial, probe }.to_string())));
         if trial.verdict != ProbeVerdict::Unproven {
             facts.push((since, Known::At(trial.since)));
         }
@@ -34,13 +34,13 @@ pub(crate) fn facts(record: &NodeRecord) -> Vec<(&'static str, Known)> {
     facts
 }
 
-/// A trial in words.
-struct Told<'a> {
+/// Formats the status of a probe.
+struct ProbeText<'a> {
     trial: &'a ProbeStatus,
     probe: &'a Probe,
 }
 
-impl fmt::Display for Told<'_> {
+impl fmt::Display for ProbeText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ProbeStatus { verdict, since: _, passes, failures, said, trouble } = self.trial;
         f.write_str(verdict.as_str())?;
@@ -53,6 +53,6 @@ impl fmt::Display for Told<'_> {
         if *verdict != ProbeVerdict::Passing && !said.as_str().is_empty() {
             write!(f, ": {said}")?;
         }
-        trouble.as_ref().map_or(Ok(()), |why| write!(f, "; it cannot be asked: {why}"))
+        trouble.as_ref().map_or(Ok(()), |why| write!(f, "; cannot run the probe: {why}"))
     }
 }

@@ -1,7 +1,6 @@
-//! Why a slot is where it is: made of the same values that decided (P7).
+//! The reason for a slot's decision, built from the same values that made the decision.
 
 use alloc::{string::String, sync::Arc};
-use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -17,267 +16,144 @@ use crate::{
     time::Timestamp,
 };
 
-/// The rung of the ladder that held, with the facts that it read.
+/// The rule that decided a slot, with the facts that it read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rule {
-    /// It is as it should be.
+    /// The node needs nothing.
     Steady,
-    /// A command goes out, or a hook runs.
+    /// A command is dispatched or a hook runs.
     Step(ActionKind),
-    /// A record is made.
+    /// The slot gets its first record.
     Insert,
-    /// The attempt is to go.
+    /// The attempt is marked for deletion.
     BeginDelete(DeleteReason),
-    /// Nothing of the attempt is left.
+    /// The attempt has no resources left.
     MarkDestroyed,
-    /// A fresh attempt begins.
+    /// A new attempt starts.
     Restart,
-    /// It ran for the settle time.
+    /// The workload has run for its settle time.
     Settle,
-    /// It was ready for the stable interval.
+    /// The node has been ready for the stable interval.
     Rest,
-    /// An effect ran out of time.
+    /// An effect timed out.
     Expire,
-    /// A stage ran out of time.
+    /// A stage timed out.
     TimeOut,
-    /// It is treated differently from now on.
+    /// The node takes on a changed policy.
     Retune,
-    /// The record goes.
+    /// The record is removed.
     Reap,
-    /// An effect is on its way.
+    /// An effect is in flight.
     EffectPending(ActionKind),
-    /// An effect's outcome is unknown; it is being looked for.
+    /// The outcome of an effect is unknown, and the node is being inspected.
     Ambiguous(ActionKind),
     /// The whole group is held.
     GroupHeld(HoldCode),
     /// The slot is held.
     Held(HoldCode, Redacted),
-    /// It failed, and waits before the next attempt.
+    /// The attempt failed, and the next one waits for its backoff.
     Backoff {
         /// Consecutive failures.
         failures: u32,
-        /// How many are allowed.
+        /// The number of failures that leads to a hold.
         attempts: u32,
     },
-    /// An effect failed, and is tried again later.
+    /// An effect failed and will be retried.
     Retry {
-        /// How often it failed.
+        /// The number of failed tries.
         tries: u32,
-        /// What was said.
+        /// The last error.
         message: Redacted,
     },
-    /// The provider asked for a pause.
+    /// The provider is rate limited.
     ProviderPaused,
-    /// As many effects are on their way as are allowed.
+    /// The limit on effects in flight is reached.
     Parallelism,
-    /// More would exist than are wanted.
+    /// Another lease would exceed the group's size.
     Overshoot {
-        /// How many a provider may hold by record.
+        /// The number of recorded attempts that may own a lease.
         owning: u32,
-        /// How many it holds without a record.
+        /// The number of resources without a record.
         orphans: u32,
-        /// How many are wanted.
+        /// The number allowed.
         count: u32,
     },
-    /// A provider holds this lease under the name of the slot, and no record accounts for it.
+    /// An orphan at this provider has the slot's name.
     Occupied(ProviderName, String),
-    /// The gates of its group are closed: these groups have not come far enough.
+    /// These dependencies of the group are not met.
     Gate(Arc<[Lack]>),
-    /// It is to go or to rest, and nodes of these groups depend on it and end first.
+    /// The node is to be removed or stopped, and these dependent groups must stop first.
     Dependents(Arc<[GroupId]>),
-    /// It is switched off, and rests.
+    /// The node is stopped on request.
     Off,
-    /// It is to begin anew once every other node of its group serves.
+    /// The node restarts once every other node of its group is ready.
     Turn {
-        /// How many serve.
+        /// The number of ready nodes.
         ready: u32,
-        /// How many are to.
+        /// The number that must be ready.
         want: u32,
     },
-    /// The workload of its job runs, and has not ended yet.
+    /// The job is still running.
     Working,
-    /// The workload of its job ended well.
+    /// The job succeeded.
     Completed,
-    /// Its endpoint is not known yet.
+    /// The endpoint is not known yet.
     AwaitEndpoint,
-    /// Its workload runs, and has not run long enough to count as joined.
+    /// The workload is running, but not yet for its settle time.
     Settling,
-    /// Its agent has not joined, or has not said that the workload runs.
+    /// The agent has not joined, or has not reported the workload as running.
     AwaitAgent,
-    /// It is ready, and has not been for long enough to count as stable.
+    /// The node is ready, but not yet for the stable interval.
     Stabilising,
-    /// Its probe does not pass: what the answers amount to, and what the last failure said.
+    /// A probe is not passing. Carries its verdict and the last failure message.
     AwaitProbe(ProbeKind, ProbeVerdict, Redacted),
-    /// Its probe fails, and ends the attempt.
+    /// A failing probe ends the attempt.
     GiveUp(ProbeKind),
-    /// It is of another revision, and the budget of the update is used up.
+    /// The node is outdated, and the update's budget is used up.
     AwaitTurn {
-        /// How many of the wanted nodes do not serve.
+        /// The number of desired nodes that are not ready.
         unavailable: u32,
-        /// How many may not.
+        /// The limit on those.
         unavailable_max: u32,
-        /// How many slots have a second attempt.
+        /// The number of slots with a surge attempt.
         surge: u32,
-        /// How many may.
+        /// The limit on those.
         surge_max: u32,
     },
-    /// It is of another revision, and the update is paused.
+    /// The node is outdated, and the update is paused.
     UpdatePaused,
-    /// Nodes of another revision are still there, and all of them go before the first new one comes.
+    /// In a `recreate` update, all outdated nodes must be gone before the first new one is created.
     AwaitOthersGone {
-        /// How many.
+        /// The number of outdated nodes left.
         left: u32,
     },
-    /// It is of another revision, and serves until the attempt of this ordinal can.
+    /// The node is outdated, and serves until the attempt with this number replaces it.
     AwaitCandidate(AttemptOrdinal),
-    /// It is gone, and the attempt of this ordinal beside it is not yet.
+    /// The attempt is destroyed, but the surge attempt with this number is not yet.
     AwaitSecondGone(AttemptOrdinal),
-    /// A candidate begins beside it.
+    /// A candidate is started next to the outdated node.
     Candidate,
-    /// It is ready, and has not been for the observation time of the update.
+    /// The candidate is ready, but not yet for the update's observation time.
     Observing,
-    /// It is ready, and a fresh look is awaited before it takes over.
+    /// The candidate is ready, and needs a fresh inspection before it is promoted.
     Verifying,
-    /// It takes the place of the present attempt.
+    /// The candidate replaces the current attempt.
     Promote,
-    /// What the attempt of this ordinal had is there again, and goes.
+    /// A resource of the earlier attempt with this number has reappeared and is removed.
     CameBack(AttemptOrdinal),
 }
 
-/// A rung, and when its answer changes by itself.
+/// A rule, and the time at which it stops applying by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reason {
-    /// Which rung.
+    /// The rule.
     pub rung: Rule,
-    /// Until when it waits, if it waits for a time.
+    /// The end of the wait, if the slot waits for a timer.
     pub until: Option<Timestamp>,
 }
 
-impl fmt::Display for Reason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.rung.fmt(f)
-    }
-}
-
-impl fmt::Display for Rule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Steady => f.write_str("steady"),
-            Self::Step(command) => write!(f, "takes the step {}", command.as_str()),
-            Self::Insert => f.write_str("wanted and not there: gets a record"),
-            Self::BeginDelete(reason) => write!(f, "is to go: {}", reason.as_str()),
-            Self::MarkDestroyed => f.write_str("nothing of it is left"),
-            Self::Restart => f.write_str("begins a fresh attempt"),
-            Self::Settle => f.write_str("ran for its settle time: joined"),
-            Self::Rest => f.write_str("was ready for its stable interval"),
-            Self::Expire => f.write_str("no answer came in time"),
-            Self::TimeOut => f.write_str("ran out of time in this stage"),
-            Self::Retune => f.write_str("takes over a changed policy"),
-            Self::Reap => f.write_str("no longer wanted and gone: its record goes"),
-            Self::EffectPending(command) => write!(f, "waits for {}", command.as_str()),
-            Self::Ambiguous(command) => unknown(f, *command),
-            Self::GroupHeld(code) => write!(f, "its group is held: {}", code.as_str()),
-            Self::Held(code, text) => write!(f, "held, {}: {text}", code.as_str()),
-            Self::Backoff { failures, attempts } => {
-                write!(f, "backs off after failure {failures} of {attempts}")
-            }
-            Self::Retry { tries, message } => write!(f, "tries again after {tries}: {message}"),
-            Self::ProviderPaused => f.write_str("its provider asked for a pause"),
-            Self::Parallelism => f.write_str("waits for a free place among the effects in flight"),
-            Self::Overshoot { owning, orphans, count } => too_many(f, *owning, *orphans, *count),
-            Self::Occupied(provider, held) => taken(f, provider, held),
-            Self::Gate(lacks) => listed(f, "waits for ", lacks),
-            Self::Dependents(groups) => listed(f, "ends after what depends on it: ", groups),
-            Self::Off => f.write_str("switched off: rests without a workload"),
-            Self::Turn { ready, want } => {
-                write!(f, "begins anew in its turn: {ready} of {want} are ready")
-            }
-            Self::Working => f.write_str("its job runs, and is not completed yet"),
-            Self::Completed => f.write_str("completed: its workload ended well"),
-            Self::AwaitEndpoint => f.write_str("waits for its endpoint"),
-            Self::Settling => f.write_str("its workload runs; waits for the settle time"),
-            Self::AwaitAgent => f.write_str("waits for its agent to say that its workload runs"),
-            Self::Stabilising => f.write_str("ready; waits for the stable interval"),
-            Self::AwaitProbe(kind, verdict, said) => await_probe(f, *kind, *verdict, said),
-            Self::GiveUp(kind) => gives_up(f, *kind),
-            Self::AwaitTurn { unavailable, unavailable_max, surge, surge_max } => {
-                in_turn(f, (*unavailable, *unavailable_max), (*surge, *surge_max))
-            }
-            Self::UpdatePaused => f.write_str("of another revision; the update is paused"),
-            Self::AwaitOthersGone { left } => {
-                write!(f, "waits until {left} nodes of another revision are gone")
-            }
-            Self::AwaitCandidate(ordinal) => {
-                write!(f, "of another revision; serves until attempt {ordinal} takes over")
-            }
-            Self::AwaitSecondGone(ordinal) => {
-                write!(f, "gone; waits until attempt {ordinal} beside it is gone too")
-            }
-            Self::Candidate => f.write_str("of another revision: a candidate begins beside it"),
-            Self::Observing => f.write_str("ready; waits for the observation time of the update"),
-            Self::Verifying => f.write_str("ready; looked at once more before it takes over"),
-            Self::Promote => f.write_str("passed every gate: takes over"),
-            Self::CameBack(ordinal) => came_back(f, *ordinal),
-        }
-    }
-}
-
-fn too_many(f: &mut fmt::Formatter<'_>, owning: u32, orphans: u32, count: u32) -> fmt::Result {
-    f.write_str("would be one too many: ")?;
-    write!(f, "{owning} with a record and {orphans} without one exist, {count} are wanted")
-}
-
-fn taken(f: &mut fmt::Formatter<'_>, provider: &ProviderName, held: &str) -> fmt::Result {
-    write!(f, "its name is taken: {provider} holds {held}, which no record accounts for")
-}
-
-fn listed(f: &mut fmt::Formatter<'_>, before: &str, items: &[impl fmt::Display]) -> fmt::Result {
-    f.write_str(before)?;
-    for (n, item) in items.iter().enumerate() {
-        write!(f, "{}{item}", if n > 0 { ", " } else { "" })?;
-    }
-    Ok(())
-}
-
-fn await_probe(
-    f: &mut fmt::Formatter<'_>,
-    kind: ProbeKind,
-    verdict: ProbeVerdict,
-    said: &Redacted,
-) -> fmt::Result {
-    let kind = kind.as_str();
-    match verdict {
-        ProbeVerdict::Failing => write!(f, "its {kind} probe fails")?,
-        ProbeVerdict::Unproven | ProbeVerdict::Passing => {
-            write!(f, "waits for its {kind} probe to pass")?;
-        }
-    }
-    if said.as_str().is_empty() { Ok(()) } else { write!(f, ": {said}") }
-}
-
-fn gives_up(f: &mut fmt::Formatter<'_>, kind: ProbeKind) -> fmt::Result {
-    write!(f, "its {} probe fails: the attempt is over", kind.as_str())
-}
-
-fn came_back(f: &mut fmt::Formatter<'_>, ordinal: AttemptOrdinal) -> fmt::Result {
-    write!(f, "serves; what attempt {ordinal} had is there again, and goes")
-}
-
-fn unknown(f: &mut fmt::Formatter<'_>, command: ActionKind) -> fmt::Result {
-    write!(f, "the outcome of {} is unknown: looking before anything else", command.as_str())
-}
-
-fn in_turn(f: &mut fmt::Formatter<'_>, missing: (u32, u32), extra: (u32, u32)) -> fmt::Result {
-    let ((missing, missing_max), (extra, extra_max)) = (missing, extra);
-    write!(
-        f,
-        "of another revision; waits for its turn: {missing} missing and {missing_max} may be, \
-         {extra} beyond the count and {extra_max} may be"
-    )
-}
-
 impl Rule {
-    /// Why nothing moves to the revision of an update.
+    /// The rule for a slot whose update is paused or stalled.
     pub(crate) const fn of_freeze(freeze: Freeze) -> Self {
         match freeze {
             Freeze::Paused => Self::UpdatePaused,
@@ -285,7 +161,7 @@ impl Rule {
         }
     }
 
-    /// Where a record stands that needs nothing.
+    /// The rule for a record that needs no action.
     pub fn at_rest(record: &NodeRecord) -> Self {
         if record.is_completed() {
             Self::Completed
@@ -296,12 +172,12 @@ impl Rule {
         }
     }
 
-    /// True where a hold stops the slot: whatever else it waits for is no hold.
+    /// True if the slot or its group is held.
     pub const fn is_hold(&self) -> bool {
         matches!(self, Self::Held(..) | Self::GroupHeld(_))
     }
 
-    /// The stable name of the rung.
+    /// The stable name of the rule, as it appears in JSON.
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Steady => "steady",
@@ -352,8 +228,8 @@ impl Rule {
     }
 }
 
-/// The rung that a change of a record stands on.
-pub(crate) fn rung_of(transition: &Transition) -> Rule {
+/// The rule behind a transition.
+pub(crate) fn rule_of(transition: &Transition) -> Rule {
     match transition {
         Transition::Insert(_) => Rule::Insert,
         Transition::BeginDelete(reason) => Rule::BeginDelete(*reason),
@@ -370,19 +246,19 @@ pub(crate) fn rung_of(transition: &Transition) -> Rule {
         Transition::Candidate(_) => Rule::Candidate,
         Transition::Promote => Rule::Promote,
         Transition::ComeBack(returned) => Rule::CameBack(returned.spec.attempt.ordinal),
-        Transition::Beside(transition) => rung_of(transition),
+        Transition::Beside(transition) => rule_of(transition),
     }
 }
 
 impl DeleteReason {
-    /// The reason in words.
+    /// A description for display.
     pub const fn as_str(self) -> &'static str {
         match self {
-            Self::Undesired => "no longer wanted",
-            Self::Replaced => "another revision is wanted",
+            Self::Undesired => "no longer needed",
+            Self::Replaced => "replaced by another revision",
             Self::Failed => "it failed",
-            Self::Rerun => "it is to run again",
-            Self::Superseded => "another attempt has its place",
+            Self::Rerun => "it will run again",
+            Self::Superseded => "superseded by a newer attempt",
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a pass can decide for a slot, and what the slots of a group share while it does.
+//! The decision for one slot, and the context that the slots of a group share during a pass.
 
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc};
 
@@ -12,68 +12,69 @@ use crate::{
     observed::{ClusterState, Freeze, NodeRecord},
     reconcile::{
         dependencies,
-        dependencies::{Lack, Passage},
-        explain::reason::{Reason, Rule, rung_of},
+        dependencies::{DependencyStatus, Lack},
+        explain::reason::{Reason, Rule, rule_of},
         rollout::budget::Budget,
     },
     time::Timestamp,
 };
 
-/// What a slot does in this pass.
+/// The decision for a slot in one pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// Nothing: it is as it should be.
+    /// The slot needs nothing.
     Steady,
-    /// It waits.
+    /// The slot waits.
     Wait(Reason),
-    /// A command goes out.
+    /// A command is dispatched.
     Command(NodeManagerCommand),
     /// A hook runs.
     Hook(Box<HookRun>),
-    /// It gets its first record.
+    /// The slot gets its first record.
     Start(Arc<RunNodeGroupSpec>),
-    /// Its record changes.
+    /// The slot's record changes.
     Move(Transition),
 }
 
-/// What a group's slots share.
+/// The state that the slots of a group share during a pass.
 pub(crate) struct GroupContext<'a> {
     pub(crate) observed: &'a ClusterState,
     pub(crate) shape: &'a ClusterShape,
     pub(crate) name: GroupId,
     pub(crate) desired: Option<&'a Arc<RunNodeGroupSpec>>,
-    /// The hold that keeps its slots from any step; not that of an update, which only freezes it.
+    /// The hold that blocks all steps in the group. The hold of a stalled update is in `freeze`
+    /// instead.
     pub(crate) hold: Option<&'a Hold>,
-    /// Why nothing moves to the revision of its update.
+    /// The reason that the group's update cannot proceed, if any.
     pub(crate) freeze: Option<Freeze>,
-    /// True if no hold, no pause of a provider and no word of power bears on any of its slots.
+    /// True if no hold, rate limit, or stop or restart request affects the group.
     pub(crate) calm: bool,
     pub(crate) owning: u32,
     pub(crate) orphans: u32,
-    /// True if something without a record has the place of who would follow.
+    /// True if orphans use up the room that a successor would need.
     pub(crate) crowded: bool,
-    /// How many more leases may come to be in this pass.
+    /// The number of leases that may still be created in this pass.
     pub(crate) room: u32,
-    /// How many more of those that serve may begin anew in this pass.
+    /// The number of ready nodes that may still restart in this pass.
     pub(crate) turns: u32,
-    /// How its gates stand.
-    pub(crate) passage: Passage,
-    /// What its gates lack at the wanted revisions, once that was asked.
+    /// The state of the group's dependencies.
+    pub(crate) dependency_status: DependencyStatus,
+    /// Cache of the unmet dependencies, counting only desired revisions.
     lacks: Option<Arc<[Lack]>>,
-    /// What they lack at any revision, once that was asked.
+    /// Cache of the unmet dependencies, counting any revision.
     lacks_of_any: Option<Arc<[Lack]>>,
-    /// Which groups go before what is to go of it, once that was asked.
+    /// Cache of the dependents that must stop first.
     pub(crate) dependents: Option<Arc<[GroupId]>>,
-    /// How many more may come to be beside present attempts.
+    /// The number of surge leases that may still be created.
     pub(crate) spare: u32,
-    /// What came back of attempts that others have taken over from, by the index of the slot.
+    /// Reappeared resources of superseded attempts, by slot index.
     pub(crate) returned: BTreeMap<u32, Box<Returned>>,
-    /// What its update may do, if nodes of another revision are there.
+    /// The update's budget, if the group has outdated nodes.
     pub(crate) budget: Option<Budget>,
 }
 
 impl<'a> GroupContext<'a> {
-    /// What the slots of `group` share, before any of them is decided.
+    /// Builds the context of `group`, before any of its slots is decided.
     pub(crate) fn of(
         observed: &'a ClusterState,
         desired: &'a ClusterShape,
@@ -108,7 +109,9 @@ impl<'a> GroupContext<'a> {
                 .min(count.saturating_add(surge).saturating_sub(owning))
                 .saturating_sub(orphans),
             turns: serving_count::turns(state.map(AsRef::as_ref), spec.map(AsRef::as_ref), freeze),
-            passage: spec.map_or(Passage::Open, |spec| Passage::of(observed, desired, spec)),
+            dependency_status: spec.map_or(DependencyStatus::Open, |spec| {
+                DependencyStatus::of(observed, desired, spec)
+            }),
             lacks: None,
             lacks_of_any: None,
             dependents: None,
@@ -120,11 +123,17 @@ impl<'a> GroupContext<'a> {
         };
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
         if let Some((state, spec)) = updating {
-            let unfollowed = context.unfollowed().is_some();
-            context.budget =
-                Some(Budget::of(state, spec, freeze, context.passage, unfollowed, now));
+            let successor_blocked = context.successor_blocked().is_some();
+            context.budget = Some(Budget::of(
+                state,
+                spec,
+                freeze,
+                context.dependency_status,
+                successor_blocked,
+                now,
+            ));
         }
-        // An update and a restart would each take the one node that may be missing.
+        // An update and a restart would each use the one node that may be unavailable.
         if context.budget.as_ref().is_some_and(Budget::moves) {
             context.turns = 0;
         }
@@ -138,9 +147,10 @@ impl<'a> GroupContext<'a> {
         self.desired.filter(|group| index < group.count)
     }
 
-    /// The gates that keep an attempt from getting a lease and from starting, if any does.
-    pub(crate) fn closed_to(&mut self, record: &NodeRecord) -> Option<Rule> {
-        let new = self.passage.bars_new() && self.desired?.revision == record.revision;
+    /// The unmet dependencies that keep an attempt from getting a lease or starting, if any.
+    pub(crate) fn unmet_dependencies(&mut self, record: &NodeRecord) -> Option<Rule> {
+        let new = self.dependency_status.blocks_new_revision()
+            && self.desired?.revision == record.revision;
         let closed = self.closed(new)?;
         if new || !dependencies::is_repair(record) {
             return Some(closed);
@@ -150,29 +160,30 @@ impl<'a> GroupContext<'a> {
         (!lacks.is_empty()).then_some(Rule::Gate(lacks))
     }
 
-    fn closed(&mut self, as_wanted: bool) -> Option<Rule> {
-        let spec = self.desired.filter(|_| self.passage != Passage::Open)?;
-        let known = if as_wanted { &mut self.lacks } else { &mut self.lacks_of_any };
+    fn closed(&mut self, desired_only: bool) -> Option<Rule> {
+        let spec = self.desired.filter(|_| self.dependency_status != DependencyStatus::Open)?;
+        let known = if desired_only { &mut self.lacks } else { &mut self.lacks_of_any };
         let lacks = known.get_or_insert_with(|| {
-            dependencies::lacking(self.observed, self.shape, spec, as_wanted).collect()
+            dependencies::unmet(self.observed, self.shape, spec, desired_only).collect()
         });
         (!lacks.is_empty()).then(|| Rule::Gate(Arc::clone(lacks)))
     }
 
-    /// True if whatever begins anew does so at the revision that it had.
+    /// True if a replaced or restarted node keeps its old revision.
     pub(crate) fn keeps_revisions(&self) -> bool {
-        self.freeze.is_some() || self.desired.is_some_and(|spec| self.passage.keeps_old(spec))
+        self.freeze.is_some()
+            || self.desired.is_some_and(|spec| self.dependency_status.keeps_old(spec))
     }
 
-    /// Why nothing more may come to be.
-    pub(crate) fn one_too_many(&self, surge: u32) -> Rule {
+    /// The rule for a group that has no room for another lease.
+    pub(crate) fn no_room(&self, surge: u32) -> Rule {
         let count = self.desired.map_or(0, |desired| desired.count).saturating_add(surge);
         Rule::Overshoot { owning: self.owning, orphans: self.orphans, count }
     }
 
-    /// Why who goes now would not be followed: its gates are closed, or it would be one too many.
-    pub(crate) fn unfollowed(&mut self) -> Option<Rule> {
-        self.closed(true).or_else(|| self.crowded.then(|| self.one_too_many(0)))
+    /// The reason that a node removed now would get no successor: an unmet dependency, or no room.
+    pub(crate) fn successor_blocked(&mut self) -> Option<Rule> {
+        self.closed(true).or_else(|| self.crowded.then(|| self.no_room(0)))
     }
 
     pub(crate) fn dependents(&mut self) -> &Arc<[GroupId]> {
@@ -186,19 +197,19 @@ fn is_calm(observed: &ClusterState, spec: &RunNodeGroupSpec, now: Timestamp) -> 
     !held && spec.power.is_plain() && observed.pause_of(&spec.spec.provider, now).is_none()
 }
 
-pub(crate) fn wait(rung: Rule, until: Option<Timestamp>) -> Decision {
-    Decision::Wait(Reason { rung, until })
+pub(crate) fn wait(rule: Rule, until: Option<Timestamp>) -> Decision {
+    Decision::Wait(Reason { rung: rule, until })
 }
 
-/// The rung that a decision stands on.
+/// The reason behind a decision, or `None` for a steady slot.
 pub(crate) fn reason(decision: &Decision) -> Option<Reason> {
-    let rung = match decision {
+    let rule = match decision {
         Decision::Steady => return None,
         Decision::Wait(reason) => return Some(reason.clone()),
         Decision::Command(command) => Rule::Step(command.kind().into()),
         Decision::Hook(hook) => Rule::Step(ActionKind::Hook(hook.point)),
         Decision::Start(_) => Rule::Insert,
-        Decision::Move(transition) => rung_of(transition),
+        Decision::Move(transition) => rule_of(transition),
     };
-    Some(Reason { rung, until: None })
+    Some(Reason { rung: rule, until: None })
 }

@@ -1,8 +1,8 @@
-//! Where hooks stand among the steps of a node: each is a step of its own, taken once per session.
+//! Schedules hooks. Each hook is a step of its own and runs once per session.
 //!
-//! Before a start: what the last stop still owes, then pre-start. After it: post-start, before anything waits for the
-//! join. Before a stop: pre-stop, while the workload runs. What failed or ended by itself is not stopped but cleaned
-//! up, so no stop hook runs for it.
+//! Before a start, any outstanding post-stop hook runs, then pre-start. Post-start runs before the
+//! node waits to join. Pre-stop runs while the workload is still running. A workload that failed or
+//! exited by itself is cleaned up rather than stopped, so no stop hook runs for it.
 
 use alloc::boxed::Box;
 
@@ -15,7 +15,7 @@ use crate::{
     observed::{DeleteReason, NodeRecord},
 };
 
-/// The hook of `point`, if it is declared and still to run in the present stage.
+/// The hook at `point`, if it is declared and has yet to run in the current stage.
 pub(crate) fn due(record: &NodeRecord, point: HookPoint, run: Uuid) -> Option<Decision> {
     declared(record, record.policy.hooks.at(point)?, point, run)
 }
@@ -34,13 +34,14 @@ fn declared(record: &NodeRecord, hook: &Hook, point: HookPoint, run: Uuid) -> Op
     })))
 }
 
-/// The hooks that come before a start.
+/// The next hook that must run before a start.
 pub(crate) fn before_start(record: &NodeRecord, run: Uuid) -> Option<Decision> {
     due(record, HookPoint::PostStop, run).or_else(|| due(record, HookPoint::PreStart, run))
 }
 
-/// A hook in doubt holds its node, but what is cleaned up asks no start hook, and what goes for good asks none (D3).
-pub(crate) fn doubt(record: &NodeRecord) -> Option<&Hold> {
+/// The hold of a hook with an unknown outcome, if it blocks the node. Cleanup ignores start hooks,
+/// and permanent removal ignores all hooks.
+pub(crate) fn unknown_outcome_hold(record: &NodeRecord) -> Option<&Hold> {
     let hold = record.hold.as_ref().filter(|hold| hold.code == HoldCode::HookUnknown)?;
     let Some(deletion) = &record.deletion else { return Some(hold) };
     let stops = record.hooks.doubt.is_some_and(|mark| !mark.point.is_of_start());

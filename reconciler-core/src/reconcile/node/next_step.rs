@@ -1,4 +1,4 @@
-//! The step that an attempt's stage asks for, once no rung of the ladder has stopped it.
+//! The next step of an attempt by its stage, used when no earlier rule applies.
 
 use alloc::boxed::Box;
 
@@ -17,7 +17,7 @@ use crate::{
     time::Timestamp,
 };
 
-/// The step that the stage asks for.
+/// The next step for the attempt's stage.
 #[inline]
 pub(crate) fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decision {
     if record.deletion.is_some() {
@@ -31,9 +31,10 @@ pub(crate) fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decisi
             .unwrap_or_else(|| Decision::Command(start(record, run, lease, endpoint))),
         NodeStage::LeaseCreated { lease, endpoint: None, probe_at } => {
             let deadline = record.since.after(timeouts.endpoint);
-            // After a sleep the deadline may lie far back: one look at the present comes first (D12, C8).
-            let looked = record.retry.is_some() || probe_at.is_some_and(|at| at >= deadline);
-            if now >= deadline && looked {
+            // After a suspend the deadline may be long past, so look up the endpoint once more
+            // first.
+            let tried = record.retry.is_some() || probe_at.is_some_and(|at| at >= deadline);
+            if now >= deadline && tried {
                 return Decision::Move(Transition::TimeOut);
             }
             match probe_at.filter(|at| *at > now) {
@@ -56,8 +57,8 @@ pub(crate) fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decisi
             Decision::Move(Transition::Rest)
         }
         NodeStage::HandedOff { stable_at, .. } => {
-            let rung = if record.is_working() { Rule::Working } else { Rule::Stabilising };
-            wait(rung, Some(*stable_at))
+            let rule = if record.is_working() { Rule::Working } else { Rule::Stabilising };
+            wait(rule, Some(*stable_at))
         }
         NodeStage::Dormant { .. }
         | NodeStage::LeaseRequested
@@ -66,7 +67,7 @@ pub(crate) fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decisi
     }
 }
 
-/// What a workload that was started still lacks before it counts as joined.
+/// Decides a started workload that has not joined yet.
 fn joins(record: &NodeRecord, settle_at: Timestamp, run: Uuid, now: Timestamp) -> Decision {
     if let Some(hook) = hooks::due(record, HookPoint::PostStart, run) {
         return hook;
@@ -75,15 +76,15 @@ fn joins(record: &NodeRecord, settle_at: Timestamp, run: Uuid, now: Timestamp) -
         JoinMode::None | JoinMode::Agent => now >= settle_at,
         JoinMode::Probe => true,
     };
-    let (told, up) = (!record.awaits_agent(), record.passes(ProbeKind::Startup));
-    if settled && told && up {
+    let (reported, up) = (!record.awaits_agent(), record.passes(ProbeKind::Startup));
+    if settled && reported && up {
         return Decision::Move(Transition::Settle);
     }
     let deadline = record.since.after(record.policy.timeouts.bootstrap);
     if now >= deadline {
         return Decision::Move(Transition::TimeOut);
     }
-    if !told {
+    if !reported {
         return wait(Rule::AwaitAgent, Some(deadline));
     }
     if up {
@@ -107,7 +108,7 @@ fn start(
     }
 }
 
-/// One step of a deletion: the workload, then the lease, then the mark (R44).
+/// The next step of a deletion: stop the workload, destroy the lease, then mark the record.
 fn cleanup(record: &NodeRecord, run: Uuid) -> Decision {
     let ends = stop(record, run).or_else(|| hooks::due(record, HookPoint::PostStop, run));
     ends.unwrap_or_else(|| {

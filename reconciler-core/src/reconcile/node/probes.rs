@@ -1,11 +1,11 @@
-//! What the probes of a workload hold up, and when one of them ends its attempt.
+//! Rules for probes: waiting for one to pass, and ending an attempt when one fails.
 
 use alloc::{boxed::Box, sync::Arc};
 
 use super::decision::{Decision, GroupContext, wait};
 use crate::{
     desired::{LogicalNodeSpec, ProbeKind},
-    fold::{Transition, is_believed},
+    fold::{Transition, is_confirmed},
     hold::HoldCode,
     observed::{Freeze, NodeRecord},
     reconcile::explain::reason::Rule,
@@ -13,17 +13,18 @@ use crate::{
     time::Timestamp,
 };
 
-/// The wait for a probe to pass.
+/// The rule for a node that waits for a probe to pass.
 pub(crate) fn awaited(record: &NodeRecord, kind: ProbeKind) -> Rule {
-    let said = record.trial(kind).map_or_else(Redacted::default, |trial| {
+    let message = record.trial(kind).map_or_else(Redacted::default, |trial| {
         trial.trouble.as_ref().unwrap_or(&trial.said).clone()
     });
-    Rule::AwaitProbe(kind, record.verdict(kind), said)
+    Rule::AwaitProbe(kind, record.verdict(kind), message)
 }
 
-/// A failing startup or liveness probe ends the attempt.
+/// Ends the attempt if its startup or liveness probe fails.
 ///
-/// Where an update has stalled, its group keeps its hold: what would be held for too many signs waits for that one.
+/// A group has only one hold. If its update has stalled, a failure that would trip the circuit
+/// breaker waits on that hold instead.
 pub(crate) fn gives_up(
     record: &NodeRecord,
     group: &GroupContext<'_>,
@@ -31,7 +32,7 @@ pub(crate) fn gives_up(
 ) -> Option<Decision> {
     let kind = record.gives_up().filter(|_| record.deletion.is_none())?;
     let stalled = group.freeze.filter(|freeze| freeze.is_stalled() && kind == ProbeKind::Liveness);
-    if let Some(freeze @ Freeze::Stalled(_)) = stalled.filter(|_| !is_believed(record, now)) {
+    if let Some(freeze @ Freeze::Stalled(_)) = stalled.filter(|_| !is_confirmed(record, now)) {
         let state = group.observed.group(&group.name)?;
         let known = u32::try_from(state.len()).unwrap_or(u32::MAX);
         if state.recent_doubts_at(now) >= record.policy.mass_max(known) {
@@ -41,12 +42,13 @@ pub(crate) fn gives_up(
     Some(Decision::Move(Transition::GiveUp(kind)))
 }
 
-/// A failing liveness probe that is declared no more is taken off its node, also of another revision: it would keep
-/// the group held against the very change that mends it.
+/// Removes a failing liveness probe that is no longer declared, even from an outdated node.
+/// Otherwise the probe would keep the group held and block the change that fixes it.
 pub(crate) fn withdrawn(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Decision> {
     let (hold, wanted) = (group.hold?, group.desired?);
-    let sign = hold.code == HoldCode::MassUnhealthy && record.gives_up()? == ProbeKind::Liveness;
-    if !sign || record.policy.probes.liveness == wanted.policy.probes.liveness {
+    let trips_breaker =
+        hold.code == HoldCode::MassUnhealthy && record.gives_up()? == ProbeKind::Liveness;
+    if !trips_breaker || record.policy.probes.liveness == wanted.policy.probes.liveness {
         return None;
     }
     let mut policy = Arc::clone(&record.policy);

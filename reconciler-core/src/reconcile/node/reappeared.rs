@@ -1,8 +1,9 @@
-//! Resources of attempts that another one has taken over from, and that are there again: they go (C9).
+//! Finds resources of superseded attempts that have reappeared, so that they are destroyed.
 //!
-//! Which attempt a resource is of is proven by its identity, which is derived from the run, the slot and the ordinal, and
-//! by its fence, which is not older than what the journal knows of the slot: a number that was used before is never used
-//! again, so who bears it is not the node any more. What proves no such identity is nobody's, and is left to a person.
+//! A resource must prove which attempt it belongs to. Its id must derive from the run, the slot and
+//! an earlier attempt number, and its fence must not predate the journal's knowledge of the slot.
+//! Attempt numbers are never reused, so such a resource cannot be the current node. Any other
+//! resource is an orphan and is left to the operator.
 
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc};
 
@@ -15,7 +16,7 @@ use crate::{
     observed::{GroupState, NodeRecord},
 };
 
-/// What is to be ended of a group, by the index of its slot; one at a time for each.
+/// The resources to destroy in a group, by slot index. At most one per slot and pass.
 pub(crate) fn of(state: &GroupState, run: Uuid) -> BTreeMap<u32, Box<Returned>> {
     let mut found = BTreeMap::new();
     for (provider, owned) in state.orphans().filter(|(_, owned)| !owned.site.unproven) {
@@ -30,7 +31,8 @@ pub(crate) fn of(state: &GroupState, run: Uuid) -> BTreeMap<u32, Box<Returned>> 
     found
 }
 
-/// True where another attempt serves, and a controller made what came back that the journal has heard of.
+/// True if the current attempt is ready and idle, and the resource has a fence that the journal
+/// knows for this slot.
 fn serves_alone(record: &NodeRecord, owned: &OwnedLease) -> bool {
     let lease = record.stage.lease();
     let alone = record.second.is_none() && record.hold.is_none() && !record.is_open();
@@ -41,7 +43,7 @@ fn serves_alone(record: &NodeRecord, owned: &OwnedLease) -> bool {
     record.is_ready() && alone && known
 }
 
-/// The attempt before the present one that `owned` is of, as what is to go.
+/// The spec of the earlier attempt that `owned` belongs to, if any.
 fn former(
     record: &NodeRecord,
     provider: &ProviderName,

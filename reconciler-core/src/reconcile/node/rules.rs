@@ -1,7 +1,7 @@
-//! The ladder: the first rung that fits a record decides.
+//! The rule list: the first rule that matches a record decides.
 //!
-//! The order is the law: what is broken is not touched, what is under way is waited for, what is unknown is
-//! looked for, what must go goes before anything new begins.
+//! The order matters. An inconsistent record is never touched, an effect in flight is awaited, an
+//! unknown outcome is inspected, and deletion comes before anything new starts.
 
 use alloc::{boxed::Box, format, sync::Arc};
 
@@ -25,9 +25,9 @@ use crate::{
     time::Timestamp,
 };
 
-/// The next step of one node by itself, without its group's or provider's circumstances.
+/// The next step of a single node, ignoring the state of its group and its provider.
 ///
-/// At most one comes back, a command or a hook: convergence happens across passes, not within one.
+/// Returns at most one command or hook: a node converges over several passes.
 pub fn reconcile_node(
     record: &NodeRecord,
     desired: &LogicalNodeSpec,
@@ -46,7 +46,7 @@ pub fn reconcile_node(
     }
 }
 
-/// Decides the slot of one index.
+/// Decides the slot at `index`.
 pub(crate) fn decide(
     index: u32,
     record: Option<&NodeRecord>,
@@ -59,28 +59,28 @@ pub(crate) fn decide(
     };
     let wanted = wanted.map(Arc::as_ref);
     debug_assert_eq!(record.settled, record.is_settled());
-    // The two common cases first: a node that is as wanted rests, or is on its way up.
+    // Fast paths for the two common cases: an up-to-date node is steady or starting normally.
     if let Some(spec) = wanted
         && record.revision == spec.revision
-        && is_treated_as(record, spec)
+        && has_policy_of(record, spec)
     {
         if record.settled && !spec.power.is_off(index) && !is_behind(record, spec) {
             return Decision::Steady;
         }
-        if group.calm && is_rising(record) {
-            debug_assert_eq!(first_that_fits(record, wanted, group, now), None);
+        if group.calm && is_starting_normally(record) {
+            debug_assert_eq!(matching_rule(record, wanted, group, now), None);
             return next_step((record, AttemptSide::Present), group, now);
         }
     }
-    let decision = first_that_fits(record, wanted, group, now)
+    let decision = matching_rule(record, wanted, group, now)
         .unwrap_or_else(|| next_step((record, AttemptSide::Present), group, now));
     replace::awaited(&decision, record, wanted, group).unwrap_or(decision)
 }
 
-/// True for an attempt on its way up that has nothing but its stage: in a calm group no rung fits it.
-fn is_rising(record: &NodeRecord) -> bool {
+/// True for an attempt that is starting without any trouble. In a calm group no rule matches it.
+fn is_starting_normally(record: &NodeRecord) -> bool {
     let free = record.hold.is_none() && record.deletion.is_none() && !record.is_open();
-    let unhurt = || {
+    let healthy = || {
         record.retry.is_none() && record.backoff.not_before.is_none() && record.gives_up().is_none()
     };
     match record.stage {
@@ -89,7 +89,7 @@ fn is_rising(record: &NodeRecord) -> bool {
         | NodeStage::EndpointKnown { .. }
         | NodeStage::BootstrapRunning { .. }
         | NodeStage::SwactorJoined { .. }
-        | NodeStage::HandedOff { .. } => free && unhurt() && !record.is_told_to_stop(),
+        | NodeStage::HandedOff { .. } => free && healthy() && !record.is_told_to_stop(),
         NodeStage::LeaseRequested
         | NodeStage::Dormant { .. }
         | NodeStage::Failed { .. }
@@ -97,23 +97,23 @@ fn is_rising(record: &NodeRecord) -> bool {
     }
 }
 
-/// Tries each rung, and leaves the function with the first that decides. A chain of `or_else` would copy a whole
-/// decision at every rung, also where there is none.
-macro_rules! climb {
-    ($($rung:expr,)+) => {
-        $(if let Some(decision) = $rung {
+/// Returns the decision of the first rule that has one. A chain of `or_else` would copy a whole
+/// decision at every rule, even when there is none.
+macro_rules! first_match {
+    ($($rule:expr,)+) => {
+        $(if let Some(decision) = $rule {
             return Some(decision);
         })+
     };
 }
 
-fn first_that_fits(
+fn matching_rule(
     record: &NodeRecord,
     wanted: Option<&RunNodeGroupSpec>,
     group: &mut GroupContext<'_>,
     now: Timestamp,
 ) -> Option<Decision> {
-    climb![
+    first_match![
         forbidden(record),
         destroyed(record, wanted, group, now),
         group_held(record, wanted, group, now),
@@ -127,7 +127,7 @@ fn first_that_fits(
     None
 }
 
-/// The step that the stage of an attempt asks for, or what stands in its way.
+/// The next step for the attempt's stage, or the rule that blocks it.
 #[inline]
 pub(crate) fn next_step(
     attempt: (&NodeRecord, AttemptSide),
@@ -135,13 +135,13 @@ pub(crate) fn next_step(
     now: Timestamp,
 ) -> Decision {
     let mut step = by_stage(attempt.0, group.shape.uuid, now);
-    if let Some(rung) = obstacle(&step, attempt, group) {
-        step = wait(rung, None);
+    if let Some(rule) = obstacle(&step, attempt, group) {
+        step = wait(rule, None);
     }
     step
 }
 
-fn is_treated_as(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
+fn has_policy_of(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
     Arc::ptr_eq(&record.policy, &wanted.policy) || record.policy == wanted.policy
 }
 
@@ -161,7 +161,8 @@ fn held_unless_retry_is_due(
     let limited = group.shape.settings(&group.name).is_some_and(|settings| settings.limit_attempts);
     let index = record.slot.index;
     let wanted = group.wanted(index).filter(|wanted| !wanted.power.is_off(index));
-    // A plan shows the slot as held whether or not a retry is due, so that its hash does not depend on the time.
+    // A plan shows the slot as held whether or not a retry is due, so that its hash does not depend
+    // on the time.
     let retried = !group.observed.quiet
         && wanted.is_some_and(|wanted| record.may_retry(&wanted.policy, limited));
     match record.retry_at().filter(|_| retried) {
@@ -170,7 +171,7 @@ fn held_unless_retry_is_due(
     }
 }
 
-/// A record that is not to be trusted is not touched at all (D13, D11).
+/// An inconsistent or untrusted record is held and never touched.
 #[inline]
 pub(crate) fn forbidden(record: &NodeRecord) -> Option<Decision> {
     if let Some(hold) = record.hold.as_deref().filter(|hold| forbids_everything(hold.code)) {
@@ -182,18 +183,19 @@ pub(crate) fn forbidden(record: &NodeRecord) -> Option<Decision> {
     let two_fates = record.pending.is_some() && record.ambiguity.is_some();
     let dead_and_busy = matches!(record.stage, NodeStage::Destroyed { .. })
         && (record.pending.is_some() || record.deletion.is_some());
-    (lost_request || two_fates || dead_and_busy).then(|| contradicts_itself(record))
+    (lost_request || two_fates || dead_and_busy).then(|| hold_inconsistent(record))
 }
 
 #[cold]
-fn contradicts_itself(record: &NodeRecord) -> Decision {
-    let text = format!("the record in stage {} contradicts itself", record.stage.name().as_str());
+fn hold_inconsistent(record: &NodeRecord) -> Decision {
+    let text =
+        format!("the node's record is inconsistent in stage {}", record.stage.name().as_str());
     let hold =
         Hold { code: HoldCode::Unrecognised, text: Redacted::new(&text), since: record.since };
     Decision::Move(Transition::Hold(hold))
 }
 
-/// Nothing is left of the attempt: its record goes, waits, or begins anew (R24, R33, R43).
+/// Decides a destroyed attempt: its record is removed, waits, or starts a new attempt.
 fn destroyed(
     record: &NodeRecord,
     wanted: Option<&RunNodeGroupSpec>,
@@ -216,7 +218,7 @@ fn destroyed(
     if let Some(frozen) = replace::frozen(record, wanted, group) {
         return Some(frozen);
     }
-    // Another revision is a fresh start, and so is an operator's word to begin anew.
+    // A new revision or a requested restart skips the hold and the backoff.
     let stays = group.keeps_revisions() || record.revision == wanted.revision;
     if stays && !is_behind(record, wanted) {
         if let Some(held) = held_unless_retry_is_due(record, group, now) {
@@ -234,7 +236,8 @@ pub(crate) fn backing_off(record: &NodeRecord, until: Timestamp) -> Decision {
     wait(Rule::Backoff { failures: record.backoff.failures, attempts }, Some(until))
 }
 
-/// A held group takes no step; one that is to go altogether goes (D3). Waiting and looking go on.
+/// A held group takes no steps, unless it is being removed entirely. Effects in flight are still
+/// awaited and inspected.
 pub(crate) fn group_held(
     record: &NodeRecord,
     wanted: Option<&RunNodeGroupSpec>,
@@ -242,8 +245,8 @@ pub(crate) fn group_held(
     now: Timestamp,
 ) -> Option<Decision> {
     let hold = group.hold?;
-    let going = group.desired.is_none_or(|desired| desired.count == 0);
-    if going && wanted.is_none() {
+    let removed = group.desired.is_none_or(|desired| desired.count == 0);
+    if removed && wanted.is_none() {
         return None;
     }
     unresolved(record, now)
@@ -251,7 +254,7 @@ pub(crate) fn group_held(
         .or_else(|| Some(wait(Rule::GroupHeld(hold.code), None)))
 }
 
-/// What is unwanted, of another revision or failed is to go; an open outcome does not delay that mark.
+/// Marks an undesired, outdated or failed attempt for deletion, even while an outcome is unknown.
 fn begins_delete(
     record: &NodeRecord,
     wanted: Option<&RunNodeGroupSpec>,
@@ -262,17 +265,17 @@ fn begins_delete(
         return None;
     }
     let Some(wanted) = wanted else {
-        // The records of a group that is no longer declared are all that knows its gates.
+        // Once a group is undeclared, only its records still know its dependencies.
         if (record.may_run() || group.desired.is_none()) && !group.dependents().is_empty() {
-            let rung = Rule::Dependents(Arc::clone(group.dependents()));
-            return unresolved(record, now).or_else(|| Some(wait(rung, None)));
+            let rule = Rule::Dependents(Arc::clone(group.dependents()));
+            return unresolved(record, now).or_else(|| Some(wait(rule, None)));
         }
         return Some(Decision::Move(Transition::BeginDelete(DeleteReason::Undesired)));
     };
     if matches!(record.stage, NodeStage::Failed { .. }) {
         return Some(Decision::Move(Transition::BeginDelete(DeleteReason::Failed)));
     }
-    if let Some(turn) = replace::takes(record, wanted, group) {
+    if let Some(turn) = replace::begin(record, wanted, group) {
         return Some(turn);
     }
     if let Some(again) = runs_again(record, wanted, group) {
@@ -285,13 +288,13 @@ fn begins_delete(
             | Decision::Move(_) => Some(again),
         };
     }
-    if !is_treated_as(record, wanted) && record.policy != replace::treatment(record, wanted) {
+    if !has_policy_of(record, wanted) && record.policy != replace::policy_for(record, wanted) {
         return Some(replace::retune(record, wanted, group));
     }
     None
 }
 
-/// An effect on its way is waited for, an unknown outcome is looked for; both before anything else.
+/// Waits for an effect in flight, or for the inspection of an unknown outcome.
 pub(crate) fn unresolved(record: &NodeRecord, now: Timestamp) -> Option<Decision> {
     if let Some(pending) = &record.pending {
         if now >= pending.deadline {
@@ -303,24 +306,24 @@ pub(crate) fn unresolved(record: &NodeRecord, now: Timestamp) -> Option<Decision
     Some(wait(Rule::Ambiguous(open.command), Some(open.look_at)))
 }
 
-/// What may hold a step back although the record is ready for it.
+/// Delays a step for a retry, a rate limit, a hold or a backoff.
 pub(crate) fn held_back(
     record: &NodeRecord,
     group: &GroupContext<'_>,
     now: Timestamp,
 ) -> Option<Decision> {
     if let Some(retry) = record.retry.as_deref().filter(|retry| retry.at > now) {
-        let rung = Rule::Retry { tries: retry.tries, message: retry.message.clone() };
-        return Some(wait(rung, Some(retry.at)));
+        let rule = Rule::Retry { tries: retry.tries, message: retry.message.clone() };
+        return Some(wait(rule, Some(retry.at)));
     }
     if let Some(until) = group.observed.pause_of(&record.spec.provider, now) {
         return Some(wait(Rule::ProviderPaused, Some(until)));
     }
     if record.deletion.is_some() {
-        // Cleanup waits for neither hold nor backoff, unless the cleanup itself is what a person has to mend.
+        // Cleanup ignores holds and backoff, unless the hold is about the cleanup itself.
         let refused = |hold: &&Hold| hold.code == HoldCode::CleanupRefused;
         let hold = record.hold.as_deref().filter(refused).filter(|_| record.retry.is_none());
-        return hold.or_else(|| hooks::doubt(record)).map(held);
+        return hold.or_else(|| hooks::unknown_outcome_hold(record)).map(held);
     }
     if let Some(held) = held_unless_retry_is_due(record, group, now) {
         return Some(held);

@@ -1,7 +1,7 @@
-//! What operators asked of a slot's workload: to rest, or to begin anew in its turn.
+//! Rules for stop and restart requests.
 //!
-//! A node that rests keeps its lease and has no session. One that begins anew keeps its lease as well; of those that
-//! serve, one at a time does so, and only while every other one of its group serves.
+//! A stopped node keeps its lease and has no session. A restart keeps the lease too. Ready nodes
+//! restart one at a time, and only while every other node of the group is ready.
 
 use alloc::sync::Arc;
 
@@ -20,14 +20,15 @@ use crate::{
     reconcile::{explain::reason::Rule, rollout::replace},
 };
 
-/// True if the workload of a record was started before its slot was last asked to begin anew.
+/// True if the workload was started before the slot's latest restart request.
 pub(crate) fn is_behind(record: &NodeRecord, spec: &RunNodeGroupSpec) -> bool {
     record.round < spec.power.round(record.slot.index)
 }
 
-/// A job that is to run again, and a workload that ended and is to serve now, do so as a fresh attempt.
+/// Starts a new attempt for a job that is rerun, or for a completed job that is now a service.
 ///
-/// What could not start again yet is not ended either: a closed gate is waited for first, and a place of its own.
+/// The old attempt stays until a new one could start: dependencies must be met, and there must be
+/// room.
 pub(crate) fn runs_again(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
@@ -41,12 +42,13 @@ pub(crate) fn runs_again(
         }
     };
     let go = Decision::Move(Transition::BeginDelete(DeleteReason::Rerun));
-    let stays =
-        |group: &mut GroupContext<'_>| occupied(record, group).or_else(|| group.unfollowed());
-    again.then(|| stays(group).map_or(go, |rung| wait(rung, None)))
+    let stays = |group: &mut GroupContext<'_>| {
+        occupied(record, group).or_else(|| group.successor_blocked())
+    };
+    again.then(|| stays(group).map_or(go, |rule| wait(rule, None)))
 }
 
-/// What power has a record do; nothing where it is on and of the present round.
+/// Applies stop and restart requests. Returns `None` if the record has none outstanding.
 pub(crate) fn powered(
     record: &NodeRecord,
     wanted: Option<&RunNodeGroupSpec>,
@@ -55,19 +57,19 @@ pub(crate) fn powered(
     let wanted = wanted.filter(|wanted| record.deletion.is_none() && !wanted.power.is_plain())?;
     let behind = is_behind(record, wanted);
     if behind && !record.stage.has_workload() {
-        // Whatever is started from now on is of the present round.
+        // The next start already satisfies the latest restart request.
         return Some(replace::retune(record, wanted, group));
     }
     if wanted.power.is_off(record.slot.index) {
         if record.may_run() && !group.dependents().is_empty() {
             return Some(wait(Rule::Dependents(Arc::clone(group.dependents())), None));
         }
-        return resting(record, group.shape.uuid);
+        return stopping(record, group.shape.uuid);
     }
     if !behind || is_to_be_replaced(record, wanted, group) {
         return None;
     }
-    if let Some(closed) = group.closed_to(record) {
+    if let Some(closed) = group.unmet_dependencies(record) {
         return Some(wait(closed, None));
     }
     if record.is_ready() {
@@ -82,7 +84,7 @@ pub(crate) fn powered(
     stop(record, group.shape.uuid)
 }
 
-/// True if an update that moves is to replace the node: its successor is its new beginning (R169).
+/// True if a running update will replace the node, which makes a restart unnecessary.
 fn is_to_be_replaced(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
@@ -90,16 +92,17 @@ fn is_to_be_replaced(
 ) -> bool {
     record.revision != wanted.revision
         && group.freeze.is_none()
-        && occupied(record, group).or_else(|| group.unfollowed()).is_none()
+        && occupied(record, group).or_else(|| group.successor_blocked()).is_none()
 }
 
-/// A stop that is called off behind its hook goes on, and a start follows: nothing undoes what the hook did (R138).
+/// Finishes a stop that was cancelled after its pre-stop hook ran, because a hook cannot be undone.
+/// A start follows.
 pub(crate) fn finishes_stop(record: &NodeRecord) -> Option<Decision> {
     if record.is_told_to_stop() { cancel(record) } else { None }
 }
 
-/// One step towards rest.
-fn resting(record: &NodeRecord, run: Uuid) -> Option<Decision> {
+/// The next step for a node that should be stopped.
+fn stopping(record: &NodeRecord, run: Uuid) -> Option<Decision> {
     match &record.stage {
         NodeStage::New | NodeStage::LeaseCreated { .. } | NodeStage::EndpointKnown { .. } => {
             hooks::due(record, HookPoint::PostStop, run).or_else(|| Some(wait(Rule::Off, None)))
@@ -113,7 +116,7 @@ fn resting(record: &NodeRecord, run: Uuid) -> Option<Decision> {
     }
 }
 
-/// One step that ends a session and its workload; nothing where there is none, or it ended well.
+/// The next step that stops the workload. `None` if there is none, or if it has completed.
 pub(crate) fn stop(record: &NodeRecord, run: Uuid) -> Option<Decision> {
     hooks::due(record, HookPoint::PreStop, run).or_else(|| cancel(record))
 }

@@ -1,8 +1,8 @@
-//! The budget of an update: which nodes of a group may give way now, and which wait (D10, C10).
+//! The budget of an update: which outdated nodes may be replaced now, and which must wait.
 //!
-//! Computed once per group and pass from counts that the folds keep. The slots are walked only while something
-//! may give way, so an update costs one walk per node that is replaced. A node that does not serve costs no
-//! availability: it gives way at once and is never waited for.
+//! It is computed once per group and pass from the fold's counts. Slots are walked only while the
+//! budget has room, so an update costs one walk per replaced node. A node that is not ready costs
+//! no availability, and is replaced at once.
 
 use alloc::vec::Vec;
 
@@ -10,57 +10,57 @@ use crate::{
     desired::{RunNodeGroupSpec, UpdateMode},
     hold::forbids_everything,
     observed::{Freeze, GroupState, NodeRecord},
-    reconcile::{dependencies::Passage, explain::reason::Rule},
+    reconcile::{dependencies::DependencyStatus, explain::reason::Rule},
     time::Timestamp,
 };
 
-/// What one group may do for its update in this pass.
+/// The update budget of one group for one pass.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Budget {
-    /// Indices whose node may go now, though it serves; sorted.
+    /// Sorted indices of ready nodes that may be deleted now.
     replace: Vec<u32>,
-    /// Indices that may get a candidate beside their node; sorted.
-    beside: Vec<u32>,
+    /// Sorted indices of slots that may start a candidate.
+    surging: Vec<u32>,
     mode: UpdateMode,
-    /// Nodes of another revision that are not gone yet.
+    /// The number of outdated nodes that still exist.
     left: u32,
     unavailable: u32,
     unavailable_max: u32,
     surge: u32,
     surge_max: u32,
     freeze: Option<Freeze>,
-    /// True if every node stays at its revision, also one that is lost.
+    /// True if every node keeps its revision, even if it is lost.
     keeps: bool,
-    /// True if who goes now would not be followed.
-    unfollowed: bool,
-    /// Indices whose name something has that no record accounts for, so that they alone would not be; sorted.
+    /// True if a node deleted now would get no successor.
+    successor_blocked: bool,
+    /// Sorted indices of slots that would get no successor because an orphan has their name.
     occupied: Vec<u32>,
 }
 
-/// How a node of another revision gives way.
+/// The way that an outdated node is replaced in this pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Turn {
-    /// It goes, and its successor follows.
-    Goes,
-    /// Its successor comes up beside it first.
-    Beside,
-    /// Others come first.
-    Waits,
+    /// The node is deleted, and its successor is created afterwards.
+    Delete,
+    /// The successor is started first, next to the node.
+    Surge,
+    /// The node waits for its turn.
+    Wait,
 }
 
 impl Budget {
-    /// The budget of a group of which nodes are of another revision.
+    /// The budget of a group that has outdated nodes.
     pub(crate) fn of(
         state: &GroupState,
         wanted: &RunNodeGroupSpec,
         freeze: Option<Freeze>,
-        passage: Passage,
-        unfollowed: bool,
+        dependency_status: DependencyStatus,
+        successor_blocked: bool,
         now: Timestamp,
     ) -> Self {
         let (_, left) = state.outdated(wanted.revision);
         let (count, update) = (wanted.count, &wanted.policy.update);
-        // What is declared off is missed by nobody.
+        // Stopped nodes do not count as unavailable.
         let to_serve = count.saturating_sub(wanted.power.off_count(count));
         let mut budget = Self {
             mode: update.mode,
@@ -70,30 +70,32 @@ impl Budget {
             surge: state.seconds(),
             surge_max: update.surge(count),
             freeze,
-            keeps: freeze.is_some() || passage.keeps_old(wanted),
-            unfollowed,
+            keeps: freeze.is_some() || dependency_status.keeps_old(wanted),
+            successor_blocked,
             occupied: state.squatted().collect(),
             ..Self::default()
         };
         if freeze.is_none() && state.hold().is_none() {
             match update.mode {
-                UpdateMode::Rolling if !passage.is_behind() => budget.grant(state, wanted, now),
-                UpdateMode::Recreate if left == 0 => budget.begin_anew(state, wanted),
+                UpdateMode::Rolling if !dependency_status.is_behind() => {
+                    budget.grant(state, wanted, now)
+                }
+                UpdateMode::Recreate if left == 0 => budget.recreate_all(state, wanted),
                 UpdateMode::Rolling | UpdateMode::Recreate => {}
             }
         }
         budget
     }
 
-    /// Picks the next nodes, the lowest indices first.
+    /// Picks the next nodes to replace, lowest index first.
     fn grant(&mut self, state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) {
         let mut may_add = self.surge_max.saturating_sub(self.surge);
         let mut may_take = self.unavailable_max.saturating_sub(self.unavailable);
         if may_add == 0 && may_take == 0 {
             return;
         }
-        may_take = may_take.saturating_sub(young(state, wanted, now));
-        if self.unfollowed {
+        may_take = may_take.saturating_sub(unproven(state, wanted, now));
+        if self.successor_blocked {
             may_take = 0;
         }
         let records = state.others(wanted.revision);
@@ -102,12 +104,12 @@ impl Budget {
                 return;
             }
             let occupied = self.occupied.binary_search(&record.slot.index).is_ok();
-            if occupied || !gives_way(record) {
+            if occupied || !is_replaceable(record) {
                 continue;
             }
             if let Some(left) = may_add.checked_sub(1) {
                 may_add = left;
-                self.beside.push(record.slot.index);
+                self.surging.push(record.slot.index);
             } else if let Some(left) = may_take.checked_sub(1) {
                 may_take = left;
                 self.replace.push(record.slot.index);
@@ -115,52 +117,56 @@ impl Budget {
         }
     }
 
-    /// Every old node is gone: all successors begin together.
-    fn begin_anew(&mut self, state: &GroupState, wanted: &RunNodeGroupSpec) {
+    /// Lets all successors start together, once every old node is gone.
+    fn recreate_all(&mut self, state: &GroupState, wanted: &RunNodeGroupSpec) {
         let records = state.records().take_while(|record| record.slot.index < wanted.count);
         let outdated = records.filter(|record| record.revision != wanted.revision);
         self.replace = outdated.map(|record| record.slot.index).collect();
     }
 
-    /// True if a node that serves gives way in this pass.
+    /// True if a ready node is replaced in this pass.
     pub(crate) fn moves(&self) -> bool {
         self.mode == UpdateMode::Rolling && self.turns().next().is_some()
     }
 
-    /// The indices that have a turn now.
+    /// The indices whose turn it is.
     pub(crate) fn turns(&self) -> impl Iterator<Item = u32> {
-        self.replace.iter().chain(&self.beside).copied()
+        self.replace.iter().chain(&self.surging).copied()
     }
 
-    /// How a node of another revision gives way; in a slot that is `off` nothing is started, so nothing has to follow.
+    /// Decides how an outdated node is replaced. A slot that is `off` needs no running successor.
     pub(crate) fn turn(&self, record: &NodeRecord, off: bool) -> Turn {
         let index = record.slot.index;
         if self.keeps {
-            return Turn::Waits;
+            return Turn::Wait;
         }
-        let beside = self.beside.binary_search(&index).is_ok();
-        let stays = self.unfollowed || self.occupied.binary_search(&index).is_ok();
+        let surging = self.surging.binary_search(&index).is_ok();
+        let stays = self.successor_blocked || self.occupied.binary_search(&index).is_ok();
         let missed = if off { record.may_run() } else { record.may_own() };
-        if stays && missed && !beside {
-            return Turn::Waits;
+        if stays && missed && !surging {
+            return Turn::Wait;
         }
         if self.mode == UpdateMode::Recreate {
-            return Turn::Goes;
+            return Turn::Delete;
         }
-        if beside {
-            return if off { Turn::Goes } else { Turn::Beside };
+        if surging {
+            return if off { Turn::Delete } else { Turn::Surge };
         }
         let serves = record.is_ready() || record.second.is_some();
-        if !serves || self.replace.binary_search(&index).is_ok() { Turn::Goes } else { Turn::Waits }
+        if !serves || self.replace.binary_search(&index).is_ok() {
+            Turn::Delete
+        } else {
+            Turn::Wait
+        }
     }
 
-    /// Why a successor waits although nothing is left of its predecessor.
+    /// The rule that delays a successor in a `recreate` update while old nodes remain.
     pub(crate) fn awaits_others(&self) -> Option<Rule> {
         let waits = !self.keeps && self.mode == UpdateMode::Recreate && self.left > 0;
         waits.then_some(Rule::AwaitOthersGone { left: self.left })
     }
 
-    /// Why a node of another revision still serves.
+    /// The rule for an outdated node that is not replaced yet.
     pub(crate) const fn waits(&self) -> Rule {
         if let Some(freeze) = self.freeze {
             return Rule::of_freeze(freeze);
@@ -174,15 +180,16 @@ impl Budget {
     }
 }
 
-/// True for a node that serves and stands alone in its slot.
-fn gives_way(record: &NodeRecord) -> bool {
+/// True for a ready node without a surge attempt whose record can be trusted.
+fn is_replaceable(record: &NodeRecord) -> bool {
     record.is_ready()
         && record.second.is_none()
         && record.hold.as_ref().is_none_or(|hold| !forbids_everything(hold.code))
 }
 
-/// How many ready nodes of the wanted revision have not proved themselves yet; they count as missing.
-pub(crate) fn young(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> u32 {
+/// The number of ready nodes at the desired revision that are still under observation. They count
+/// as unavailable.
+pub(crate) fn unproven(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> u32 {
     let observation = wanted.policy.update.observation;
     let on_trial = state.on_trial_at(wanted.revision);
     if observation.get() == 0 {

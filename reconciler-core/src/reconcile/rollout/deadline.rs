@@ -1,24 +1,24 @@
-//! When the clock of an update stands: its deadline judges the new revision, and not what keeps that from being tried
-//! (R175, C10).
+//! Suspends and resumes the progress deadline of an update.
 //!
-//! What follows from a deadline that has passed stands in `rollout`.
+//! The deadline judges the new revision, so it does not run while something else keeps that
+//! revision from being tried. `progress` handles an expired deadline.
 
 use crate::{
     desired::{GroupKind, RunNodeGroupSpec},
     fold::RolloutChange,
     observed::{AttemptSide, GroupState, NodeRecord},
-    reconcile::{dependencies::Passage, node::decision::GroupContext},
+    reconcile::{dependencies::DependencyStatus, node::decision::GroupContext},
     time::Timestamp,
 };
 
-/// What becomes of the clock of a group's update, once `change` is folded.
+/// Decides whether to suspend or resume the deadline, after `change` is folded.
 pub(crate) fn decide(
     group: &GroupContext<'_>,
     change: Option<&RolloutChange>,
     now: Timestamp,
 ) -> Option<RolloutChange> {
     let known = group.observed.rollout(&group.name);
-    let (runs, stands) = match change {
+    let (runs, suspended) = match change {
         None | Some(RolloutChange::Served(_)) => {
             (known?.deadline.is_some(), known?.respite.left.is_some())
         }
@@ -35,26 +35,30 @@ pub(crate) fn decide(
     let (state, wanted) = (group.observed.group(&group.name)?, group.desired?);
     let waits = || {
         let hindered = wanted.count_on() == 0
-            || group.passage != Passage::Open
-            || has_no_place(group, state, wanted);
-        // A job takes as long as its work does.
+            || group.dependency_status != DependencyStatus::Open
+            || is_blocked_by_orphan(group, state, wanted);
+        // A job may take any amount of time.
         wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))
     };
     if runs {
         return waits().then_some(RolloutChange::Wait);
     }
-    (stands && !waits()).then_some(RolloutChange::GoOn)
+    (suspended && !waits()).then_some(RolloutChange::GoOn)
 }
 
-/// True if what no record accounts for has the place or the name that a node of the new revision needs.
-fn has_no_place(group: &GroupContext<'_>, state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
-    let beside = group.spare > 0 && group.budget.is_some();
-    let full = group.orphans > 0 && group.room == 0 && !beside;
+/// True if an orphan takes the room or the name that a node of the new revision needs.
+fn is_blocked_by_orphan(
+    group: &GroupContext<'_>,
+    state: &GroupState,
+    wanted: &RunNodeGroupSpec,
+) -> bool {
+    let can_surge = group.spare > 0 && group.budget.is_some();
+    let full = group.orphans > 0 && group.room == 0 && !can_surge;
     let mut named = state.squatted().filter_map(|index| state.record(index));
     full || named.any(|record| record.revision != wanted.revision || !record.may_own())
 }
 
-/// True if a workload of the new revision runs and has yet to prove itself: nothing outside excuses that one.
+/// True if a workload of the new revision is running but unproven. The deadline then keeps running.
 fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> bool {
     let runs = |one: &NodeRecord| one.revision == wanted.revision && one.may_run();
     let observation = wanted.policy.update.observation;

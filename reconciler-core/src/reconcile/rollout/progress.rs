@@ -1,8 +1,8 @@
-//! When an update begins, comes on, has failed, and is over (R175, C10, D4).
+//! Decides when an update starts, progresses, fails and completes.
 
 use alloc::{boxed::Box, format, string::String};
 
-use super::budget::young;
+use super::budget::unproven;
 use crate::{
     desired::{GroupKind, OnFailure, RunNodeGroupSpec},
     fold::RolloutChange,
@@ -14,36 +14,36 @@ use crate::{
     time::Timestamp,
 };
 
-/// Decides what becomes of one group's update.
+/// Decides the next change to a group's update.
 pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<RolloutChange> {
     let known = group.observed.rollout(&group.name);
     let (state, wanted) = (group.observed.group(&group.name), group.desired);
-    let over = known.map(|_| RolloutChange::End);
+    let end = known.map(|_| RolloutChange::End);
     let Some((state, wanted)) = state.zip(wanted.filter(|wanted| wanted.count > 0)) else {
-        return over;
+        return end;
     };
     let (target, patience) = (wanted.revision, wanted.policy.update.progress_deadline);
     let (outdated, _) = state.outdated(target);
     let Some(known) = known.filter(|known| known.target == target) else {
         if outdated == 0 && (known.is_none() || state.seconds() == 0) {
-            return over;
+            return end;
         }
         let before = known.map(|known| served_before(known, state));
         let reverts = before.iter().flatten().any(|prior| prior.revision == target);
-        // What a newer shape finds half done never served: the prior revision stays what it was.
+        // A superseded update never finished, so the rollback target stays the same.
         let prior = before.unwrap_or_else(|| state.serving_beside(target));
         let prior = prior.filter(|prior| prior.revision != target).map(Box::new);
         return Some(RolloutChange::Begin { target, prior, reverts, patience });
     };
-    if let Some(prior) = came_to_serve(known, state) {
+    if let Some(prior) = new_rollback_target(known, state) {
         return Some(RolloutChange::Served(Box::new(prior)));
     }
     let ready = state.proven_at(target);
-    // A slot whose name is taken waits for a person, and not for the update.
+    // A slot whose name an orphan has waits for an operator, and does not delay the update.
     let reached = ready.saturating_add(state.occupied());
-    // The update is what tells the gates that its revision is new, so it lasts while they bar that.
-    let through = reached >= serving(wanted) && !group.passage.bars_new();
-    if outdated == 0 && state.seconds() == 0 && through && is_judged(known, state, wanted, now) {
+    // The update marks the revision as new, so it must last while dependencies block that revision.
+    let through = reached >= serving(wanted) && !group.dependency_status.blocks_new_revision();
+    if outdated == 0 && state.seconds() == 0 && through && is_proven(known, state, wanted, now) {
         return Some(RolloutChange::End);
     }
     if ready > known.done {
@@ -52,7 +52,7 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     failed(known, state, wanted, now)
 }
 
-/// What served before `known`; for a way back, that is where it leads.
+/// The revision that served before `known`. For a rollback, that is its own target.
 fn served_before(known: &Rollout, state: &GroupState) -> Option<Prior> {
     if !known.reverts {
         return known.prior.clone();
@@ -60,8 +60,9 @@ fn served_before(known: &Rollout, state: &GroupState) -> Option<Prior> {
     state.records().find(|record| record.revision == known.target).map(|record| Prior::of(record))
 }
 
-/// What serves beside an update that has no way back. The counts spare each pass a walk over the slots.
-fn came_to_serve(known: &Rollout, state: &GroupState) -> Option<Prior> {
+/// A rollback target for an update that has none, if another revision now has a ready node. The
+/// counts avoid a walk over the slots in every pass.
+fn new_rollback_target(known: &Rollout, state: &GroupState) -> Option<Prior> {
     let lacks = known.way_back(known.target) == Err(RollbackUnavailable::NothingServed);
     if !lacks || state.ready() == state.ready_at(known.target) {
         return None;
@@ -69,9 +70,9 @@ fn came_to_serve(known: &Rollout, state: &GroupState) -> Option<Prior> {
     state.serving_beside(known.target)
 }
 
-/// True if the way back may be forgotten: the last nodes were observed like all others, and in a group that is off
-/// some node had come up (R172). What is gone back to has served before.
-fn is_judged(
+/// True if the rollback target is no longer needed: the last nodes passed observation and, in a
+/// stopped group, at least one node was ready. A rollback needs no such proof.
+fn is_proven(
     known: &Rollout,
     state: &GroupState,
     wanted: &RunNodeGroupSpec,
@@ -80,10 +81,10 @@ fn is_judged(
     let untried = wanted.count_on() == 0 && known.done == 0 && known.way_back(known.target).is_ok();
     wanted.policy.kind == GroupKind::Job
         || known.reverts
-        || (!untried && young(state, wanted, now) == 0)
+        || (!untried && unproven(state, wanted, now) == 0)
 }
 
-/// How many nodes of a group are to serve: those of a job never do, nor those that are declared off.
+/// The number of nodes that should be ready, which excludes jobs and stopped nodes.
 fn serving(wanted: &RunNodeGroupSpec) -> u32 {
     match wanted.policy.kind {
         GroupKind::Job => 0,
@@ -98,13 +99,13 @@ fn failed(
     now: Timestamp,
 ) -> Option<RolloutChange> {
     let judged = known.deadline.is_some() || known.respite.left.is_some();
-    // A job fails under its retry policy alone: going back would run the old one again, which nobody asked for.
+    // A job only follows its retry policy: a rollback would rerun the old job unasked.
     let retried = wanted.policy.kind == GroupKind::Job && !known.reverts;
     if !judged || retried || state.hold().is_some() {
         return None;
     }
     let late = known.deadline.is_some_and(|deadline| deadline <= now);
-    let failing = known.failing.as_ref().filter(|_| late || turns_back(known, state));
+    let failing = known.failing.as_ref().filter(|_| late || should_roll_back(known, state));
     let why = if let Some(Failing { slot, why }) = failing {
         format!("{slot}: {why}")
     } else if state.stuck(known.target) > 0 {
@@ -124,24 +125,27 @@ fn failed(
     };
     let hold = |end| fail(HoldCode::UpdateStalled, end);
     match (wanted.policy.update.on_failure, known.way_back(known.target)) {
-        (OnFailure::Hold, _) => hold("it stays as it is until it is released or changed"),
-        (OnFailure::Rollback, Err(RollbackUnavailable::GoesBack)) => {
-            fail(HoldCode::RestoredHealthFailed, "it was itself a way back, so it is not reverted")
+        (OnFailure::Hold, _) => {
+            hold("the group is held until you release it or change its configuration")
         }
+        (OnFailure::Rollback, Err(RollbackUnavailable::GoesBack)) => fail(
+            HoldCode::RestoredHealthFailed,
+            "it was already a rollback, so it is not rolled back again",
+        ),
         (OnFailure::Rollback, Err(RollbackUnavailable::NothingServed)) => {
-            hold("nothing served before, so there is no way back")
+            hold("no earlier revision was ready, so there is nothing to roll back to")
         }
         (OnFailure::Rollback, Ok(prior)) => {
             if let Some(Hooked { slot, point }) = &known.hooked {
                 let end = format!(
-                    "the {} hook of {slot} has run, and what it did cannot be taken back; release \
-                     the group to go on, or update it to what should be",
+                    "the {} hook of {slot} has run and cannot be undone; release the group to \
+                     continue, or apply a fixed configuration",
                     point.as_str()
                 );
                 return fail(HoldCode::IrreversibleHook, &end);
             }
             let text = format!(
-                "the update to {short} has failed: {progress}; back to {}",
+                "the update to {short} has failed: {progress}; rolling back to {}",
                 prior.revision.short()
             );
             let to = Box::new(prior.clone());
@@ -150,11 +154,11 @@ fn failed(
     }
 }
 
-/// True if the failure that was noted is what counts among all that the wave came to: a doubt of another node of the
-/// new revision comes first, and is looked into before anything is taken back (R129).
-fn turns_back(known: &Rollout, state: &GroupState) -> bool {
+/// True if the recorded failure should trigger a rollback now. An unknown outcome on another node
+/// of the new revision is resolved first.
+fn should_roll_back(known: &Rollout, state: &GroupState) -> bool {
     let attempts = state.records().flat_map(|record| record.attempts());
-    let doubted = attempts.filter(|one| one.revision == known.target && one.ambiguity.is_some());
-    let doubts = doubted.map(|_| Decision::Hold(HoldMark::AmbiguousEffect));
-    of_wave(doubts.chain([Decision::CompensateEarlier])).is_some_and(Decision::turns_back)
+    let ambiguous = attempts.filter(|one| one.revision == known.target && one.ambiguity.is_some());
+    let holds = ambiguous.map(|_| Decision::Hold(HoldMark::AmbiguousEffect));
+    of_wave(holds.chain([Decision::CompensateEarlier])).is_some_and(Decision::turns_back)
 }

@@ -1,6 +1,6 @@
-//! A node of another revision: its turn to give way, and what it waits for until then (D10).
+//! Rules for an outdated node: its replacement, and the wait until then.
 //!
-//! Which nodes have a turn is the budget's; what becomes of a candidate stands in `second`.
+//! `budget` picks the nodes whose turn it is, and `surge` decides their candidates.
 
 use alloc::{boxed::Box, sync::Arc};
 
@@ -18,8 +18,8 @@ use crate::{
     },
 };
 
-/// What a node of another revision does, if it has its turn.
-pub(crate) fn takes(
+/// Starts the replacement of an outdated node, if it is its turn.
+pub(crate) fn begin(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
     group: &GroupContext<'_>,
@@ -28,18 +28,18 @@ pub(crate) fn takes(
         return None;
     }
     let off = wanted.power.is_off(record.slot.index);
-    match group.budget.as_ref().map_or(Turn::Goes, |budget| budget.turn(record, off)) {
-        Turn::Goes => Some(Decision::Move(Transition::BeginDelete(DeleteReason::Replaced))),
-        Turn::Beside => {
+    match group.budget.as_ref().map_or(Turn::Delete, |budget| budget.turn(record, off)) {
+        Turn::Delete => Some(Decision::Move(Transition::BeginDelete(DeleteReason::Replaced))),
+        Turn::Surge => {
             let spec =
                 group.shape.stamp(wanted, record.slot.clone(), record.born, record.next_ordinal());
             Some(Decision::Move(Transition::Candidate(Box::new(spec))))
         }
-        Turn::Waits => None,
+        Turn::Wait => None,
     }
 }
 
-/// Why nothing of the wanted revision follows where an attempt of it is gone: its update stalled.
+/// Blocks a new attempt at the desired revision while the update is stalled.
 pub(crate) fn frozen(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
@@ -49,7 +49,8 @@ pub(crate) fn frozen(
     (record.revision == wanted.revision).then(|| wait(Rule::of_freeze(freeze), None))
 }
 
-/// What the next attempt of a slot is to be: what is wanted, or what the slot was while its update moves nothing.
+/// The spec of a slot's next attempt: the desired one, or the old one while the update cannot
+/// proceed.
 pub(crate) fn next(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
@@ -59,30 +60,30 @@ pub(crate) fn next(
     if !group.keeps_revisions() {
         return spec;
     }
-    let policy = treatment(record, wanted);
+    let policy = policy_for(record, wanted);
     LogicalNodeSpec { spec: Arc::clone(&record.spec), revision: record.revision, policy, ..spec }
 }
 
-/// How a node is to be treated: as its group says, but the probes and hooks of another revision do not fit it (C10).
-pub(crate) fn treatment(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Arc<Policy> {
+/// The policy for a node: its group's, except that an outdated node keeps its own probes and hooks.
+pub(crate) fn policy_for(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Arc<Policy> {
     if record.revision == wanted.revision {
         return Arc::clone(&wanted.policy);
     }
     wanted.policy.with_own(&record.policy.probes, &record.policy.hooks)
 }
 
-/// Has a node take over its treatment, and the present round.
+/// Gives a node its current policy and restart round.
 pub(crate) fn retune(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
     group: &GroupContext<'_>,
 ) -> Decision {
     let spec = group.shape.stamp(wanted, record.slot.clone(), record.born, record.attempt.ordinal);
-    let spec = LogicalNodeSpec { policy: treatment(record, wanted), ..spec };
+    let spec = LogicalNodeSpec { policy: policy_for(record, wanted), ..spec };
     Decision::Move(Transition::Retune(Box::new(spec)))
 }
 
-/// Why nothing follows yet where nothing of the old revision is left.
+/// Delays the successor of a destroyed outdated node, for its candidate or for other old nodes.
 pub(crate) fn awaits_others(
     record: &NodeRecord,
     wanted: &RunNodeGroupSpec,
@@ -92,15 +93,15 @@ pub(crate) fn awaits_others(
         return None;
     }
     let second = record.second.as_deref().map(|second| &second.record);
-    // While an update is stalled its candidate does not take over, so nothing waits for that.
-    let comes = !group.freeze.is_some_and(Freeze::is_stalled);
-    if let Some(live) = second.filter(|second| comes && second.is_live()) {
+    // A stalled update does not promote its candidate, so do not wait for it.
+    let may_promote = !group.freeze.is_some_and(Freeze::is_stalled);
+    if let Some(live) = second.filter(|second| may_promote && second.is_live()) {
         return Some(wait(Rule::AwaitCandidate(live.attempt.ordinal), None));
     }
-    group.budget.as_ref().and_then(Budget::awaits_others).map(|rung| wait(rung, None))
+    group.budget.as_ref().and_then(Budget::awaits_others).map(|rule| wait(rule, None))
 }
 
-/// A node of another revision that has nothing to do waits for its turn, or for the candidate beside it.
+/// Reports an idle outdated node as waiting for its turn or for its candidate.
 pub(crate) fn awaited(
     decision: &Decision,
     record: &NodeRecord,
@@ -123,10 +124,10 @@ pub(crate) fn awaited(
         | Decision::Move(_) => None,
     };
     let live = record.second.as_deref().filter(|second| second.record.is_live());
-    let rung = match live {
+    let rule = match live {
         Some(second) => Rule::AwaitCandidate(second.record.attempt.ordinal),
         None if group.freeze.is_some() => waits,
-        None => occupied(record, group).or_else(|| group.unfollowed()).unwrap_or(waits),
+        None => occupied(record, group).or_else(|| group.successor_blocked()).unwrap_or(waits),
     };
-    Some(wait(rung, until))
+    Some(wait(rule, until))
 }

@@ -1,5 +1,5 @@
-//! The attempt beside the present one: a candidate comes up, passes every gate and takes over; one that gave
-//! way goes (D10, R169, R172, R173).
+//! Rules for a slot's surge attempt. A candidate starts, passes its checks and is promoted; the
+//! attempt that it replaced is then deleted.
 
 use alloc::boxed::Box;
 
@@ -18,7 +18,7 @@ use crate::{
     time::Timestamp,
 };
 
-/// Decides the second attempt of a slot.
+/// Decides the surge attempt of a slot.
 pub(crate) fn decide(
     present: &NodeRecord,
     second: &SurgeAttempt,
@@ -39,7 +39,8 @@ pub(crate) fn decide(
         .unwrap_or_else(|| rules::next_step((record, AttemptSide::Second), group, now))
 }
 
-/// What a candidate of the slot should be; nothing where none is wanted, as in a slot that is switched off.
+/// The group spec that a candidate should have, or `None` if the slot needs none, for example
+/// because it is stopped.
 fn candidate_of<'a>(
     present: &NodeRecord,
     group: &GroupContext<'a>,
@@ -50,7 +51,7 @@ fn candidate_of<'a>(
     })
 }
 
-/// Nothing is left of the second attempt: it goes, waits, or begins anew.
+/// Decides a destroyed surge attempt: its record is removed, waits, or starts a new attempt.
 fn destroyed(
     present: &NodeRecord,
     record: &NodeRecord,
@@ -62,7 +63,7 @@ fn destroyed(
     if !record.is_destroyed() {
         return None;
     }
-    // Where nothing serves that it should stand beside, its slot begins anew by itself.
+    // If the current attempt is not ready either, the slot is replaced directly.
     let Some(wanted) = wanted.filter(|_| present.is_ready()) else { return Some(reap) };
     if let Some(hold) = group.hold {
         return Some(wait(Rule::GroupHeld(hold.code), None));
@@ -83,7 +84,7 @@ fn destroyed(
     Some(Decision::Move(Transition::Restart(Box::new(spec))))
 }
 
-/// Nothing is left of the present attempt: its candidate takes the slot as it stands.
+/// Promotes the candidate without further checks if the current attempt is destroyed.
 fn takes_over(
     present: &NodeRecord,
     record: &NodeRecord,
@@ -118,8 +119,8 @@ fn begins_delete(
     Some(Decision::Move(Transition::Retune(Box::new(spec))))
 }
 
-/// The gates of a promotion in their order: joined, every probe passed, what it depends on still there, observed for
-/// long enough, and seen to run just now.
+/// The checks before a promotion, in order: joined, all probes passed, dependencies met, observed
+/// for long enough, and seen running by a fresh inspection.
 fn promotes(
     second: &SurgeAttempt,
     group: &mut GroupContext<'_>,
@@ -132,7 +133,7 @@ fn promotes(
     if let Some(freeze) = group.freeze.filter(|freeze| record.is_ready() && freeze.is_stalled()) {
         return Some(wait(Rule::of_freeze(freeze), None));
     }
-    // A good end is all that a job can prove, and no look will show it running again.
+    // A completed job has proven all it can, and no inspection would show it running.
     if record.policy.kind == GroupKind::Job && record.is_completed() {
         return Some(Decision::Move(Transition::Promote));
     }
@@ -140,7 +141,7 @@ fn promotes(
         return Some(wait(probes::awaited(record, kind), None));
     }
     let proven = record.ready_since()?.after(record.policy.update.observation);
-    if let Some(closed) = group.closed_to(record) {
+    if let Some(closed) = group.unmet_dependencies(record) {
         return Some(wait(closed, None));
     }
     if proven > now {

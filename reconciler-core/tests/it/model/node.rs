@@ -190,7 +190,7 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Answer> {
     let dead = is_destroyed(record) && (sent || is_deleting(record));
     (lost || dead || (sent && unknown)).then(|| {
         let name = record.stage.name().as_str();
-        let text = Redacted::new(&format!("the record in stage {name} contradicts itself"));
+        let text = Redacted::new(&format!("the node's record is inconsistent in stage {name}"));
         act(Rule::Held(HoldCode::Unrecognised, text))
     })
 }

@@ -7,7 +7,7 @@ use driver::{
     api::CallError,
     view::{Edit, OutstandingView, RunState, RunView, WaitsForView},
 };
-use reconciler_core::{id::Generation, reconcile::Rule};
+use reconciler_core::id::Generation;
 
 use super::{kills::Kills, request::ChangeRequest};
 use crate::cli::{
@@ -146,11 +146,12 @@ fn as_held(view: Arc<RunView>) -> Arc<RunView> {
 
 /// True if workloads did what was asked of them, and all that is left is an update that a person paused.
 fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
-    let paused = Rule::UpdatePaused.to_string();
+    // Unlike the whole text of `Rule::UpdatePaused`, this ending is the same in release 0.1.
+    let paused = "; the update is paused";
     matches!(edit, Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. })
         && view.state == RunState::Held
         && view.holds.is_empty()
-        && view.outstanding.iter().all(|one| one.why == paused)
+        && view.outstanding.iter().all(|one| one.why.ends_with(paused))
 }
 
 fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) -> Outcome {

@@ -92,18 +92,14 @@ fn a_cut_network_ends_nobody() {
     let token = env.iter().find_map(|line| line.strip_prefix("LEVELHEAD_AGENT_TOKEN=")).unwrap();
     assert!(!serde_json::to_string(&seen).unwrap().contains(token), "it is elsewhere too");
     network.cut(&before.id);
-    until_true("its agent is missed", || {
-        explained(&fleet, "web-0").contains("agent not heard since")
-    });
+    until_true("its agent is missed", || explained(&fleet, "web-0").contains("agent lost since"));
     let view = fleet.world.status();
     assert_eq!(
         (&node(&view, "web-0")["ready"], &node(&view, "web-0")["attempt"]),
         (&true.into(), &1.into())
     );
     network.mend(&before.id);
-    until_true("its agent is back", || {
-        !explained(&fleet, "web-0").contains("agent not heard since")
-    });
+    until_true("its agent is back", || !explained(&fleet, "web-0").contains("agent lost since"));
     let after = fleet.node("web-0");
     assert!(after.id == before.id && after.runs, "{after:?}");
     fleet.world.until_written();
@@ -178,7 +174,9 @@ fn an_agent_that_is_started_again_by_hand_is_turned_away() {
     fleet.world.drive();
     let runs = |fleet: &Fleet| {
         let view = fleet.world.status();
-        node(&view, "job-0")["reason"].as_str().is_some_and(|why| why.contains("job runs"))
+        node(&view, "job-0")["reason"]
+            .as_str()
+            .is_some_and(|why| why.contains("job is still running"))
     };
     until_true("the job runs", || runs(&fleet));
     let id = fleet.node("job-0").id;

@@ -45,7 +45,7 @@ fn an_agent_that_cannot_reach_its_driver_is_quoted() {
     let file = joining(&options, "address = \"127.0.0.1:1\"", r#"["sleep", "3600"]"#);
     let Some(mut fleet) = Fleet::new(&file) else { return };
     let why = held(&mut fleet);
-    assert!(why.contains("it did not join in time; its last lines: "), "{why}");
+    assert!(why.contains("it did not join in time; last output: "), "{why}");
     assert!(why.contains("the driver cannot be reached: Connection refused"), "{why}");
     assert!(why.len() <= 1_100, "it is bounded: {why}");
     let told = fleet.world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
@@ -62,7 +62,7 @@ fn an_agent_that_meets_another_certificate_is_quoted() {
     let file = joining(&options, &address, r#"["sleep", "3600"]"#);
     let Some(mut fleet) = Fleet::new(&file) else { return };
     let why = held(&mut fleet);
-    assert!(why.contains("it did not join in time; its last lines: "), "{why}");
+    assert!(why.contains("it did not join in time; last output: "), "{why}");
     assert!(why.contains("certificate"), "{why}");
     ends(&fleet);
 }
@@ -108,7 +108,7 @@ fn who_never_starts_up_is_quoted_without_its_secrets() {
     fs::write(&key, canary).unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
     let why = held(&mut fleet);
-    assert!(why.contains("it did not join in time; its last lines: waits for the store"), "{why}");
+    assert!(why.contains("it did not join in time; last output: waits for the store"), "{why}");
     assert!(why.contains("[redacted]") && !why.contains(canary), "{why}");
     ends(&fleet);
 }

@@ -127,9 +127,7 @@ fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
     let first = fleet.node("web-0").id;
     let old = inspected(&fleet, &first);
     network.cut(&first);
-    until_true("its agent is missed", || {
-        explained(&fleet, "web-0").contains("agent not heard since")
-    });
+    until_true("its agent is missed", || explained(&fleet, "web-0").contains("agent lost since"));
     assert_eq!(fleet.node("web-0").id, first, "that alone ends nobody");
     fleet.ask(remove(&fleet.docker, &first));
     let new = fleet.until_replaced("web-0", &first);

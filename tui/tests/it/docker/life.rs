@@ -116,7 +116,7 @@ fn a_secret_of_a_container_stands_in_no_file_of_ours() {
     crate::world::send(&driver, Signal::TERM);
     crate::world::ended(&mut driver);
     let events = fleet.world.expect(0, &["events", "FILE"]).out;
-    assert!(events.contains("its last lines: key"), "{events}");
+    assert!(events.contains("last output: key"), "{events}");
     assert_eq!(holders(fleet.world.state(), canary), [""; 0]);
     fleet.world.stop_drivers();
 }
