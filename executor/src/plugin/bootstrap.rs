@@ -114,8 +114,8 @@ pub trait ProvisionPlugin: Send + Sync {
         Box::pin(ready(Ok(None)))
     }
 
-    /// Adds this plugin's abilities, such as `hooks`, `probes` and `secrets`, to the capabilities of
-    /// the provider plugin. Called once.
+    /// Adds this plugin's abilities, such as `hooks`, `probes` and `secrets`, to the capabilities
+    /// of the provider plugin. Called once.
     fn extend_capabilities(&self, _capabilities: &mut Capabilities) {}
 
     /// Releases whatever the start needed, once the node has joined. The workload keeps running.

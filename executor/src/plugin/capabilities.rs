@@ -2,58 +2,60 @@
 
 use std::time::Duration;
 
-/// Whether a provider itself refuses a stale controller (D11).
+/// Whether a provider rejects the effects of a driver that has been superseded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fencing {
-    /// It refuses a fence lower than the highest that it has seen.
+    /// The provider rejects a fence lower than the highest that it has seen.
     Enforced,
-    /// It only records the fence.
+    /// The provider only records the fence.
     Advisory,
 }
 
-/// How often a provider may be called (C7).
+/// A token-bucket limit on the calls to a provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate {
-    /// Calls per second over time.
+    /// The sustained number of calls per second.
     pub per_second: u32,
-    /// Calls at once after a quiet time.
+    /// The number of calls allowed at once after an idle period.
     pub burst: u32,
 }
 
-/// What a provider can do; bound into plan hashes through [`Capabilities::digest_text`].
+/// The features and limits of a provider. A group that needs a missing feature is rejected.
+///
+/// Plan hashes include [`Capabilities::digest_text`].
 #[expect(
     clippy::struct_excessive_bools,
     reason = "each is a thing of its own that is there or not"
 )]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Capabilities {
-    /// The kind of provider.
+    /// The provider kind, such as `docker`.
     pub kind: &'static str,
-    /// The version of its behaviour.
+    /// The version of the provider's behaviour. Raise it when the same spec gives a different
+    /// result.
     pub version: u32,
-    /// Whether it refuses a stale controller.
+    /// Whether the provider rejects a stale driver.
     pub fencing: Fencing,
-    /// How long after its creation a thing may still lack in a listing (C3); zero if listings are exact.
+    /// How long a new lease may be missing from listings. Zero if listings are exact.
     pub visibility: Duration,
-    /// How often it is listed without any other reason.
+    /// The interval between routine listings.
     pub listing_period: Duration,
-    /// How often it may be called; `None` where nothing limits it. Changes no plan, so no part of the digest.
+    /// The rate limit, if any. Not part of the digest.
     pub rate: Option<Rate>,
-    /// True if it can run images; others refuse a spec that names one.
+    /// True if the provider can run images.
     pub images: bool,
-    /// True if it honours requests for processors, memory, disk or graphics processors.
+    /// True if the provider honours CPU, memory, disk and GPU requests.
     pub resources: bool,
-    /// True if it runs hooks; others refuse a group that declares one.
+    /// True if the provider runs hooks.
     pub hooks: bool,
-    /// True if it asks workloads by commands; others refuse a group that declares such a probe. Changes no plan, so no
-    /// part of the digest.
+    /// True if the provider runs command probes. Not part of the digest.
     pub probes: bool,
-    /// True if its nodes can be run by agents; others refuse a group that joins by them. Changes no plan, so no part of the
-    /// digest.
+    /// True if nodes can join through an agent. Not part of the digest.
     pub agents: bool,
-    /// True if it hands secrets to nodes; others refuse a group that declares one.
+    /// True if the provider passes secrets to nodes.
     pub secrets: bool,
-    /// What it mounts into a node that is made now, a line each. Follows from its options, so no part of the digest.
+    /// The mounts that a new node gets, one per entry. They follow from the options, so they are
+    /// not part of the digest.
     pub mounts: Vec<String>,
 }
 
@@ -78,7 +80,7 @@ impl Capabilities {
         }
     }
 
-    /// The capabilities as one line, equal for equal capabilities.
+    /// The capabilities that affect plans, as one stable line.
     pub fn digest_text(&self) -> String {
         format!(
             "{} v{} fencing={} visibility={}ms images={} resources={}{}{}",

@@ -1,4 +1,4 @@
-//! What accompanies every effect.
+//! The context that is passed with every effect.
 
 use std::time::Instant;
 
@@ -6,23 +6,23 @@ use reconciler_core::id::{
     AttemptId, Fence, IdempotencyKey, LogicalNodeId, OperationId, StepId, Uuid,
 };
 
-/// What accompanies every effect on its way to a provider.
+/// Identifies an effect, and carries its idempotency key, fence and deadline.
 #[derive(Clone, Debug)]
 pub struct EffectContext {
     /// The run.
     pub run: Uuid,
-    /// The slot that it is for.
+    /// The slot that the effect acts on.
     pub slot: LogicalNodeId,
-    /// The attempt that it is for.
+    /// The attempt that the effect acts on.
     pub attempt: AttemptId,
-    /// The operation that covers it.
+    /// The operation that the effect is part of.
     pub operation: OperationId,
-    /// Its step.
+    /// The step within that operation.
     pub step: StepId,
-    /// A repeat of the same request carries the same key.
+    /// The idempotency key, which is the same when a request is repeated.
     pub key: IdempotencyKey,
-    /// The controller's epoch; an enforcing provider refuses one lower than it has seen.
+    /// The driver's epoch. A provider that enforces fences rejects one lower than it has seen.
     pub fence: Fence,
-    /// When the dispatcher gives up waiting; a provider that can, ends its own work by then.
+    /// The time at which the dispatcher stops waiting. A provider should end its own work by then.
     pub deadline: Instant,
 }

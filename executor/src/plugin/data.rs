@@ -14,11 +14,12 @@ pub struct SlotData {
     pub slot: LogicalNodeId,
     /// Identifies it in its store, also after the lease that uses it is destroyed.
     pub id: String,
-    /// Where a person finds it, such as `directory /srv/data/db-0`.
+    /// The location to show to the user, such as `directory /srv/data/db-0`.
     pub location: String,
     /// True while a lease uses it.
     pub in_use: bool,
-    /// True if the slot's next attempt will not get it, because a surge update replaced it or its candidate failed.
+    /// True if the slot's next attempt will not get it, because a surge update replaced it or its
+    /// candidate failed.
     pub set_aside: bool,
 }
 
@@ -34,7 +35,7 @@ pub trait DataStore: Send + Sync {
     /// Lists all data, ordered by slot. Data in use is listed even if it is empty.
     fn list(&self) -> BoxFuture<'_, io::Result<Vec<SlotData>>>;
 
-    /// Deletes `data`, which an earlier listing returned. Data that is already gone is skipped, and data that is still
-    /// in use is an error.
+    /// Deletes `data`, which an earlier listing returned. Data that is already gone is skipped, and
+    /// data that is still in use is an error.
     fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>>;
 }

@@ -1,4 +1,4 @@
-//! How a provider is made from its section of the desired-state file.
+//! Builds providers from their sections of the config file.
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
@@ -15,77 +15,77 @@ use super::{
 };
 use crate::secret::Secrets;
 
-/// A provider's own settings, as neutral values by key; nested tables have dotted keys.
+/// The options of a provider, by key. The members of nested tables have dotted keys.
 pub type ProviderOptions = BTreeMap<String, serde_json::Value>;
 
-/// Where a provider may keep things, and where relative paths start.
+/// The directories and secrets that a provider works with.
 #[derive(Clone, Debug)]
 pub struct ProviderEnv {
-    /// A private directory of its own within the run's state; made by the provider.
+    /// The provider's private directory within the run's state. The provider creates it.
     pub state_dir: PathBuf,
-    /// The directory of the desired-state file.
+    /// The directory of the config file, against which relative paths are resolved.
     pub base_dir: PathBuf,
-    /// The secrets of nodes, and what keeps them out of texts.
+    /// Resolves the secrets of nodes and redacts them from text.
     pub secrets: Secrets,
 }
 
-/// What is asked of the output of a slot.
+/// A request for the output of a slot.
 #[derive(Clone, Copy, Debug)]
 pub struct OutputRequest<'a> {
-    /// The provider's own settings.
+    /// The provider's options.
     pub options: &'a ProviderOptions,
-    /// Its place.
+    /// The provider's directories and secrets.
     pub place: &'a ProviderEnv,
     /// The run.
     pub run: Uuid,
-    /// Whose output.
+    /// The slot whose output is wanted.
     pub slot: &'a LogicalNodeId,
-    /// How many last lines of each source, at first.
+    /// The number of most recent lines to return from each source.
     pub lines: usize,
-    /// Whether to go on with what is still to come.
+    /// True to keep streaming new output.
     pub follow: bool,
 }
 
-/// Takes pieces of output, each with the name of its source; the bytes are the workload's own, secrets included.
+/// Receives chunks of output, each with the name of its source. The bytes are not redacted.
 pub type OutputSink<'a> = &'a mut (dyn FnMut(&str, &[u8]) + Send);
 
-/// What is wrong with one option.
+/// A validation error in one option.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OptionProblem {
-    /// The option's key; empty if one is missing.
+    /// The option's key, or an empty string if a required option is missing.
     pub key: String,
-    /// What is wrong, as a lower-case fragment.
+    /// The error, as a lower-case fragment.
     pub message: String,
-    /// What to do.
+    /// How to fix it.
     pub hint: Option<String>,
 }
 
-/// Why a provider could not be made.
+/// The reason why a provider could not be built.
 #[derive(Debug, thiserror::Error)]
 pub enum BuildError {
-    /// Its options are not valid; validation would have said so.
-    #[error("the options are not valid: {0}")]
+    /// The options are invalid.
+    #[error("invalid options: {0}")]
     Options(String),
-    /// Its place could not be used.
+    /// The provider's state directory could not be used.
     #[error("cannot use {path}")]
     Place {
-        /// Which path.
+        /// The directory.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: std::io::Error,
     },
 }
 
-/// Makes the providers of one kind.
+/// Validates options and builds providers of one kind.
 pub trait ProviderFactory: Send + Sync {
     /// The kind, as written in `provider.NAME.kind`.
     fn kind(&self) -> &'static str;
 
-    /// What providers with these options can do.
+    /// The capabilities of a provider with these options.
     fn capabilities(&self, options: &ProviderOptions) -> Capabilities;
 
-    /// Everything that is wrong with `options`, all at once.
+    /// Returns every problem with `options`.
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem>;
 
     /// True if a service in a crash loop may be retried without limit.
@@ -118,13 +118,15 @@ pub trait ProviderFactory: Send + Sync {
         Vec::new()
     }
 
-    /// What a node of `group` needs for itself alone, each in words that are equal where the thing is the same.
+    /// The resources that a node of `group` needs exclusively, such as a fixed port. The same
+    /// resource must always get the same description.
     fn claims(&self, _options: &ProviderOptions, _group: &RunNodeGroupSpec) -> Vec<String> {
         Vec::new()
     }
 
-    /// The address of the backend and the setting that chose it, or the reason why there is none. `doctor` shows it.
-    fn address(&self, _options: &ProviderOptions, _place: &ProviderEnv) -> Option<String> {
+    /// The address of the backend and the setting that chose it, or the reason why there is none.
+    /// `doctor` shows it.
+    fn address(&self, _options: &ProviderOptions, _env: &ProviderEnv) -> Option<String> {
         None
     }
 
@@ -138,25 +140,25 @@ pub trait ProviderFactory: Send + Sync {
     #[doc(hidden)]
     fn fit_to_battery(&self, _options: &mut ProviderOptions, _once: &mut Vec<String>) {}
 
-    /// Where the output of a slot's attempts stands on this machine, the oldest first; nothing where the provider
-    /// keeps it elsewhere.
-    fn log_paths(&self, _place: &ProviderEnv, _slot: &LogicalNodeId) -> Vec<PathBuf> {
+    /// The local log files of a slot's attempts, oldest first. Empty if the provider keeps output
+    /// elsewhere.
+    fn log_paths(&self, _env: &ProviderEnv, _slot: &LogicalNodeId) -> Vec<PathBuf> {
         Vec::new()
     }
 
     /// The output files of a slot's previous attempts, oldest first, one directory per attempt.
-    fn previous_log_paths(&self, place: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
-        crate::output::Archive::new(&place.state_dir, slot).paths()
+    fn previous_log_paths(&self, env: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
+        crate::output::Archive::new(&env.state_dir, slot).paths()
     }
 
-    /// Hands the output of a slot's attempts to `sink`, the oldest first, where the provider keeps it elsewhere than
-    /// on this machine; with `follow` it goes on until it is dropped.
+    /// Streams the output of a slot's attempts to `sink`, oldest first, for a provider that has no
+    /// local log files. With `follow`, it runs until the future is dropped.
     ///
     /// # Errors
-    /// Says why the output cannot be had.
+    /// Fails if the output cannot be read.
     fn output<'a>(
         &'a self,
-        _ask: OutputRequest<'a>,
+        _request: OutputRequest<'a>,
         _sink: OutputSink<'a>,
     ) -> BoxFuture<'a, Result<(), Redacted>> {
         Box::pin(std::future::ready(Ok(())))
@@ -174,19 +176,19 @@ pub trait ProviderFactory: Send + Sync {
     fn data_store(
         &self,
         _options: &ProviderOptions,
-        _place: &ProviderEnv,
+        _env: &ProviderEnv,
         _run: Uuid,
     ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
         Ok(None)
     }
 
-    /// Makes a provider.
+    /// Builds a provider.
     ///
     /// # Errors
-    /// Fails if the options are not valid or its place cannot be used.
+    /// Fails if the options are invalid or the state directory cannot be used.
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderEnv,
+        env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError>;
 }

@@ -1,38 +1,41 @@
-//! What the providers of a run have seen of its fences, for whoever puts a journal back.
+//! Reads the fences that a run's providers have recorded. A restored journal must start above them.
 
 use std::{fs, io, path::Path};
 
 use reconciler_core::id::Fence;
 
-/// The name of the file in a provider's place that holds the highest fence it has seen, as a decimal number.
+/// The file in a provider's state directory that holds the highest fence it has seen, as a decimal
+/// number.
 ///
-/// A provider that enforces fences, or writes them on what it makes, keeps it, so that it outlives the journal.
+/// A provider that enforces fences, or labels its resources with them, must keep this file so that
+/// the fence outlives the journal.
 pub const FENCE_FILE: &str = "fence";
 
-/// The highest fence that any provider with a place in `providers` has seen; zero if none has seen one.
+/// Returns the highest fence in the state directories under `providers`, or zero if there is none.
 ///
 /// # Errors
-/// Fails if a place cannot be read, and if a file holds no number: then nobody knows how high it was.
+/// Fails if a directory cannot be read or a fence file is corrupt, because the highest fence is
+/// then unknown.
 pub fn highest_fence(providers: &Path) -> io::Result<Fence> {
-    let places = match fs::read_dir(providers) {
-        Ok(places) => places,
+    let dirs = match fs::read_dir(providers) {
+        Ok(dirs) => dirs,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Fence::default()),
         Err(error) => return Err(error),
     };
     let mut highest = Fence::default();
-    for place in places {
-        let path = place?.path().join(FENCE_FILE);
+    for dir in dirs {
+        let path = dir?.path().join(FENCE_FILE);
         let text = match fs::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(error),
         };
-        // A file that was made and not written yet has admitted nobody.
+        // The file was created but not yet written, so no fence has been accepted.
         if text.is_empty() {
             continue;
         }
         let number = text.trim().parse().map_err(|_not_a_number| {
-            let what = format!("{} holds no fence", path.display());
+            let what = format!("{} does not contain a fence number", path.display());
             io::Error::new(io::ErrorKind::InvalidData, what)
         })?;
         highest = highest.max(Fence::new(number));
@@ -46,9 +49,8 @@ mod tests {
 
     use super::highest_fence;
 
-    /// C16: the highest of all, in either way of writing it; no number is an error, never a zero.
     #[test]
-    fn the_highest_fence_of_all_places_counts() {
+    fn returns_the_highest_fence_and_rejects_a_corrupt_file() {
         let home = tempfile::tempdir().unwrap();
         let providers = home.path().join("providers");
         assert_eq!(highest_fence(&providers).unwrap().get(), 0);

@@ -1,4 +1,4 @@
-//! What a provider is asked about the image of a revision, before a plan is shown and as it is confirmed (D16).
+//! Image requests, which the driver makes while it computes and confirms a plan.
 
 use std::time::Duration;
 
@@ -7,36 +7,38 @@ use reconciler_core::{
     id::{ProviderName, RevisionDigest},
 };
 
-/// The id of the image's content, where that is known. A failure of class `Invalid` says that it cannot be had, any
-/// other that nobody can tell.
+/// The content id of the image, if it is known.
+///
+/// A failure of class `Invalid` means that the image is unavailable. Any other failure means that
+/// its availability is unknown.
 pub type ImageResponse = Result<Option<String>, EffectFailure>;
 
-/// One question about an image.
+/// A request to resolve, pull or lock the image of a revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImageRequest {
-    /// Who is asked.
+    /// The provider to ask.
     pub provider: ProviderName,
-    /// The revision that runs it.
+    /// The revision that runs the image.
     pub revision: RevisionDigest,
-    /// Its name.
+    /// The image name, as configured.
     pub image: String,
-    /// What is wanted.
+    /// The action to take.
     pub want: ImageWant,
-    /// How long it may take to fetch it.
+    /// The time limit for a pull.
     pub timeout: Duration,
 }
 
-/// What is wanted of an image.
+/// The action of an [`ImageRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ImageWant {
-    /// What the revision is locked to, or else what the name means; changes nothing.
+    /// Returns the id that the revision is locked to, or else resolves the name. Changes nothing.
     Locked,
-    /// What the name means now; changes nothing.
+    /// Resolves the name, ignoring any lock. Changes nothing.
     Present,
-    /// The revision runs this content from now on.
+    /// Locks the revision to this id.
     Lock(String),
-    /// It is fetched, and the revision runs that from now on.
+    /// Pulls the image if needed, and locks the revision to it.
     Fetch,
-    /// The next node of the revision looks it up anew.
+    /// Removes the lock, so that the revision's next node resolves the name again.
     Unlock,
 }

@@ -1,4 +1,11 @@
-//! What a provider must do, and the values that go in and out.
+//! The traits that a provider implements, and the types that they use.
+//!
+//! To add a provider:
+//!
+//! 1. Implement [`ProviderPlugin`], which gets a machine, and [`ProvisionPlugin`], which runs the
+//!    workload on it.
+//! 2. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
+//! 3. Test the result with the [conformance suite](crate::conformance).
 
 mod backend;
 mod bootstrap;

@@ -1,21 +1,21 @@
-//! `Preflight`: what an effect must pass right before it goes out, whether it is the first of an operation or one that a
-//! new driver goes on with (D16, R97).
+//! Checks that run right before an effect is sent, including one that is resumed by a new driver.
 
 use reconciler_core::effect::{EffectFailure, Intent};
 
 use super::{BoxFuture, Provider};
 
-/// One check. It changes nothing, and answers anew each time: what it said before counts for nothing.
+/// A check that an effect must pass. It changes nothing, and its result is never cached.
 ///
-/// A refusal is definite, since nothing was sent. Who cannot tell refuses: absent authority fails closed.
+/// A rejection is a definite failure, because nothing was sent. A check that cannot decide must
+/// reject the effect.
 pub trait Preflight: Send + Sync {
-    /// A stable word for it.
+    /// A stable name for the check.
     fn name(&self) -> &'static str;
 
-    /// Whether `intent` may go to `provider` now.
+    /// Checks whether `intent` may be sent to `provider` now.
     ///
     /// # Cancel safety
-    /// Dropping the future is like a refusal.
+    /// Dropping the future counts as a rejection.
     fn check<'a>(
         &'a self,
         intent: &'a Intent,

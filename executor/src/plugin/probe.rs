@@ -1,4 +1,4 @@
-//! What a provider is given to ask a workload by a command in the node's own ground.
+//! The input of a command probe.
 
 use std::time::Duration;
 
@@ -8,19 +8,19 @@ use reconciler_core::{
     observed::{LeaseFacts, ProviderMetadata},
 };
 
-/// A command that asks a workload how it is. It changes nothing that anybody keeps, so that a second one does no harm.
+/// A probe command to run on a node's machine. It must be safe to repeat.
 #[derive(Clone, Debug)]
 pub struct ProbeCall {
     /// The attempt and its spec.
     pub request: NodeRequest,
-    /// Its lease.
+    /// The lease of the attempt.
     pub lease: LeaseFacts,
-    /// The workload that is asked.
+    /// The workload to probe.
     pub workload: ProviderMetadata,
-    /// What the answer is for: at most one command of each kind runs at a time.
+    /// The kind of probe. At most one command of each kind runs at a time.
     pub kind: ProbeKind,
-    /// Program and arguments; the placeholders of the spec are to be filled, and no shell is involved.
+    /// The program and its arguments, with placeholders still to be filled. No shell is involved.
     pub argv: Vec<String>,
-    /// How long it may take; after that it is ended, and has failed.
+    /// The time after which the command is killed and the probe fails.
     pub timeout: Duration,
 }

@@ -1,5 +1,4 @@
-//! `Provider`: the lease side (`create`, `lookup`, `list`, `inspect`, `destroy`) and the bootstrap side
-//! (`start`, `cancel`, `complete`, `watch`) of one kind of ground.
+//! The interface through which the driver calls a provider.
 
 use std::{collections::BTreeSet, future::Future, pin::Pin, sync::Arc, time::Duration};
 
@@ -24,24 +23,24 @@ use super::{
     warning::Warning,
 };
 
-/// Work under way; dropping it cancels the waiting, never the effect.
+/// A boxed future. Dropping it ends the wait, but does not undo or cancel the effect.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// A new lease, and its endpoint where it is known at once.
+/// The result of creating a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leased {
     /// The lease.
     pub lease: LeaseFacts,
-    /// Where it is reached.
+    /// The address of the machine, if it is already known.
     pub endpoint: Option<Endpoint>,
 }
 
-/// How a watched workload ended.
+/// The exit of a watched workload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exit {
-    /// How.
+    /// The exit status.
     pub status: ExitStatus,
-    /// Its last lines, cleaned.
+    /// The last lines of output, redacted.
     pub tail: Redacted,
 }
 
@@ -55,23 +54,29 @@ pub enum Stopped {
     Killed,
 }
 
-/// One kind of ground on which nodes live.
+/// A backend that creates and runs nodes, such as local processes or a Docker Engine.
+///
+/// A new provider should implement [`ProviderPlugin`](super::ProviderPlugin) and
+/// [`ProvisionPlugin`](super::ProvisionPlugin), which document the contract in full, and use
+/// [`CompositeProvider`](super::CompositeProvider).
 ///
 /// # Guarantees that callers rely on
-/// - `create_lease` and `start_bootstrap` with a key that was used before *adopt* what that key made; they never
-///   make a second one (D7).
-/// - `run_hook` with a key whose hook completed succeeds and runs nothing: a hook completes once for each key. A look
-///   says what became of the key that was begun last, so that one whose answer was lost is not repeated blind.
-/// - `cancel_bootstrap`, `complete_bootstrap` and `destroy_lease` of something absent succeed (R69).
-/// - Every error says whether the effect may have happened all the same. When in doubt: ambiguous.
-/// - `start_bootstrap` and `run_hook` give what they start the secrets of its spec, read at that moment, and keep the
-///   values nowhere else. What a provider quotes of others is cleaned of them before it is cut.
-/// - A listing is `Complete` only if the provider vouches for it (C1).
+/// - If `create_lease` or `start_bootstrap` is repeated with the same key, it adopts the earlier
+///   result and never creates a second one.
+/// - A hook completes once per key: repeating it succeeds and runs nothing. Inspections report the
+///   last hook, so that one whose response was lost is not rerun.
+/// - `cancel_bootstrap`, `complete_bootstrap` and `destroy_lease` succeed if their target is
+///   already gone.
+/// - Every error says whether the effect may have happened. When in doubt, it is ambiguous.
+/// - `start_bootstrap` and `run_hook` read the spec's secrets at that moment, pass them to the
+///   process and store them nowhere else. Output is redacted before it is truncated.
+/// - A listing is `Complete` only if nothing can be missing from it.
 pub trait Provider: Send + Sync {
-    /// What it can do.
+    /// The provider's capabilities.
     fn capabilities(&self) -> &Capabilities;
 
-    /// True if listing and inspecting are fast and cost nothing, so that `status` may do so without a driver.
+    /// True if listing and inspecting are fast and cost nothing, so that `status` may do so without
+    /// a driver.
     fn is_cheap_to_inspect(&self) -> bool {
         false
     }
@@ -81,27 +86,33 @@ pub trait Provider: Send + Sync {
         None
     }
 
-    /// False if a provider of this kind cannot have made `lease`. Asked for leases that record no backend.
+    /// False if a provider of this kind cannot have made `lease`. Asked for leases that record no
+    /// backend.
     fn recognizes(&self, _lease: &LeaseFacts) -> bool {
         true
     }
 
-    /// Finds or locks the image of a revision within a bound of its own; knows none where it keeps no images itself.
-    fn image<'a>(&'a self, _ask: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+    /// Resolves, pulls or locks the image of a revision, under its own timeout. The default knows
+    /// no image ids.
+    fn image<'a>(&'a self, _request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    /// Reports the revisions whose locked images must stay available. The images of other revisions may be released.
+    /// Reports the revisions whose locked images must stay available. The images of other revisions
+    /// may be released.
     ///
-    /// Returns at once, and is called within the runtime. `close` finishes any work that this begins.
+    /// Returns at once, and is called within the runtime. `close` finishes any work that this
+    /// begins.
     fn retain_images(&self, _run: Uuid, _in_use: &BTreeSet<RevisionDigest>) {}
 
-    /// The current warnings about the nodes of `run`; `None` if they cannot be determined within a few seconds.
+    /// The current warnings about the nodes of `run`; `None` if they cannot be determined within a
+    /// few seconds.
     fn warnings(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         Box::pin(std::future::ready(Some(Vec::new())))
     }
 
-    /// Gets `notify_one` whenever the warnings may have changed; `None` if the provider has no warnings.
+    /// Gets `notify_one` whenever the warnings may have changed; `None` if the provider has no
+    /// warnings.
     fn warnings_stale(&self) -> Option<Arc<Notify>> {
         None
     }
@@ -113,17 +124,17 @@ pub trait Provider: Send + Sync {
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>>;
 
-    /// Asks where a lease is reached; `None` means not yet, which is no failure.
+    /// Looks up the address of a lease. `Ok(None)` means that it has none yet.
     fn lookup_endpoint<'a>(
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
     ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>>;
 
-    /// Lists everything that it holds for `run`.
+    /// Lists the leases of `run`.
     fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing>;
 
-    /// Looks at one attempt by its id; the lease narrows the search where it is known.
+    /// Inspects one attempt. Its lease, if known, narrows the search.
     fn inspect<'a>(
         &'a self,
         run: Uuid,
@@ -132,14 +143,14 @@ pub trait Provider: Send + Sync {
         lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection>;
 
-    /// Gives a lease back.
+    /// Destroys a lease.
     fn destroy_lease<'a>(
         &'a self,
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
     ) -> BoxFuture<'a, Result<(), EffectFailure>>;
 
-    /// Runs the verify commands, then starts the workload; complete as soon as it was started.
+    /// Runs the verify commands and starts the workload. Returns as soon as it has started.
     fn start_bootstrap<'a>(
         &'a self,
         ctx: &'a EffectContext,
@@ -147,7 +158,7 @@ pub trait Provider: Send + Sync {
         sink: SessionSink,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>>;
 
-    /// Ends session and workload: politely, and after `grace` by force.
+    /// Stops the session and the workload gracefully, and kills them after `grace`.
     fn cancel_bootstrap<'a>(
         &'a self,
         ctx: &'a EffectContext,
@@ -156,8 +167,8 @@ pub trait Provider: Send + Sync {
         grace: Duration,
     ) -> BoxFuture<'a, Result<(), EffectFailure>>;
 
-    /// Does the same as [`Self::cancel_bootstrap`], and reports whether SIGKILL was needed. The dispatcher calls this
-    /// method; the default calls `cancel_bootstrap`.
+    /// Does the same as [`Self::cancel_bootstrap`], and reports whether SIGKILL was needed. The
+    /// dispatcher calls this method; the default calls `cancel_bootstrap`.
     fn stop_workload<'a>(
         &'a self,
         ctx: &'a EffectContext,
@@ -169,7 +180,7 @@ pub trait Provider: Send + Sync {
         Box::pin(async move { cancelled.await.map(|()| Stopped::Gracefully) })
     }
 
-    /// Closes the session of a member that joined; the workload goes on.
+    /// Closes the bootstrap session of a node that has joined. The workload keeps running.
     fn complete_bootstrap<'a>(
         &'a self,
         ctx: &'a EffectContext,
@@ -177,9 +188,9 @@ pub trait Provider: Send + Sync {
         workload: &'a ProviderMetadata,
     ) -> BoxFuture<'a, Result<(), EffectFailure>>;
 
-    /// Runs a hook on a lease to its end; succeeds if it ended with status 0.
+    /// Runs a hook to completion, and succeeds if it exits with status 0.
     ///
-    /// A hook that failed is a definite failure of class `Workload`, also one that took too long: it was ended.
+    /// A hook that fails, or is killed at its timeout, is a definite failure of class `Workload`.
     fn run_hook<'a>(
         &'a self,
         _ctx: &'a EffectContext,
@@ -188,21 +199,25 @@ pub trait Provider: Send + Sync {
         hooks_unsupported()
     }
 
-    /// Asks a workload by a command in its own ground; passes if that ends with status 0 in time.
+    /// Runs a command probe on the node's machine. It passes if the command exits with status 0 in
+    /// time.
     ///
-    /// A command that is not there, fails or takes too long is a failure; what the provider itself cannot do is unknown.
-    fn probe<'a>(&'a self, _ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+    /// A command that is missing, fails or times out fails the probe. If the provider itself cannot
+    /// run it, the result is `Unknown`.
+    fn probe<'a>(&'a self, _request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         probes_unsupported()
     }
 
-    /// Where a relay accepts connections in a node's place: how long it may take to hang up if nothing listens there.
+    /// If a proxy accepts connections for nodes, the time it may take to close one that nothing
+    /// listens for.
     fn relay(&self) -> Option<Duration> {
         None
     }
 
     /// The host and port at which a probe reaches a port that it names by number.
     ///
-    /// The default is that port on the endpoint's host. A provider that translates ports overrides it.
+    /// The default is that port on the endpoint's host. A provider that translates ports overrides
+    /// it.
     fn port_address<'a>(
         &'a self,
         _lease: &'a LeaseFacts,
@@ -212,31 +227,32 @@ pub trait Provider: Send + Sync {
         Box::pin(std::future::ready(Ok((endpoint.host.to_string(), port))))
     }
 
-    /// The last lines of what runs on a lease, cleaned; empty where the provider keeps no output.
+    /// The last lines of a lease's output, redacted. Empty if the provider keeps no output.
     fn last_lines<'a>(&'a self, _lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(std::future::ready(Redacted::default()))
     }
 
-    /// Waits until a workload ends, where the provider can notice that by itself; `None` where only looks tell.
+    /// Returns a future that resolves when the workload exits, or `None` if only inspections can
+    /// detect that.
     fn watch(
         &self,
         lease: &LeaseFacts,
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>>;
 
-    /// Drops what it keeps for people of a slot that is gone for good, such as the output of its last attempt.
+    /// Deletes the saved output of a slot that was removed for good.
     ///
-    /// Returns at once, and is called within the runtime. It changes nothing that runs, and still is a controller's deed:
-    /// a provider that enforces fences keeps everything where a newer one was seen.
+    /// Returns at once, and is called within the runtime. A provider that enforces fences deletes
+    /// nothing if it has seen a higher one.
     fn forget(&self, _slot: &LogicalNodeId, _fence: Fence) {}
 
     /// Learns that `attempt` serves `slot`, so that its data is the slot's data from now on.
     ///
-    /// After a surge update this is called before the previous attempt is destroyed. It may be called repeatedly, and
-    /// must return at once.
+    /// After a surge update this is called before the previous attempt is destroyed. It may be
+    /// called repeatedly, and must return at once.
     fn serves(&self, _slot: &LogicalNodeId, _attempt: AttemptId) {}
 
-    /// Finishes what was put off, before the controller ends; nothing is asked of the provider after that.
+    /// Finishes background work before the driver exits. No call follows.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

@@ -1,4 +1,4 @@
-//! The bootstrap session: what is to be started, and the sequenced reports of its progress.
+//! The request that starts a workload, and the progress reports of its bootstrap session.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,31 +9,31 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-/// What a bootstrap session is to bring up.
+/// A request to start a workload on a lease.
 #[derive(Clone, Debug)]
 pub struct StartRequest {
     /// The attempt and its spec.
     pub request: NodeRequest,
-    /// The lease to run it on.
+    /// The lease to run the workload on.
     pub lease: LeaseFacts,
-    /// Its endpoint, whose ports are substituted into command and environment.
+    /// The lease's endpoint, whose ports are substituted into the command and the environment.
     pub endpoint: Endpoint,
     /// The session's number within the attempt.
     pub session: SessionId,
-    /// How long the verify commands may take in all.
+    /// The total time limit for the verify commands.
     pub timeout: Duration,
 }
 
-/// One report of a session.
+/// A progress report of a bootstrap session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionObservation {
-    /// Rises by one with each report of the session, from 1.
+    /// The number of the report within its session, counting from 1.
     pub seq: u64,
-    /// How far it has come.
+    /// The stage that the session has reached.
     pub stage: SessionStage,
-    /// A line to show, cleaned.
+    /// A redacted line to show to the user.
     pub line: Option<Redacted>,
 }
 
-/// Takes a session's reports; never blocks.
+/// Receives the reports of a session. Never blocks.
 pub type SessionSink = Arc<dyn Fn(SessionObservation) + Send + Sync>;

@@ -4,7 +4,8 @@ use reconciler_core::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
 
 /// A condition of one node that changes no decision, such as a failing container health check.
 ///
-/// `status`, `explain` and `plan` show it as drift. Its texts must be free of secrets and control characters.
+/// `status`, `explain` and `plan` show it as drift. Its texts must be free of secrets and control
+/// characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Warning {

@@ -1,4 +1,4 @@
-//! One module per provider.
+//! The built-in providers.
 
 pub(crate) mod common;
 #[cfg(feature = "docker")]

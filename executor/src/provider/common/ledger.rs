@@ -1,12 +1,13 @@
 //! Decides which set of a slot's data an attempt gets.
 //!
-//! A data set is a directory, or the volumes of a container. Most slots only ever have the first one. An attempt gets
-//! the slot's current set unless another lease still uses it. That happens in a surge update: the candidate gets a new,
-//! empty set, which becomes the current one when the candidate serves the slot. A rollback of that update gets the
-//! previous set back. No set is deleted here.
+//! A data set is a directory, or the volumes of a container. Most slots only ever have the first
+//! one. An attempt gets the slot's current set unless another lease still uses it. That happens in
+//! a surge update: the candidate gets a new, empty set, which becomes the current one when the
+//! candidate serves the slot. A rollback of that update gets the previous set back. No set is
+//! deleted here.
 //!
-//! The leases themselves record which set they use. The ledger file `data/<slot>.json` holds the rest, and a slot with
-//! only its first set has none.
+//! The leases themselves record which set they use. The ledger file `data/<slot>.json` holds the
+//! rest, and a slot with only its first set has none.
 
 use std::{
     collections::BTreeMap,
@@ -74,7 +75,8 @@ pub(crate) struct Ledger {
     pub(crate) adopted: BTreeMap<DataSet, BTreeMap<String, String>>,
 }
 
-/// The set that was current when the latest surge update began. A rollback continues the same operation.
+/// The set that was current when the latest surge update began. A rollback continues the same
+/// operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Replaced {
     set: DataSet,

@@ -1,8 +1,8 @@
-//! Locks whose holder may have panicked.
+//! Locks a mutex, ignoring poisoning.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// A panic while a lock is held is reported as that effect's failure; the data is still whole.
+/// A panic under a lock fails only that effect, and leaves the data consistent.
 pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

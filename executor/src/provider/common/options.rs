@@ -11,7 +11,8 @@ const LOG_BYTES_MIN: u64 = 4 * 1024;
 
 /// Reads typed values from one provider's options.
 ///
-/// A missing option reads as `None`, false or empty. So does an invalid one, which is also reported.
+/// A missing option reads as `None`, false or empty. So does an invalid one, which is also
+/// reported.
 pub(crate) struct OptionReader<'a> {
     pub(crate) options: &'a ProviderOptions,
     problems: Vec<OptionProblem>,

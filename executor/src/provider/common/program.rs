@@ -25,7 +25,8 @@ pub(crate) enum LookupError {
 
 /// Finds `name` as a shell would, except that a relative path starts in each of `dirs` in turn.
 ///
-/// A name without a slash is searched in `path`, whose relative entries start in the first of `dirs`.
+/// A name without a slash is searched in `path`, whose relative entries start in the first of
+/// `dirs`.
 pub(crate) fn find(name: &str, dirs: &[PathBuf], path: &OsStr) -> Result<PathBuf, LookupError> {
     let is_path = name.contains('/');
     let dirs = match dirs.first() {

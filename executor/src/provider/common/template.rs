@@ -1,10 +1,11 @@
 //! Fills the placeholders of a boot spec.
 //!
-//! Commands and environment values may use `{port}` (the first port; one named `main` if the spec lists none),
-//! `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}` and `{levelhead}`. `placeholder` has the syntax.
+//! Commands and environment values may use `{port}` (the first port; one named `main` if the spec
+//! lists none), `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}` and
+//! `{levelhead}`. `placeholder` has the syntax.
 //!
-//! `{{name}}` gives the literal text `{name}`. The exception is a name that release 0.1 already filled there:
-//! `{{slot}}` still gives the slot in braces, so that valid files keep their meaning.
+//! `{{name}}` gives the literal text `{name}`. The exception is a name that release 0.1 already
+//! filled there: `{{slot}}` still gives the slot in braces, so that valid files keep their meaning.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +23,7 @@ pub(crate) const DATA_VAR: &str = "LEVELHEAD_DATA";
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum TemplateError {
     /// It names a port that the attempt does not have.
-    #[error("the placeholder for port `{0}` names no port of the spec")]
+    #[error("a placeholder refers to port `{0}`, which is not in `boot.ports`")]
     NoPort(String),
     /// The node has no data directory.
     #[error("`{{data}}` is used, but the node has no data directory")]
@@ -35,7 +36,7 @@ pub(crate) enum TemplateError {
 /// The port of a spec that uses `{port}` and lists none.
 const MAIN_PORT: &str = "main";
 
-/// What the placeholders stand for.
+/// The values of the placeholders.
 #[derive(Debug)]
 pub(crate) struct Values<'a> {
     pub(crate) slot: &'a LogicalNodeId,
@@ -54,13 +55,14 @@ impl<'a> Values<'a> {
     ) -> Self {
         let first_port = match boot.ports.first() {
             Some(first) => ports.get(first).copied(),
-            // What lists no port may still have one: `main` here, whatever it is called elsewhere.
+            // A spec that lists no port may still have one: `main`, or any name that an `exec`
+            // program gave it.
             None => ports.values().next().copied().filter(|_| ports.len() == 1),
         };
         Self { slot, attempt, ports, first_port, data: None }
     }
 
-    /// The same with the directory that `{data}` stands for.
+    /// Sets the value of `{data}`.
     pub(crate) fn with_data(self, data: Option<&str>) -> Self {
         Self { data: data.map(str::to_owned), ..self }
     }
@@ -153,7 +155,7 @@ pub(crate) fn port_names(boot: &BootSpec) -> Result<Vec<String>, TemplateError> 
     Ok(names)
 }
 
-/// Checks that every placeholder of `boot` can be filled, before anything is made for it.
+/// Checks that every placeholder of `boot` can be filled, before anything is created.
 pub(crate) fn check(boot: &BootSpec, values: &Values<'_>) -> Result<(), TemplateError> {
     texts(boot).filter(|text| text.contains('{')).try_for_each(|text| values.fill(text).map(drop))
 }

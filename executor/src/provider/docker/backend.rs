@@ -28,7 +28,8 @@ impl Backend for DockerContext {
         Box::pin(async move {
             match self.engine_id().await {
                 Ok(id) => Ok(Some(id)),
-                // A socket proxy may hide `/info`. The address is then all that identifies the engine.
+                // A socket proxy may hide `/info`. The address is then all that identifies the
+                // engine.
                 Err(EngineError::Refused { status: 401..=405, .. }) => {
                     Ok(Some(self.engine.host.to_string()))
                 }
@@ -39,9 +40,10 @@ impl Backend for DockerContext {
 }
 
 impl DockerContext {
-    /// The engine's id with its data directory: before Docker 23, all daemons of one machine share an id.
+    /// The engine's id with its data directory: before Docker 23, all daemons of one machine share
+    /// an id.
     async fn engine_id(&self) -> Result<String, EngineError> {
-        let info = self.engine.get("/info".to_owned(), Self::soon()).await?;
+        let info = self.engine.get("/info".to_owned(), Self::inspect_deadline()).await?;
         let field = |name: &str| info[name].as_str().unwrap_or_default();
         let (id, root) = (field("ID"), field("DockerRootDir"));
         let is_known = *locked(&self.last_engine_id) == id;
@@ -54,7 +56,7 @@ impl DockerContext {
     }
 
     async fn is_podman(&self) -> Result<bool, EngineError> {
-        let version = self.engine.get("/version".to_owned(), Self::soon()).await?;
+        let version = self.engine.get("/version".to_owned(), Self::inspect_deadline()).await?;
         let mut components = version["Components"].as_array().into_iter().flatten();
         Ok(components.any(|one| one["Name"].as_str().is_some_and(|name| name.contains("Podman"))))
     }

@@ -1,4 +1,4 @@
-//! What the parts of one docker provider share, and the few questions that all of them ask.
+//! The state that all calls of one Docker provider share, and common engine queries.
 
 use std::{
     collections::BTreeMap,
@@ -17,15 +17,15 @@ use tokio::sync::Notify;
 use super::{
     config::options::Options,
     data::Claims,
-    engine::{Engine, exit_waiters::Wakes, list_waiters::Gathering},
+    engine::{Engine, exit_waiters::ExitWaiters, list_waiters::ListBatcher},
     error::{EngineError, Problem},
     images::{Images, Pins},
     lease::{
         container_state::Run,
-        created_cache::{Lone, Made},
-        fence_file::KeptFence,
+        created_cache::{CreatedCache, CreatedContainer},
+        fence_file::RecordedFence,
         labels,
-        labels::{Labels, Mark},
+        labels::{Identity, Labels},
         ports::{PortPair, Ports},
     },
     logs::LogLimit,
@@ -36,37 +36,37 @@ use crate::{
     provider::common::mutex::locked,
 };
 
-/// How long a look may take; the dispatcher gives up on it a little later.
-const LOOK: Duration = Duration::from_secs(25);
+/// The timeout of an inspection, which is slightly shorter than the dispatcher's.
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// What the parts of a provider share.
+/// The state of a Docker provider.
 #[derive(Debug)]
 pub(crate) struct DockerContext {
     pub(super) engine: Engine,
     /// The id that the engine last reported, unless it is Podman.
     pub(super) last_engine_id: Mutex<String>,
     pub(super) options: Options,
-    /// The provider's own name, which everything that it makes carries.
+    /// The provider's name, which labels everything that it creates.
     pub(super) name: String,
-    pub(super) place: ProviderEnv,
+    pub(super) env: ProviderEnv,
     pub(super) images: Images,
     pub(super) pins: Pins,
     /// Notified when the warnings may have changed.
     pub(super) warnings_stale: Arc<Notify>,
     pub(super) data: Claims,
-    pub(super) fence: KeptFence,
+    pub(super) fence: RecordedFence,
     pub(super) log_limit: LogLimit,
-    pub(super) lone: Lone,
+    pub(super) created: CreatedCache,
     pub(super) ports: Ports,
-    pub(super) wakes: Wakes,
-    pub(super) gathering: Gathering,
-    /// By attempt: which request started its workload last, and when the engine did so.
-    begun: Mutex<BTreeMap<Uuid, (IdempotencyKey, String)>>,
-    /// By container and kind: the command of a probe that was left behind because it took too long.
-    pub(super) left_behind: Mutex<BTreeMap<(String, ProbeKind), String>>,
+    pub(super) exit_waiters: ExitWaiters,
+    pub(super) list_batcher: ListBatcher,
+    /// By attempt: the key of the request that last started its workload, and the start time.
+    starts: Mutex<BTreeMap<Uuid, (IdempotencyKey, String)>>,
+    /// By container and probe kind: the exec that timed out and may still be running.
+    pub(super) timed_out_execs: Mutex<BTreeMap<(String, ProbeKind), String>>,
 }
 
-/// One container, as the engine shows it.
+/// A container, as an inspection shows it.
 #[derive(Clone, Debug)]
 pub(crate) struct Container {
     pub(super) id: String,
@@ -77,14 +77,14 @@ pub(crate) struct Container {
     pub(super) networks: Vec<String>,
 }
 
-/// One container of an attempt, as a listing shows it.
+/// A container, as a listing shows it.
 #[derive(Clone, Debug)]
-pub(crate) struct Listed {
+pub(crate) struct ListedContainer {
     pub(super) id: String,
     pub(super) name: String,
     pub(super) created: i64,
     pub(super) labels: Labels,
-    /// True if something runs in it, also while that is paused.
+    /// True if it is running or paused.
     pub(super) runs: bool,
     pub(super) paused: bool,
     /// True if the engine reports a state that is not understood, so something may run in it.
@@ -92,36 +92,36 @@ pub(crate) struct Listed {
 }
 
 impl DockerContext {
-    pub(super) fn new(engine: Engine, options: Options, name: String, place: ProviderEnv) -> Self {
-        let images = Images::new(place.state_dir.clone(), &options);
-        let (ports, wakes) = (Ports::default(), Wakes::default());
+    pub(super) fn new(engine: Engine, options: Options, name: String, env: ProviderEnv) -> Self {
+        let images = Images::new(env.state_dir.clone(), &options);
+        let (ports, exit_waiters) = (Ports::default(), ExitWaiters::default());
         Self {
             log_limit: LogLimit::new(options.log_max_bytes),
-            data: Claims::new(&place.state_dir),
+            data: Claims::new(&env.state_dir),
             engine,
             last_engine_id: Mutex::default(),
             options,
             name,
-            place,
+            env,
             images,
             pins: Pins::default(),
             warnings_stale: Arc::default(),
-            fence: KeptFence::default(),
+            fence: RecordedFence::default(),
             ports,
-            wakes,
-            lone: Lone::default(),
-            gathering: Gathering::default(),
-            begun: Mutex::default(),
-            left_behind: Mutex::default(),
+            exit_waiters,
+            created: CreatedCache::default(),
+            list_batcher: ListBatcher::default(),
+            starts: Mutex::default(),
+            timed_out_execs: Mutex::default(),
         }
     }
 
-    /// Until when a look may take.
-    pub(super) fn soon() -> Instant {
-        Instant::now() + LOOK
+    /// The deadline for an inspection that starts now.
+    pub(super) fn inspect_deadline() -> Instant {
+        Instant::now() + INSPECT_TIMEOUT
     }
 
-    /// Looks at one container by its id or name; `None` if the engine says that there is none.
+    /// Inspects a container by id or name. `None` if the engine reports that it does not exist.
     pub(super) async fn inspect(
         &self,
         id: &str,
@@ -134,17 +134,18 @@ impl DockerContext {
         }
     }
 
-    /// Lists every container, also of what ended, that carries these labels. Malformed entries are left out.
+    /// Lists the containers with these labels, including stopped ones. Malformed entries are left
+    /// out.
     pub(super) async fn list<const N: usize>(
         &self,
         wanted: [(&str, String); N],
         limit: Instant,
-    ) -> Result<Vec<Listed>, EngineError> {
+    ) -> Result<Vec<ListedContainer>, EngineError> {
         let all = self.summaries(wanted, limit).await?;
-        Ok(all.into_iter().filter_map(|one| Listed::of(one).ok()).collect())
+        Ok(all.into_iter().filter_map(|one| ListedContainer::of(one).ok()).collect())
     }
 
-    /// The same as the engine tells it.
+    /// Like [`Self::list`], but returns the engine's entries as they are.
     pub(super) async fn summaries<const N: usize>(
         &self,
         wanted: [(&str, String); N],
@@ -153,14 +154,14 @@ impl DockerContext {
         self.engine.list_containers(&serde_json::json!(labels::filter(wanted)), limit).await
     }
 
-    /// What an attempt's container says of itself, if it is ours to touch.
-    pub(super) fn owned(ctx: &EffectContext, container: &Container) -> Result<Mark, Problem> {
-        let mark = container.mark_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
-        check_fence(ctx.fence, mark.fence)?;
-        Ok(mark)
+    /// The identity of `container`. Fails if it belongs to another attempt or a newer driver.
+    pub(super) fn owned(ctx: &EffectContext, container: &Container) -> Result<Identity, Problem> {
+        let identity = container.identity_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
+        check_fence(ctx.fence, identity.fence)?;
+        Ok(identity)
     }
 
-    /// Where a node with these ports is reached.
+    /// The endpoint of a node with these ports.
     pub(super) fn endpoint(&self, ports: &BTreeMap<String, PortPair>) -> Endpoint {
         let outside = ports.iter().map(|(name, pair)| (name.clone(), pair.outside));
         Endpoint {
@@ -169,42 +170,42 @@ impl DockerContext {
         }
     }
 
-    /// Remembers what the request `key` started.
-    pub(super) fn note_begun(&self, attempt: Uuid, key: IdempotencyKey, started: &str) {
-        self.begun().insert(attempt, (key, started.to_owned()));
+    /// Records that the request `key` started the workload at the time `started`.
+    pub(super) fn record_start(&self, attempt: Uuid, key: IdempotencyKey, started: &str) {
+        self.starts().insert(attempt, (key, started.to_owned()));
     }
 
-    /// True if the request `key` is known to have started what was started then.
-    pub(super) fn has_begun(&self, attempt: Uuid, key: IdempotencyKey, started: &str) -> bool {
-        self.begun().get(&attempt).is_some_and(|(by, at)| *by == key && at == started)
+    /// True if the request `key` is known to have started the workload at that time.
+    pub(super) fn has_started(&self, attempt: Uuid, key: IdempotencyKey, started: &str) -> bool {
+        self.starts().get(&attempt).is_some_and(|(by, at)| *by == key && at == started)
     }
 
-    /// Forgets what was known of an attempt that is gone.
+    /// Drops the state of a destroyed attempt.
     pub(super) fn forget(&self, attempt: Uuid) {
-        self.begun().remove(&attempt);
+        self.starts().remove(&attempt);
     }
 
-    fn begun(&self) -> MutexGuard<'_, BTreeMap<Uuid, (IdempotencyKey, String)>> {
-        locked(&self.begun)
+    fn starts(&self) -> MutexGuard<'_, BTreeMap<Uuid, (IdempotencyKey, String)>> {
+        locked(&self.starts)
     }
 }
 
-/// The lease that a container is.
+/// The lease of the container `id`.
 pub(super) fn lease(id: &str, fence: Fence, mounts: Option<String>) -> LeaseFacts {
     let facts = mounts.into_iter().map(|mounts| (ProviderMetadata::MOUNTS.to_owned(), mounts));
     LeaseFacts { id: LeaseId::new(id), fence, handle: ProviderMetadata::new(facts.collect()) }
 }
 
 impl Container {
-    /// One that was just made; its environment and networks are not kept.
-    pub(super) fn fresh(id: &str, Made { name, labels, .. }: Made) -> Self {
+    /// A container that was just created. Its environment and networks are not cached.
+    pub(super) fn fresh(id: &str, CreatedContainer { name, labels, .. }: CreatedContainer) -> Self {
         let (env, networks) = (Vec::new(), Vec::new());
         Self { id: id.to_owned(), name, labels, run: Run::Never, env, networks }
     }
 
     fn of(found: ContainerInspectResponse) -> Result<Self, EngineError> {
         let run = Run::of(&found);
-        let lacks = |what: &str| EngineError::Broken(format!("a container has no {what}"));
+        let lacks = |what: &str| EngineError::BadResponse(format!("a container has no {what}"));
         let config = found.config.unwrap_or_default();
         let networks = found.network_settings.and_then(|settings| settings.networks);
         Ok(Self {
@@ -217,25 +218,29 @@ impl Container {
         })
     }
 
-    /// What it says of itself, if it is of this attempt.
-    pub(super) fn mark_of(
+    /// The container's identity. Fails if it belongs to another attempt.
+    pub(super) fn identity_of(
         &self,
         run: Uuid,
         slot: &LogicalNodeId,
         attempt: Uuid,
-    ) -> Result<Mark, Problem> {
+    ) -> Result<Identity, Problem> {
         let foreign = |why: String| Problem::Foreign { name: self.name.clone(), why };
-        let mark = Mark::read(&self.labels).map_err(foreign)?;
-        if mark.is_of(run, slot, attempt) {
-            return Ok(mark);
+        let identity = Identity::read(&self.labels).map_err(foreign)?;
+        if identity.is_of(run, slot, attempt) {
+            return Ok(identity);
         }
-        Err(foreign(format!("it is of slot {} of run {}", mark.slot, mark.run)))
+        Err(foreign(format!("it is labelled as slot {} of run {}", identity.slot, identity.run)))
     }
 }
 
-impl Listed {
-    /// One that is taken to run: an engine stops what has ended or is paused as well.
-    pub(super) fn unseen(id: &str, Made { name, labels, .. }: Made) -> Self {
+impl ListedContainer {
+    /// A cached container, assumed to be running. Stopping one that has exited or is paused is
+    /// harmless.
+    pub(super) fn assumed_running(
+        id: &str,
+        CreatedContainer { name, labels, .. }: CreatedContainer,
+    ) -> Self {
         Self {
             id: id.to_owned(),
             name,
@@ -249,7 +254,7 @@ impl Listed {
 
     pub(super) fn of(found: ContainerSummary) -> Result<Self, EngineError> {
         use bollard::models::ContainerSummaryStateEnum as State;
-        // Beside its own name it has one below each container that is linked to it.
+        // A container has an extra name under each container that links to it.
         let mut names = found.names.into_iter().flatten();
         let name = names.find(|name| !plain_name(name).contains('/')).unwrap_or_default();
         let runs = matches!(
@@ -257,9 +262,9 @@ impl Listed {
             Some(State::RUNNING | State::PAUSED | State::RESTARTING | State::STOPPING)
         );
         Ok(Self {
-            id: found
-                .id
-                .ok_or_else(|| EngineError::Broken("a listed container has no id".to_owned()))?,
+            id: found.id.ok_or_else(|| {
+                EngineError::BadResponse("a listed container has no id".to_owned())
+            })?,
             name: plain_name(&name),
             created: found.created.unwrap_or(0),
             labels: found.labels.unwrap_or_default(),
@@ -269,17 +274,17 @@ impl Listed {
         })
     }
 
-    /// True if it has the name that follows from its labels.
+    /// True if its name is the one that this provider derives from its labels.
     pub(super) fn is_named_by_us(&self) -> bool {
-        Mark::read(&self.labels).is_ok_and(|mark| mark.derives(&self.name))
+        Identity::read(&self.labels).is_ok_and(|identity| identity.derives(&self.name))
     }
 
     pub(super) fn is(&self, role: labels::Role) -> bool {
-        self.labels.get(labels::ROLE).is_some_and(|said| said == role.as_str())
+        self.labels.get(labels::ROLE).is_some_and(|label| label == role.as_str())
     }
 }
 
-/// The engine writes a slash before names.
+/// Removes the slash that the engine puts before names.
 fn plain_name(name: &str) -> String {
     name.trim_start_matches('/').to_owned()
 }

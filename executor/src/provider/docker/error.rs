@@ -1,4 +1,4 @@
-//! What can go wrong at an engine, and how it is told to the rest: class, certainty, cleaned message (C2).
+//! The errors of the Docker provider, and their conversion to effect failures.
 
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
@@ -8,63 +8,66 @@ use reconciler_core::{
 
 use crate::provider::common::{fence_file::StaleFence, template::TemplateError};
 
-/// Pause after an engine could not be reached, or asked for one.
+/// The pause after the engine was unreachable or rate-limited a request.
 const PAUSE: Millis = Millis::from_secs(2);
 
-/// The engine's own words for what it does not have.
+/// The messages with which the engine reports a missing object.
 const ABSENT: [&str; 4] = ["no such container", "no such volume", "no such image", "no such exec"];
 
-/// Why an engine gave no good answer.
+/// A failed request to the engine.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum EngineError {
-    /// It was never asked.
+    /// The request was never sent.
     #[error("the Docker Engine cannot be reached: {0}")]
     Unreachable(String),
-    /// It answered with a status that means a failure.
-    #[error("the Docker Engine says: {message} (status {status})")]
+    /// The engine responded with an error status.
+    #[error("Docker Engine error: {message} (status {status})")]
     Refused { status: u16, message: String },
-    /// It was asked, and its answer broke off or makes no sense.
-    #[error("the Docker Engine's answer broke off: {0}")]
-    Broken(String),
-    /// It was asked, and did not answer in time.
-    #[error("the Docker Engine gave no answer in time")]
-    Late,
+    /// The request was sent, and the response was incomplete or malformed.
+    #[error("incomplete or invalid response from the Docker Engine: {0}")]
+    BadResponse(String),
+    /// The request was sent, and timed out.
+    #[error("the Docker Engine did not respond in time")]
+    TimedOut,
 }
 
 impl EngineError {
-    /// True if the engine says that there is no such thing; a proxy that has lost it answers with 404 as well (C1).
+    /// True if the engine reports that the object does not exist. The status is not enough, because
+    /// a proxy that has lost the engine also returns 404.
     pub(super) fn is_absence(&self) -> bool {
         let Self::Refused { status: 404, message } = self else { return false };
         let words = message.to_ascii_lowercase();
         ABSENT.iter().any(|absent| words.contains(absent))
     }
 
-    /// True if the engine says that something is in the way.
+    /// True for status 409.
     pub(super) const fn is_conflict(&self) -> bool {
         matches!(self, Self::Refused { status: 409, .. })
     }
 
     /// True if a container has the name already. Podman reports this as status 500.
     pub(super) fn is_name_in_use(&self) -> bool {
-        self.is_conflict() || (self.is_own_failure() && self.words().contains("already in use"))
+        self.is_conflict()
+            || (self.is_internal_error() && self.message().contains("already in use"))
     }
 
-    /// True if the engine itself says that it failed; who stands before it says so in other ways (502 to 504).
-    pub(super) const fn is_own_failure(&self) -> bool {
+    /// True if the engine itself failed. A proxy in front of it would return 502 to 504.
+    pub(super) const fn is_internal_error(&self) -> bool {
         matches!(self, Self::Refused { status: 500, .. })
     }
 
-    /// What it says, without the words around it.
-    pub(super) fn words(&self) -> String {
+    /// The engine's message, without the prefix and the status.
+    pub(super) fn message(&self) -> String {
         match self {
             Self::Refused { message, .. } => message.clone(),
-            Self::Unreachable(_) | Self::Broken(_) | Self::Late => self.to_string(),
+            Self::Unreachable(_) | Self::BadResponse(_) | Self::TimedOut => self.to_string(),
         }
     }
 
     fn class(&self) -> FailureClass {
         match self {
-            // An engine that is away is nobody's failure: its nodes are not charged, and it is left alone a while.
+            // An unreachable engine is not the nodes' fault, so calls pause and no retry is used
+            // up.
             Self::Unreachable(_) => FailureClass::RateLimited { retry_after: PAUSE },
             Self::Refused { status, .. } => match status {
                 401 | 403 => FailureClass::Auth,
@@ -73,29 +76,29 @@ impl EngineError {
                 404 | 408 | 500..=599 => FailureClass::Unavailable,
                 _ => FailureClass::Invalid,
             },
-            Self::Broken(_) => FailureClass::Unavailable,
-            Self::Late => FailureClass::TimedOut,
+            Self::BadResponse(_) => FailureClass::Unavailable,
+            Self::TimedOut => FailureClass::TimedOut,
         }
     }
 
-    /// A refusal is a refusal; a server that failed may have done it first.
+    /// A client error is definite. After a server error, the request may have taken effect.
     fn certainty(&self) -> Certainty {
         match self {
             Self::Unreachable(_) => Certainty::Definite,
             Self::Refused { status, .. } if (400..500).contains(status) && *status != 408 => {
                 Certainty::Definite
             }
-            Self::Refused { .. } | Self::Broken(_) | Self::Late => Certainty::Ambiguous,
+            Self::Refused { .. } | Self::BadResponse(_) | Self::TimedOut => Certainty::Ambiguous,
         }
     }
 }
 
-/// Why something was not done.
+/// An error of the Docker provider.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Problem {
     #[error(transparent)]
     Fenced(#[from] StaleFence),
-    #[error("container {name} belongs to somebody else ({why}); it was not touched")]
+    #[error("container {name} does not belong to this attempt ({why}), so it was left unchanged")]
     Foreign { name: String, why: String },
     #[error("{0}")]
     Invalid(String),
@@ -105,15 +108,15 @@ pub(crate) enum Problem {
     Secrets(String),
     #[error("{0}")]
     Workload(String),
-    /// The same, but it may have been done before.
+    /// A workload failure after which the effect may have happened.
     #[error("{0}")]
-    Doubt(String),
-    /// Nothing was done, and it may be done another time.
+    Ambiguous(String),
+    /// Nothing was done, and a retry may succeed.
     #[error("{0}")]
-    Away(String),
+    Unavailable(String),
     #[error("{0}")]
-    Full(String),
-    #[error("the driver does not listen to agents; its log says why")]
+    NoCapacity(String),
+    #[error("the driver is not listening for agents; see its log for the reason")]
     NoAgents,
     #[error("there is no container {0}")]
     NoLease(String),
@@ -122,11 +125,11 @@ pub(crate) enum Problem {
 }
 
 impl Problem {
-    pub(super) fn told(&self) -> Redacted {
+    pub(super) fn message(&self) -> Redacted {
         Redacted::new(&self.to_string())
     }
 
-    /// The failure of the effect that ran into this.
+    /// Converts this to the failure of an effect.
     pub(super) fn failure(&self) -> EffectFailure {
         let (certainty, class) = match self {
             Self::Fenced(_) => (Certainty::Definite, FailureClass::Fenced),
@@ -135,17 +138,20 @@ impl Problem {
             }
             Self::Secrets(_) => (Certainty::Definite, FailureClass::Auth),
             Self::Workload(_) => (Certainty::Definite, FailureClass::Workload),
-            Self::Doubt(_) => (Certainty::Ambiguous, FailureClass::Workload),
-            Self::Full(_) => (Certainty::Definite, FailureClass::Capacity),
-            Self::NoAgents | Self::Away(_) => (Certainty::Definite, FailureClass::Unavailable),
+            Self::Ambiguous(_) => (Certainty::Ambiguous, FailureClass::Workload),
+            Self::NoCapacity(_) => (Certainty::Definite, FailureClass::Capacity),
+            Self::NoAgents | Self::Unavailable(_) => {
+                (Certainty::Definite, FailureClass::Unavailable)
+            }
             Self::NoLease(_) => (Certainty::Definite, FailureClass::NotFound),
             Self::Engine(error) => (error.certainty(), error.class()),
         };
-        EffectFailure { certainty, class, message: self.told() }
+        EffectFailure { certainty, class, message: self.message() }
     }
 
-    /// The same where something of the effect was done already: only a look can tell how far it came.
-    pub(super) fn half_done(&self) -> EffectFailure {
+    /// Like [`Self::failure`], for an effect that was partly applied. An inspection must show how
+    /// far it got.
+    pub(super) fn partial_failure(&self) -> EffectFailure {
         let failure = self.failure();
         match failure.class {
             FailureClass::Fenced | FailureClass::Auth | FailureClass::Invalid => failure,
@@ -168,33 +174,31 @@ impl Problem {
 mod tests {
     use super::*;
 
-    fn told(status: u16) -> (Certainty, FailureClass) {
+    fn classify(status: u16) -> (Certainty, FailureClass) {
         let failure =
             Problem::from(EngineError::Refused { status, message: String::new() }).failure();
         (failure.certainty, failure.class)
     }
 
-    /// C2: only what surely did not happen is definite.
     #[test]
-    fn a_refusal_is_definite_and_a_server_error_is_doubt() {
+    fn a_client_error_is_definite_and_a_server_error_is_ambiguous() {
         use Certainty::{Ambiguous, Definite};
-        assert_eq!(told(400), (Definite, FailureClass::Invalid));
-        assert_eq!(told(403), (Definite, FailureClass::Auth));
-        assert_eq!(told(404), (Definite, FailureClass::Unavailable));
-        assert_eq!(told(409), (Definite, FailureClass::Invalid));
-        assert_eq!(told(429), (Definite, FailureClass::RateLimited { retry_after: PAUSE }));
-        assert_eq!(told(408), (Ambiguous, FailureClass::Unavailable));
-        assert_eq!(told(500), (Ambiguous, FailureClass::Unavailable));
-        assert_eq!(told(503), (Ambiguous, FailureClass::Unavailable));
-        let late = Problem::from(EngineError::Late).failure();
+        assert_eq!(classify(400), (Definite, FailureClass::Invalid));
+        assert_eq!(classify(403), (Definite, FailureClass::Auth));
+        assert_eq!(classify(404), (Definite, FailureClass::Unavailable));
+        assert_eq!(classify(409), (Definite, FailureClass::Invalid));
+        assert_eq!(classify(429), (Definite, FailureClass::RateLimited { retry_after: PAUSE }));
+        assert_eq!(classify(408), (Ambiguous, FailureClass::Unavailable));
+        assert_eq!(classify(500), (Ambiguous, FailureClass::Unavailable));
+        assert_eq!(classify(503), (Ambiguous, FailureClass::Unavailable));
+        let late = Problem::from(EngineError::TimedOut).failure();
         assert_eq!((late.certainty, late.class), (Ambiguous, FailureClass::TimedOut));
-        let broken = Problem::from(EngineError::Broken(String::new())).failure();
+        let broken = Problem::from(EngineError::BadResponse(String::new())).failure();
         assert_eq!((broken.certainty, broken.class), (Ambiguous, FailureClass::Unavailable));
     }
 
-    /// C7: an engine that is away charges no node.
     #[test]
-    fn an_engine_that_was_never_reached_pauses_and_charges_nobody() {
+    fn an_unreachable_engine_counts_as_a_rate_limit() {
         let failure = Problem::from(EngineError::Unreachable("gone".to_owned())).failure();
         assert_eq!(failure.certainty, Certainty::Definite);
         assert_eq!(failure.class, FailureClass::RateLimited { retry_after: PAUSE });

@@ -1,4 +1,4 @@
-//! Makes docker providers from their options.
+//! Builds Docker providers.
 
 use std::{ffi::OsStr, sync::Arc};
 
@@ -20,7 +20,7 @@ use crate::plugin::{
 };
 use crate::provider::common::options::reject_invalid;
 
-/// Makes providers of kind `docker`.
+/// Builds providers of kind `docker`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DockerFactory;
 
@@ -67,8 +67,8 @@ impl ProviderFactory for DockerFactory {
         problems.into_iter().flatten().collect()
     }
 
-    fn address(&self, options: &ProviderOptions, place: &ProviderEnv) -> Option<String> {
-        let resolved = host::resolve(&options::read(options).0, place, &CliEnv::read());
+    fn address(&self, options: &ProviderOptions, env: &ProviderEnv) -> Option<String> {
+        let resolved = host::resolve(&options::read(options).0, env, &CliEnv::read());
         Some(resolved.map_or_else(|why| why, |(host, source)| format!("{host} ({source})")))
     }
 
@@ -82,19 +82,20 @@ impl ProviderFactory for DockerFactory {
 
     fn configure_for_conformance(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {
         options.remove("entrypoint");
-        // A hook shares the node's processes and not its files; through them it reaches a place that anybody may write.
+        // A hook shares the node's PID namespace but not its files. Through `/proc` it reaches a
+        // world-writable directory of the node.
         *once = ["mkdir", "/proc/1/root/dev/shm/conformance-once"].map(String::from).to_vec();
     }
 
     fn output<'a>(
         &'a self,
-        ask: OutputRequest<'a>,
+        request: OutputRequest<'a>,
         sink: OutputSink<'a>,
     ) -> BoxFuture<'a, Result<(), Redacted>> {
         Box::pin(async move {
-            let ground = context(ask.options, ask.place);
-            let ground = ground.map_err(|error| Redacted::new(&error.to_string()))?;
-            logs::output(&ground, ask, sink).await
+            let provider = context(request.options, request.place);
+            let provider = provider.map_err(|error| Redacted::new(&error.to_string()))?;
+            logs::output(&provider, request, sink).await
         })
     }
 
@@ -106,28 +107,29 @@ impl ProviderFactory for DockerFactory {
     fn data_store(
         &self,
         options: &ProviderOptions,
-        place: &ProviderEnv,
+        env: &ProviderEnv,
         run: Uuid,
     ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
-        Ok(Some(Box::new(Store { ground: context(options, place)?, run })))
+        Ok(Some(Box::new(Store { provider: context(options, env)?, run })))
     }
 
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderEnv,
+        env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        let plugin = Arc::new(DockerPlugin::new(context(options, place)?));
+        let plugin = Arc::new(DockerPlugin::new(context(options, env)?));
         Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
     }
 }
 
-/// What a provider with these options stands on; the engine is not asked for it.
-fn context(options: &ProviderOptions, place: &ProviderEnv) -> Result<DockerContext, BuildError> {
+/// Builds the provider's state without contacting the engine.
+fn context(options: &ProviderOptions, env: &ProviderEnv) -> Result<DockerContext, BuildError> {
     let options = reject_invalid(options::read(options))?;
-    let (host, _) = host::resolve(&options, place, &CliEnv::read()).map_err(BuildError::Options)?;
+    let (host, _) = host::resolve(&options, env, &CliEnv::read()).map_err(BuildError::Options)?;
     let engine = Engine::new(host);
-    // The place of a provider is called like it; two of one run on one engine are told apart by that.
-    let name = place.state_dir.file_name().and_then(OsStr::to_str).unwrap_or_default();
-    Ok(DockerContext::new(engine, options, name.to_owned(), place.clone()))
+    // The state directory is named after the provider. The name tells apart two providers of one
+    // run on one engine.
+    let name = env.state_dir.file_name().and_then(OsStr::to_str).unwrap_or_default();
+    Ok(DockerContext::new(engine, options, name.to_owned(), env.clone()))
 }

@@ -1,10 +1,11 @@
-//! Nodes as containers of a Docker Engine.
+//! The `docker` provider, which runs nodes as containers on a Docker Engine.
 //!
-//! A lease is a container (`lease`, from `body`, `mounts`, `ports`, `images`); its workload is what runs in it
-//! (`session`). Verify commands and hooks run in containers of their own beside it (`errand`, `hook`). Labels carry
-//! identity and fence (`labels`), `look` says what is there, `wake` notices ends, `tail` reads last lines, and `logs`
-//! whole outputs. `engine` speaks to the engine that `host` names, `problem` says what a failure means, and `warnings`
-//! finds conditions that the user should see.
+//! - `lease`: a lease is a container whose labels carry its identity and fence.
+//! - `bootstrap`: starts and stops it. Verify commands and hooks run in helper containers.
+//! - `engine`: the client and the event stream of the engine that `host` selects.
+//! - `config`: the provider's options.
+//! - `images`, `data` and `logs`: image locks, slot volumes and container output.
+//! - `warnings`: conditions that the user should see.
 
 mod backend;
 pub(crate) mod bootstrap;

@@ -1,4 +1,4 @@
-//! `DockerPlugin`: each call of the seam, handed to the part that does it.
+//! Implements the two plugin traits for a Docker Engine.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -25,20 +25,20 @@ use crate::plugin::{
     ProbeCall, ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped, Warning,
 };
 
-/// How often an engine is listed without any other reason; its events tell the rest.
+/// The interval between routine listings. Exits arrive as engine events.
 const LISTING_PERIOD: Duration = Duration::from_secs(30);
-/// How long the engine's proxy may take, on a busy machine, to find that nothing listens in a container.
-const RELAY: Duration = Duration::from_millis(250);
-/// Rises when what the provider does with the same spec changes.
+/// The time that the engine's proxy may take, on a busy machine, to find that nothing listens in a
+/// container.
+const PROXY_CLOSE_DELAY: Duration = Duration::from_millis(250);
+/// Raise this when the same spec gives a different result.
 const VERSION: u32 = 1;
 
-/// What every docker provider can do.
 pub(super) const fn capabilities() -> Capabilities {
     Capabilities {
         kind: "docker",
         version: VERSION,
         fencing: Fencing::Advisory,
-        // An engine lists what it has made as soon as it has said so.
+        // A container appears in listings as soon as its creation has returned.
         visibility: Duration::ZERO,
         listing_period: LISTING_PERIOD,
         rate: None,
@@ -52,21 +52,21 @@ pub(super) const fn capabilities() -> Capabilities {
     }
 }
 
-/// Nodes as containers of one Docker Engine.
+/// Creates containers on one Docker Engine and runs workloads in them.
 #[derive(Debug)]
 pub(crate) struct DockerPlugin {
-    ground: Arc<DockerContext>,
+    provider: Arc<DockerContext>,
 }
 
 impl DockerPlugin {
-    pub(super) fn new(ground: DockerContext) -> Self {
-        Self { ground: Arc::new(ground) }
+    pub(super) fn new(provider: DockerContext) -> Self {
+        Self { provider: Arc::new(provider) }
     }
 
     /// Updates the tags of locked images in the background.
     fn update_pins(&self) {
-        let ground = Arc::clone(&self.ground);
-        tokio::spawn(async move { ground.pins.update(&ground).await });
+        let provider = Arc::clone(&self.provider);
+        tokio::spawn(async move { provider.pins.update(&provider).await });
     }
 }
 
@@ -76,29 +76,29 @@ impl ProviderPlugin for DockerPlugin {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { mounts: mounts::told(&self.ground.options), ..capabilities() }
+        Capabilities { mounts: mounts::describe(&self.provider.options), ..capabilities() }
     }
 
     fn backend(&self) -> Option<&dyn crate::plugin::Backend> {
-        Some(self.ground.as_ref())
+        Some(self.provider.as_ref())
     }
 
-    fn image<'a>(&'a self, ask: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        let answer = self.ground.images.answer(&self.ground.engine, ask);
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        let answer = self.provider.images.handle(&self.provider.engine, request);
         Box::pin(async move { answer.await.map_err(|problem| problem.failure()) })
     }
 
     fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
-        self.ground.pins.want(run, in_use.clone());
+        self.provider.pins.want(run, in_use.clone());
         self.update_pins();
     }
 
     fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        Box::pin(async move { warnings::collect(&self.ground, run).await.ok() })
+        Box::pin(async move { warnings::collect(&self.provider, run).await.ok() })
     }
 
     fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        Some(Arc::clone(&self.ground.warnings_stale))
+        Some(Arc::clone(&self.provider.warnings_stale))
     }
 
     fn create_lease<'a>(
@@ -106,7 +106,7 @@ impl ProviderPlugin for DockerPlugin {
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
-        Box::pin(lifecycle::create(&self.ground, ctx, request))
+        Box::pin(lifecycle::create(&self.provider, ctx, request))
     }
 
     fn lookup_endpoint<'a>(
@@ -115,22 +115,23 @@ impl ProviderPlugin for DockerPlugin {
         lease: &'a LeaseFacts,
     ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         Box::pin(async move {
-            let look = async {
+            let lookup = async {
                 let id = lease.id.as_str();
-                let found = self.ground.inspect(id, ctx.deadline).await?;
+                let found = self.provider.inspect(id, ctx.deadline).await?;
                 let container = found.ok_or_else(|| Problem::NoLease(id.to_owned()))?;
-                let mark = container.mark_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
-                Ok(Some(self.ground.endpoint(&mark.ports)))
+                let identity = container.identity_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
+                Ok(Some(self.provider.endpoint(&identity.ports)))
             };
-            let look: Result<_, Problem> = look.await;
-            look.map_err(|problem| problem.failure())
+            let lookup: Result<_, Problem> = lookup.await;
+            lookup.map_err(|problem| problem.failure())
         })
     }
 
     fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
-        // This retries a failed update, and covers an image that the first node of its revision locked.
+        // This retries a failed update, and covers an image that the first node of its revision
+        // locked.
         self.update_pins();
-        Box::pin(inspect::list(&self.ground, run))
+        Box::pin(inspect::list(&self.provider, run))
     }
 
     fn inspect<'a>(
@@ -140,7 +141,7 @@ impl ProviderPlugin for DockerPlugin {
         attempt: AttemptId,
         lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
-        Box::pin(inspect::inspect(&self.ground, run, slot, attempt, lease))
+        Box::pin(inspect::inspect(&self.provider, run, slot, attempt, lease))
     }
 
     fn destroy_lease<'a>(
@@ -148,7 +149,7 @@ impl ProviderPlugin for DockerPlugin {
         ctx: &'a EffectContext,
         lease: &'a LeaseFacts,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(lifecycle::destroy(&self.ground, ctx, lease))
+        Box::pin(lifecycle::destroy(&self.provider, ctx, lease))
     }
 
     fn port_address<'a>(
@@ -157,20 +158,20 @@ impl ProviderPlugin for DockerPlugin {
         endpoint: &'a Endpoint,
         port: u16,
     ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
-        Box::pin(super::config::port_address::find(&self.ground, lease, endpoint, port))
+        Box::pin(super::config::port_address::find(&self.provider, lease, endpoint, port))
     }
 
     fn promote_data(&self, slot: &LogicalNodeId, attempt: AttemptId) {
-        self.ground.data.promote(slot, attempt.uuid);
+        self.provider.data.promote(slot, attempt.uuid);
     }
 
     fn proxy_close_delay(&self) -> Option<Duration> {
-        (!self.ground.options.is_on_host()).then_some(RELAY)
+        (!self.provider.options.is_on_host()).then_some(PROXY_CLOSE_DELAY)
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        self.ground.wakes.close();
-        Box::pin(self.ground.pins.update(&self.ground))
+        self.provider.exit_waiters.close();
+        Box::pin(self.provider.pins.update(&self.provider))
     }
 }
 
@@ -181,7 +182,7 @@ impl ProvisionPlugin for DockerPlugin {
         start: &'a StartRequest,
         sink: SessionSink,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
-        Box::pin(session::start(&self.ground, ctx, start, sink))
+        Box::pin(session::start(&self.provider, ctx, start, sink))
     }
 
     fn stop_workload<'a>(
@@ -191,7 +192,7 @@ impl ProvisionPlugin for DockerPlugin {
         _workload: &'a ProviderMetadata,
         grace: Duration,
     ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
-        Box::pin(session::cancel(&self.ground, ctx, lease, grace))
+        Box::pin(session::cancel(&self.provider, ctx, lease, grace))
     }
 
     fn run_hook<'a>(
@@ -199,15 +200,15 @@ impl ProvisionPlugin for DockerPlugin {
         ctx: &'a EffectContext,
         run: &'a HookRun,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(hook::run(&self.ground, ctx, run))
+        Box::pin(hook::run(&self.provider, ctx, run))
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
-        Box::pin(probe::ask(&self.ground, ask))
+    fn probe<'a>(&'a self, request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+        Box::pin(probe::run(&self.provider, request))
     }
 
     fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(tail(&self.ground, lease.id.as_str()))
+        Box::pin(tail(&self.provider, lease.id.as_str()))
     }
 
     fn watch(
@@ -217,10 +218,10 @@ impl ProvisionPlugin for DockerPlugin {
     ) -> Option<BoxFuture<'static, Exit>> {
         let started = started_of(workload).map(str::to_owned);
         let id = lease.id.as_str().to_owned();
-        Some(Box::pin(events::watch(&self.ground, id, started)))
+        Some(Box::pin(events::watch(&self.provider, id, started)))
     }
 
     fn remove_logs(&self, slot: &LogicalNodeId, _fence: Fence) {
-        logs::forget(&self.ground, slot);
+        logs::forget(&self.provider, slot);
     }
 }

@@ -1,5 +1,5 @@
-//! Conditions that change no decision but that the user should see: a failing `HEALTHCHECK`, a tag that now names
-//! another image, and ports that cannot be reached from here.
+//! Conditions that change no decision but that the user should see: a failing `HEALTHCHECK`, a tag
+//! that now names another image, and ports that cannot be reached from here.
 
 use std::{
     collections::BTreeMap,
@@ -10,51 +10,55 @@ use bollard::models::{ContainerSummary, HealthStatusEnum};
 use reconciler_core::{drift::DriftKind, id::Uuid, observed::LeaseId};
 
 use super::{
-    context::{DockerContext, Listed},
+    context::{DockerContext, ListedContainer},
     error::EngineError,
     images,
     lease::{
         labels,
-        labels::{Mark, Role},
+        labels::{Identity, Role},
     },
 };
 use crate::plugin::Warning;
 
 /// A plan waits for the warnings, so they get less time than a listing.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The most health check outputs that are fetched at once. Further nodes are reported without their output.
+/// The most health check outputs that are fetched at once. Further nodes are reported without their
+/// output.
 const OUTPUTS_MAX: usize = 16;
 /// The length of an abbreviated image id, as `docker images` shows it.
 const SHORT_ID: usize = 12;
 
 /// The warnings about the nodes of `run`.
 pub(super) async fn collect(
-    ground: &DockerContext,
+    provider: &DockerContext,
     run: Uuid,
 ) -> Result<Vec<Warning>, EngineError> {
     let limit = Instant::now() + TIMEOUT;
-    let ours = [(labels::RUN, run.to_string()), (labels::PROVIDER, ground.name.clone())];
-    let mut collector = Collector { ground, limit, ids: BTreeMap::new(), outputs: 0 };
+    let ours = [(labels::RUN, run.to_string()), (labels::PROVIDER, provider.name.clone())];
+    let mut collector = Collector { provider, limit, ids: BTreeMap::new(), outputs: 0 };
     let mut warnings = Vec::new();
-    for summary in ground.summaries(ours, limit).await? {
-        let Ok(node) = Listed::of(summary.clone()) else { continue };
-        let mark = Mark::read(&node.labels).ok().filter(|mark| mark.role == Role::Node);
-        let Some(mark) = mark else { continue };
+    for summary in provider.summaries(ours, limit).await? {
+        let Ok(node) = ListedContainer::of(summary.clone()) else { continue };
+        let identity =
+            Identity::read(&node.labels).ok().filter(|identity| identity.role == Role::Node);
+        let Some(identity) = identity else { continue };
         let lease = LeaseId::new(&node.id);
-        let warning = |kind| Warning::new(mark.slot.clone(), lease.clone(), kind);
+        let warning = |kind| Warning::new(identity.slot.clone(), lease.clone(), kind);
         if node.runs && summary.status.as_ref().is_some_and(|text| text.contains("(unhealthy)")) {
             warnings.extend(collector.health(&node, warning(DriftKind::Unhealthy)).await);
         }
         warnings.extend(collector.moved_tag(&node, &summary, warning(DriftKind::Image)).await?);
-        if !mark.ports.is_empty() && ground.options.publishes_out_of_reach(&ground.engine.host) {
-            warnings.push(unreachable_ports(ground, warning(DriftKind::Ports)));
+        if !identity.ports.is_empty()
+            && provider.options.publishes_out_of_reach(&provider.engine.host)
+        {
+            warnings.push(unreachable_ports(provider, warning(DriftKind::Ports)));
         }
     }
     Ok(warnings)
 }
 
 struct Collector<'a> {
-    ground: &'a DockerContext,
+    provider: &'a DockerContext,
     limit: Instant,
     /// The current id of each image name that was looked up; `None` if the name is gone.
     ids: BTreeMap<String, Option<String>>,
@@ -63,12 +67,14 @@ struct Collector<'a> {
 }
 
 impl Collector<'_> {
-    /// Completes `warning` for a node that the listing shows as unhealthy, unless it has recovered since.
-    async fn health(&mut self, node: &Listed, warning: Warning) -> Option<Warning> {
+    /// Completes `warning` for a node that the listing shows as unhealthy, unless it has recovered
+    /// since.
+    async fn health(&mut self, node: &ListedContainer, warning: Warning) -> Option<Warning> {
         self.outputs += 1;
         let mut last = None;
         if self.outputs <= OUTPUTS_MAX
-            && let Ok(container) = self.ground.engine.inspect_container(&node.id, self.limit).await
+            && let Ok(container) =
+                self.provider.engine.inspect_container(&node.id, self.limit).await
             && let Some(health) = container.state.and_then(|state| state.health)
         {
             if health.status != Some(HealthStatusEnum::UNHEALTHY) {
@@ -78,7 +84,7 @@ impl Collector<'_> {
         }
         let (code, output) = last.map_or((None, None), |last| (last.exit_code, last.output));
         let output = output.unwrap_or_default();
-        let output = self.ground.place.secrets.last_lines(&warning.slot.group, &output);
+        let output = self.provider.env.secrets.last_lines(&warning.slot.group, &output);
         let code = code.map(|code| format!(", exit status {code}")).unwrap_or_default();
         let found = format!("unhealthy{code}: {output}");
         Some(Warning {
@@ -92,7 +98,7 @@ impl Collector<'_> {
     /// Completes `warning` if the image name of `node` no longer names the image that it runs.
     async fn moved_tag(
         &mut self,
-        node: &Listed,
+        node: &ListedContainer,
         summary: &ContainerSummary,
         warning: Warning,
     ) -> Result<Option<Warning>, EngineError> {
@@ -101,7 +107,7 @@ impl Collector<'_> {
             return Ok(None);
         };
         if !self.ids.contains_key(name) {
-            let id = match images::inspect(&self.ground.engine, name, self.limit).await {
+            let id = match images::inspect(&self.provider.engine, name, self.limit).await {
                 Err(error) if error.is_absence() => None,
                 image => image?.id,
             };
@@ -119,14 +125,14 @@ impl Collector<'_> {
     }
 }
 
-fn unreachable_ports(ground: &DockerContext, warning: Warning) -> Warning {
+fn unreachable_ports(provider: &DockerContext, warning: Warning) -> Warning {
     let reason = format!(
         "the endpoints cannot be reached from this machine, because {} publishes them on its own loopback \
          address. Set `publish` in [provider.{}]",
-        ground.engine.host, ground.name
+        provider.engine.host, provider.name
     );
     let expected = "an address such as 0.0.0.0".to_owned();
-    Warning { reason, expected, found: ground.options.publish.to_string(), ..warning }
+    Warning { reason, expected, found: provider.options.publish.to_string(), ..warning }
 }
 
 fn short(id: &str) -> &str {

@@ -1,20 +1,22 @@
-//! A node that joins by its agent: its command is the agent's, and the token goes with its secrets.
+//! Wraps a node's command in the agent.
 
 use std::collections::BTreeMap;
 
 use reconciler_core::desired::NodeSpec;
 
-use super::request::Handed;
+use super::request::SecretVars;
 use crate::{agent_api::protocol::TOKEN_VAR, secret::Secret};
 
-/// `spec` with its command run by the agent at `agent`, which is told `told`; the token is handed over with `secrets`.
-pub(super) fn by_agent(
+/// Rewrites `spec` to run its command under the agent at the path `agent`. `agent_env` goes into
+/// the environment, except for the join token, which goes into `secrets`.
+pub(super) fn wrap_in_agent(
     agent: &str,
-    told: BTreeMap<&'static str, String>,
+    agent_env: BTreeMap<&'static str, String>,
     mut spec: NodeSpec,
-    secrets: &mut Handed,
+    secrets: &mut SecretVars,
 ) -> NodeSpec {
-    for (name, value) in told.into_iter().chain(crate::agent_api::workload_env::settings_env(&spec))
+    for (name, value) in
+        agent_env.into_iter().chain(crate::agent_api::workload_env::settings_env(&spec))
     {
         if name == TOKEN_VAR {
             secrets.0.insert(name.to_owned(), Secret::new(value));

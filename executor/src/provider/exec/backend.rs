@@ -1,4 +1,5 @@
-//! The backend of an exec provider: the `backend_id` in its answers, or else its program and arguments.
+//! Identifies the backend of an `exec` provider: by the `backend_id` in its responses, or else by
+//! its program and arguments.
 
 use std::{collections::BTreeMap, sync::Mutex, time::Instant};
 
@@ -14,7 +15,7 @@ use crate::{
     provider::common::mutex::locked,
 };
 
-/// What is known about the backend behind a program.
+/// The known identity of the backend behind a program.
 #[derive(Debug, Default)]
 pub(crate) struct Identity {
     /// The program and its arguments as the file has them, so that moving the file changes nothing.
@@ -24,13 +25,13 @@ pub(crate) struct Identity {
 
 #[derive(Debug, Default)]
 struct Reports {
-    /// The last time that each id was in an answer.
+    /// The last time that each id was in a response.
     ids: BTreeMap<String, Instant>,
-    /// True if the last listing had no id. Another listing would then tell nothing.
+    /// True if the last listing had no id, so that another listing would not help.
     listing_has_none: bool,
 }
 
-/// Limits the memory for a program that reports another id in every answer.
+/// Limits the memory for a program that reports a different id in every response.
 const IDS_MAX: usize = 16;
 
 impl Identity {
@@ -38,7 +39,7 @@ impl Identity {
         Self { command, reports: Mutex::default() }
     }
 
-    /// Notes the `backend_id` of an answer. `is_listing` is true for a successful `list-owned`.
+    /// Records the `backend_id` of a response. `is_listing` is true for a successful `list-owned`.
     pub(super) fn note(&self, id: Option<String>, is_listing: bool) {
         let mut reports = locked(&self.reports);
         if is_listing {

@@ -1,6 +1,7 @@
-//! Sends one request to the program and turns its answer into a result.
+//! Sends one request to the program and turns its response into a result.
 //!
-//! A failure is definite only if the program says so or never ran. A stale fence is refused before the program runs.
+//! A failure is definite only if the program says so or never ran. A stale fence is rejected before
+//! the program runs.
 
 use std::{
     fmt::Display,
@@ -16,16 +17,16 @@ use serde_json::Value;
 
 use super::{
     fields::FieldError,
-    plugin::{ANSWER_MAX, ExecPlugin},
+    plugin::{ExecPlugin, RESPONSE_MAX},
     program::CallError,
-    request::{Call, Handed, Request},
+    request::{Call, Request, SecretVars},
     response,
-    response::Answer,
+    response::Response,
 };
 use crate::{plugin::EffectContext, secret::Missing};
 
 impl ExecPlugin {
-    /// Performs an effect; `extra` is the time that the call itself is told to take.
+    /// Performs an effect. `extra` extends the timeout, for example by a grace period.
     pub(super) async fn effect<T>(
         &self,
         ctx: &EffectContext,
@@ -36,63 +37,64 @@ impl ExecPlugin {
         let _lock = self.fences.enter(ctx.fence, ctx.deadline).await?;
         let left = ctx.deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            let why = "its time was up before it was begun";
+            let why = "the deadline passed before the program was called";
             return Err(failed(Certainty::Definite, FailureClass::TimedOut, &why));
         }
         let limit = self.timeout.saturating_add(extra).min(left);
-        match self.ask(&request, limit, ANSWER_MAX).await {
-            Ok(Answer::Ok(ok)) => read(&ok).map_err(|error| {
-                let why = response::not_understood(&error, &self.program);
+        match self.send(&request, limit, RESPONSE_MAX).await {
+            Ok(Response::Ok(ok)) => read(&ok).map_err(|error| {
+                let why = response::invalid_response(&error, &self.program);
                 failed(Certainty::Ambiguous, FailureClass::Unavailable, &why)
             }),
-            Ok(Answer::Error(failure)) => Err(failure),
+            Ok(Response::Error(failure)) => Err(failure),
             Err(error) => Err(error.into_failure(request.call)),
         }
     }
 
-    /// Asks what changes nothing; any failure is the reason why nothing was seen.
+    /// Makes a read-only call. The error is the reason why nothing was observed.
     pub(super) async fn observe<T>(
         &self,
         request: Request<'_>,
         most: usize,
         read: impl FnOnce(&Value) -> Result<T, FieldError>,
     ) -> Result<T, Redacted> {
-        match self.ask(&request, self.timeout, most).await {
-            Ok(Answer::Ok(ok)) => read(&ok)
-                .map_err(|error| Redacted::new(&response::not_understood(&error, &self.program))),
-            Ok(Answer::Error(failure)) => Err(failure.message),
+        match self.send(&request, self.timeout, most).await {
+            Ok(Response::Ok(ok)) => read(&ok)
+                .map_err(|error| Redacted::new(&response::invalid_response(&error, &self.program))),
+            Ok(Response::Error(failure)) => Err(failure.message),
             Err(error) => Err(Redacted::new(&error.to_string())),
         }
     }
 
-    /// What the program gets of a node's secrets; it was read once before, so a file is not waited for here.
-    pub(super) fn secrets(&self, boot: &BootSpec) -> Result<Handed, EffectFailure> {
+    /// Resolves a node's secrets. They have been read before, so this does not wait for a file.
+    pub(super) fn secrets(&self, boot: &BootSpec) -> Result<SecretVars, EffectFailure> {
         let missing = |missing: Vec<Missing>| {
             failed(Certainty::Definite, FailureClass::Auth, &Missing::told(&missing))
         };
-        self.program.secrets().resolve(boot).map(Handed).map_err(missing)
+        self.program.secrets().resolve(boot).map(SecretVars).map_err(missing)
     }
 
-    async fn ask(
+    async fn send(
         &self,
         request: &Request<'_>,
         limit: Duration,
         most: usize,
-    ) -> Result<Answer, CallError> {
+    ) -> Result<Response, CallError> {
         let broken = |why: String| CallError::Broken { class: FailureClass::Unavailable, why };
         let mut bytes = serde_json::to_vec(request)
-            .map_err(|error| broken(format!("the request cannot be written: {error}")))?;
+            .map_err(|error| broken(format!("cannot serialize the request: {error}")))?;
         bytes.push(b'\n');
-        let answer = self.program.call(&bytes, limit, most).await?;
-        let (answer, backend_id) = Answer::read(&answer, &self.program).map_err(broken)?;
-        let is_listing = request.call == Call::ListOwned && matches!(answer, Answer::Ok(_));
+        let response = self.program.call(&bytes, limit, most).await?;
+        let (response, backend_id) = Response::read(&response, &self.program).map_err(broken)?;
+        let is_listing = request.call == Call::ListOwned && matches!(response, Response::Ok(_));
         self.identity.note(backend_id, is_listing);
-        Ok(answer)
+        Ok(response)
     }
 }
 
 impl CallError {
-    /// A question that could not be asked is doubt: a node must not fail for it.
+    /// An endpoint lookup that could not run is ambiguous, so that the node does not fail because
+    /// of it.
     fn into_failure(self, call: Call) -> EffectFailure {
         let (certainty, class) = match &self {
             Self::NotRun { .. } if call == Call::LookupEndpoint => {

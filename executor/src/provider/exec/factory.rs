@@ -1,4 +1,4 @@
-//! Makes exec providers from their options.
+//! Builds `exec` providers.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::plugin::{
 };
 use crate::provider::common::options::reject_invalid;
 
-/// Makes providers of kind `exec`.
+/// Builds providers of kind `exec`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ExecFactory;
 
@@ -36,16 +36,15 @@ impl ProviderFactory for ExecFactory {
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderEnv,
+        env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         let options = reject_invalid(options::read(options))?;
-        let fences = FenceLock::open(&place.state_dir)
-            .map_err(|source| BuildError::Place { path: place.state_dir.clone(), source })?;
-        // The program starts in this directory, where a relative path to it would mean something else.
-        let base_dir =
-            std::path::absolute(&place.base_dir).unwrap_or_else(|_| place.base_dir.clone());
+        let fences = FenceLock::open(&env.state_dir)
+            .map_err(|source| BuildError::Place { path: env.state_dir.clone(), source })?;
+        // The program starts in this directory, so a relative path to it would be resolved twice.
+        let base_dir = std::path::absolute(&env.base_dir).unwrap_or_else(|_| env.base_dir.clone());
         let argv = options.program.resolved(&base_dir);
-        let program = Program::new(argv, base_dir, &options.env, place.secrets.clone());
+        let program = Program::new(argv, base_dir, &options.env, env.secrets.clone());
         let identity = Identity::new(options.program.words());
         let capabilities = capabilities(&options);
         let plugin = ExecPlugin::new(program, identity, fences, capabilities, options.timeout);
@@ -54,7 +53,7 @@ impl ProviderFactory for ExecFactory {
     }
 }
 
-/// The program is given image and resources, and refuses what it cannot give.
+/// The program receives the image and the resource requests, and rejects those that it cannot meet.
 fn capabilities(options: &Options) -> Capabilities {
     Capabilities {
         kind: "exec",

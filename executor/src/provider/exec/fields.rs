@@ -1,26 +1,21 @@
-//! Reads a JSON object field by field; a wrong type is refused with the field's path, an unknown field is not.
+//! Reads a JSON object field by field. A wrong type is an error that names the field's path.
+//! Unknown fields are ignored.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-/// What is wrong with an answer.
+/// An invalid field in a response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FieldError {
-    /// A field must be there.
     #[error("`{0}` is missing")]
     Missing(String),
-    /// A field has another type or range.
+    /// The field has the wrong type or is out of range.
     #[error("`{path}` must be {wanted}")]
-    Wrong {
-        /// Which field.
-        path: String,
-        /// What it must be.
-        wanted: &'static str,
-    },
+    Wrong { path: String, wanted: &'static str },
 }
 
-/// An object and where it stands in the answer.
+/// A JSON object and its path within the response.
 #[derive(Clone, Debug)]
 pub(crate) struct Fields<'a> {
     map: &'a Map<String, Value>,
@@ -28,7 +23,7 @@ pub(crate) struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// `value`, found at `path`, if it is an object.
+    /// Fails unless `value` is an object.
     pub(super) fn of(value: &'a Value, path: &str) -> Result<Self, FieldError> {
         match value.as_object() {
             Some(map) => Ok(Self { map, path: path.to_owned() }),
@@ -36,7 +31,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A field that must be there, even if it is null.
+    /// A required field, which may be null.
     pub(super) fn need(&self, key: &str) -> Result<&'a Value, FieldError> {
         self.map.get(key).ok_or_else(|| FieldError::Missing(self.at(key)))
     }
@@ -61,12 +56,12 @@ impl<'a> Fields<'a> {
         self.read(key, "true or false", Value::as_bool)
     }
 
-    /// A number from 0 that may be missing or null.
+    /// A non-negative integer that may be missing or null.
     pub(super) fn number(&self, key: &str) -> Result<Option<u64>, FieldError> {
-        self.read(key, "a whole number from 0", Value::as_u64)
+        self.read(key, "a non-negative integer", Value::as_u64)
     }
 
-    /// What `key` holds as `as_type` reads it; missing and null are `None`, another type is refused.
+    /// Reads `key` with `as_type`. A missing or null field is `None`, and another type is an error.
     pub(super) fn read<T>(
         &self,
         key: &str,
@@ -90,12 +85,11 @@ impl<'a> Fields<'a> {
         self.map.iter().map(entry).collect()
     }
 
-    /// How many fields there are.
     pub(super) fn len(&self) -> usize {
         self.map.len()
     }
 
-    /// The error of a field that is not what it must be.
+    /// The error for a field with an invalid value.
     pub(super) fn wrong(&self, key: &str, wanted: &'static str) -> FieldError {
         FieldError::Wrong { path: self.at(key), wanted }
     }

@@ -1,4 +1,5 @@
-//! The `exec` provider: a program of the user's own, called once per request with JSON on stdin and stdout.
+//! The `exec` provider, which calls a user-supplied program once per request with JSON on stdin and
+//! stdout.
 
 mod agent;
 mod backend;

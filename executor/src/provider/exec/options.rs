@@ -1,4 +1,4 @@
-//! The options of an exec provider: read once, every problem told at once.
+//! The options of an `exec` provider.
 
 use std::{
     collections::BTreeSet,
@@ -29,34 +29,33 @@ const KEYS: [&str; 11] = [
     "retry_forever",
 ];
 
-/// Longest time that an option may name: an hour; more is a typing error.
+/// The upper limit for durations: one hour. A larger value is probably a typo.
 const TIME_MS_MAX: u64 = 3_600_000;
 
-/// What the operator wrote, with defaults.
+/// The parsed options, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Options {
     /// The program and its first arguments.
     pub(super) program: Argv,
-    /// How long one call may take.
+    /// The timeout of one call.
     pub(super) timeout: Duration,
-    /// Names of our variables that it gets.
+    /// The names of the driver's environment variables that the program gets.
     pub(super) env: Vec<String>,
-    /// How long a creation may stay unseen.
+    /// How long a new lease may be invisible to inspections and listings.
     pub(super) visibility: Duration,
-    /// How often it is listed.
     pub(super) listing_period: Duration,
-    /// How often it is called.
     pub(super) rate: Rate,
-    /// Whether it knows the call `run-hook`.
+    /// True if the program implements `run-hook`.
     pub(super) hooks: bool,
     pub(super) secrets: bool,
-    /// Where its nodes have the agent.
+    /// The path of the agent on the nodes.
     pub(super) agent: Option<String>,
-    /// Whether a service in a crash loop is retried without limit, although each retry may rent a machine.
+    /// Whether a service in a crash loop is retried without limit, although each retry may rent a
+    /// machine.
     pub(super) retry_forever: bool,
 }
 
-/// A program as it is named in the options.
+/// The value of the option `program`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Argv {
     /// One path.
@@ -80,7 +79,7 @@ impl Argv {
         words
     }
 
-    /// The words to run, a relative path starting at `base`.
+    /// The command to run, with a relative path resolved against `base`.
     pub(super) fn resolved(&self, base: &Path) -> Vec<OsString> {
         match self {
             Self::Path(path) => vec![base.join(path).into_os_string()],

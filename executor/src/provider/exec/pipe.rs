@@ -1,7 +1,7 @@
-//! Reading from and writing to a child's pipes without ever waiting for what outlives the child.
+//! Reads and writes a child's pipes without waiting for processes that outlive the child.
 //!
-//! A workload that the program starts may inherit its output and hold it open for days. What the program itself
-//! wrote is in the pipe when it exits, so soon after its exit the reading ends.
+//! A workload that the program starts may inherit its output and hold it open for days. Everything
+//! that the program itself wrote is in the pipe when it exits, so reading stops shortly after that.
 
 use std::{
     future::{Future, poll_fn},
@@ -19,21 +19,20 @@ use tokio::{
 /// How long after the program's exit its output is still read.
 const LINGER: Duration = Duration::from_millis(200);
 
-/// Why reading stopped early.
+/// The reason why reading stopped early.
 #[derive(Debug)]
 pub(crate) enum PipeError {
-    /// There is more than an answer may have.
+    /// The response exceeds the size limit.
     Oversized,
-    /// The pipe broke.
     Io(io::Error),
 }
 
-/// Reads up to `most` bytes into `into`, until the end or until the program left.
-pub(super) async fn read_answer(
+/// Reads up to `most` bytes into `into`, until end of file or the program's exit.
+pub(super) async fn read_response(
     mut from: impl AsyncRead + Unpin,
     into: &mut Vec<u8>,
     most: usize,
-    left: watch::Receiver<bool>,
+    exited: watch::Receiver<bool>,
 ) -> Result<(), PipeError> {
     let reading = async {
         loop {
@@ -45,15 +44,15 @@ pub(super) async fn read_answer(
             }
         }
     };
-    unless_left(reading, left).await.unwrap_or(Ok(()))
+    unless_exited(reading, exited).await.unwrap_or(Ok(()))
 }
 
-/// Reads all that comes and keeps the last `most` bytes of it; that a pipe broke only shortens a message.
+/// Reads everything and keeps the last `most` bytes. A read error only shortens the result.
 pub(super) async fn read_errors(
     mut from: impl AsyncRead + Unpin,
     into: &mut Vec<u8>,
     most: usize,
-    left: watch::Receiver<bool>,
+    exited: watch::Receiver<bool>,
 ) {
     let reading = async {
         while let Ok(1..) = from.read_buf(into).await {
@@ -62,32 +61,32 @@ pub(super) async fn read_errors(
             }
         }
     };
-    unless_left(reading, left).await;
+    unless_exited(reading, exited).await;
 }
 
-/// Writes `bytes` and closes the pipe; a program need not read them.
+/// Writes `bytes` and closes the pipe. The program does not have to read them.
 pub(super) async fn feed(
     mut to: impl AsyncWrite + Unpin,
     bytes: &[u8],
-    left: watch::Receiver<bool>,
+    exited: watch::Receiver<bool>,
 ) {
     let writing = async {
         if let Err(error) = to.write_all(bytes).await {
             tracing::debug!(%error, "the program did not read its whole request");
         }
     };
-    unless_left(writing, left).await;
+    unless_exited(writing, exited).await;
 }
 
-/// The outcome of `work`, or `None` if the program left first.
-async fn unless_left<T>(
+/// The result of `work`, or `None` if the program exited first.
+async fn unless_exited<T>(
     work: impl Future<Output = T>,
-    mut left: watch::Receiver<bool>,
+    mut exited: watch::Receiver<bool>,
 ) -> Option<T> {
     let mut work = pin!(work);
     let mut gone = pin!(async move {
-        // A closed channel means that nobody waits for the program any more; that is as good as its exit.
-        let _closed = left.wait_for(|left| *left).await.is_err();
+        // A closed channel means that the call was abandoned, which counts as an exit.
+        let _closed = exited.wait_for(|exited| *exited).await.is_err();
         tokio::time::sleep(LINGER).await;
     });
     poll_fn(|cx| match work.as_mut().poll(cx) {

@@ -1,4 +1,4 @@
-//! Each call of the seam as one call of the program, and its answer as an outcome.
+//! Implements the two plugin traits by calling the user's program once per method.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ use reconciler_core::{
 use serde_json::Value;
 
 use super::{
-    agent::by_agent,
+    agent::wrap_in_agent,
     backend::Identity,
     call::failed,
     fence::FenceLock,
     program::Program,
     request::{Call, HookCall, Request, spec_value},
     response,
-    visibility_window::Young,
+    visibility_window::VisibilityWindow,
 };
 use crate::{
     plugin::{
@@ -32,12 +32,12 @@ use crate::{
     provider::common::template::{TemplateError, Values, filled},
 };
 
-/// Longest answer about one node.
-pub(super) const ANSWER_MAX: usize = 1024 * 1024;
-/// Longest listing: a hundred thousand entries.
+/// The size limit of a response about one node.
+pub(super) const RESPONSE_MAX: usize = 1024 * 1024;
+/// The size limit of a listing, which is enough for 100,000 entries.
 const LISTING_MAX: usize = 32 * 1024 * 1024;
 
-/// A provider that is a program of the user's own.
+/// Delegates machines and workloads to a user-supplied program.
 #[derive(Debug)]
 pub(crate) struct ExecPlugin {
     pub(super) program: Program,
@@ -45,13 +45,13 @@ pub(crate) struct ExecPlugin {
     pub(super) fences: FenceLock,
     capabilities: Capabilities,
     pub(super) timeout: Duration,
-    young: Young,
-    /// Where its nodes have the agent.
+    recent: VisibilityWindow,
+    /// The path of the agent on the nodes.
     agent: Option<String>,
 }
 
 impl ExecPlugin {
-    /// Makes one; `timeout` bounds each call.
+    /// `timeout` limits each call of the program.
     pub(super) fn new(
         program: Program,
         identity: Identity,
@@ -59,11 +59,10 @@ impl ExecPlugin {
         capabilities: Capabilities,
         timeout: Duration,
     ) -> Self {
-        let young = Young::new(capabilities.visibility);
-        Self { program, identity, fences, capabilities, timeout, young, agent: None }
+        let recent = VisibilityWindow::new(capabilities.visibility);
+        Self { program, identity, fences, capabilities, timeout, recent, agent: None }
     }
 
-    /// The same whose nodes have the agent at `agent`.
     pub(super) fn with_agent(self, agent: Option<String>) -> Self {
         Self { agent, ..self }
     }
@@ -89,15 +88,15 @@ impl ProviderPlugin for ExecPlugin {
                 revision: Some(LeaseRevision::new(request.revision)),
                 ..Request::effect(Call::CreateLease, ctx)
             };
-            let known = self.young.holds(ctx.attempt.uuid);
-            self.young.note(ctx.attempt.uuid);
+            let known = self.recent.holds(ctx.attempt.uuid);
+            self.recent.note(ctx.attempt.uuid);
             let read = |ok: &Value| response::leased(ok, ctx.fence);
             let result = self.effect(ctx, call, Duration::ZERO, read).await;
             let definite = |failure: &EffectFailure| failure.certainty == Certainty::Definite;
             if result.as_ref().is_err_and(definite) && !known {
-                self.young.forget(ctx.attempt.uuid);
+                self.recent.forget(ctx.attempt.uuid);
             } else {
-                self.young.note(ctx.attempt.uuid);
+                self.recent.note(ctx.attempt.uuid);
             }
             result
         })
@@ -130,13 +129,13 @@ impl ProviderPlugin for ExecPlugin {
         lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
-            let call = Request { lease, ..Request::look(Call::Inspect, run, slot, attempt) };
+            let call = Request { lease, ..Request::of_attempt(Call::Inspect, run, slot, attempt) };
             let read = |ok: &Value| response::inspected(ok, lease, &self.program);
-            match self.observe(call, ANSWER_MAX, read).await {
-                Ok(Inspection::Absent) if self.young.holds(attempt.uuid) => {
+            match self.observe(call, RESPONSE_MAX, read).await {
+                Ok(Inspection::Absent) if self.recent.holds(attempt.uuid) => {
                     Inspection::Unknown { why: Redacted::new(Inspection::NOT_VISIBLE_YET) }
                 }
-                Ok(look) => look,
+                Ok(inspection) => inspection,
                 Err(why) => Inspection::Unknown { why },
             }
         })
@@ -151,7 +150,7 @@ impl ProviderPlugin for ExecPlugin {
             let call = Request { lease: Some(lease), ..Request::effect(Call::DestroyLease, ctx) };
             let result = self.effect(ctx, call, Duration::ZERO, |_| Ok(())).await;
             if result.is_ok() {
-                self.young.forget(ctx.attempt.uuid);
+                self.recent.forget(ctx.attempt.uuid);
             }
             absent_is_done(result, ())
         })
@@ -177,11 +176,12 @@ impl ProvisionPlugin for ExecPlugin {
                 (JoinMode::Agent, agent) => {
                     let granted = agent.as_ref().zip(self.program.secrets().grants());
                     let (agent, grants) = granted.ok_or_else(|| {
-                        let why = "the driver does not listen to agents, or its nodes have none";
+                        let why = "the driver is not listening for agents, or the provider has no `agent` option";
                         failed(Certainty::Definite, FailureClass::Unavailable, &why)
                     })?;
-                    let told = grants.env(&ctx.slot, attempt, ctx.fence, (boot, &endpoint.ports));
-                    by_agent(agent, told, spec, &mut secrets)
+                    let agent_env =
+                        grants.env(&ctx.slot, attempt, ctx.fence, (boot, &endpoint.ports));
+                    wrap_in_agent(agent, agent_env, spec, &mut secrets)
                 }
             };
             sink(SessionObservation { seq: 1, stage: SessionStage::SwactorStarting, line: None });
@@ -200,7 +200,7 @@ impl ProvisionPlugin for ExecPlugin {
                 Err(failure) if failure.certainty == Certainty::Definite => {
                     (SessionStage::StartFailed, Some(failure.message.clone()))
                 }
-                // Whether it was started is for the look that follows to say.
+                // The next inspection shows whether the workload started.
                 Err(_) => return result,
             };
             sink(SessionObservation { seq: 2, stage, line });
@@ -236,15 +236,15 @@ impl ProvisionPlugin for ExecPlugin {
         workload: &'a ProviderMetadata,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move {
-            // Nobody tells when a workload ends, so it is asked for before it counts as joined: what was started
-            // may have ended already, or was never there (C5). How it ended is for the look that follows to say.
-            let look = self.inspect(ctx.run, &ctx.slot, ctx.attempt, Some(lease)).await;
-            if shows_no_workload(&look) {
+            // Exits are not watched, so check the workload before the node counts as joined: it may
+            // have exited already, or never started. The next inspection reports its status.
+            let inspection = self.inspect(ctx.run, &ctx.slot, ctx.attempt, Some(lease)).await;
+            if shows_no_workload(&inspection) {
                 let class = FailureClass::Workload;
                 return Err(failed(
                     Certainty::Ambiguous,
                     class,
-                    &"the workload does not run any more",
+                    &"the workload is no longer running",
                 ));
             }
             let call = Request {
@@ -285,9 +285,9 @@ impl ProvisionPlugin for ExecPlugin {
     }
 }
 
-/// True if the program said that the attempt has no workload that runs.
-const fn shows_no_workload(look: &Inspection) -> bool {
-    match look {
+/// True if the program reported that the attempt has no running workload.
+const fn shows_no_workload(inspection: &Inspection) -> bool {
+    match inspection {
         Inspection::Present { workload, .. } => {
             matches!(workload, WorkloadState::Exited { .. } | WorkloadState::Absent)
         }
@@ -296,7 +296,7 @@ const fn shows_no_workload(look: &Inspection) -> bool {
     }
 }
 
-/// Ending what is not there succeeds, if the program is sure that it is not there (R69).
+/// Treats a definite "not found" as success, for effects that stop or destroy something.
 fn absent_is_done<T>(result: Result<T, EffectFailure>, done: T) -> Result<T, EffectFailure> {
     match result {
         Err(EffectFailure {

@@ -1,8 +1,8 @@
-//! One call of the user's program: request in, answer out, exit; never a shell, never longer than its limit.
+//! Runs the user's program for one request, without a shell and under a timeout.
 //!
-//! It runs in a process group of its own, which is killed as a whole when the call is given up. After an orderly
-//! exit the group is left alone: what the program started there are workloads. Its environment is only what the
-//! operator lists. What the answer means stands in `answer`.
+//! The program gets its own process group, which is killed if the call is abandoned. After a normal
+//! exit the group is left alone, because its remaining processes are workloads. The environment has
+//! only `HOME`, `LANG`, `PATH` and the variables listed in the options.
 
 use std::{
     collections::BTreeMap,
@@ -20,51 +20,39 @@ use tokio::{
     sync::watch,
 };
 
-use super::pipe::{PipeError, feed, read_answer, read_errors};
+use super::pipe::{PipeError, feed, read_errors, read_response};
 use crate::secret::{Needles, Secrets};
 
-/// Names that every call gets from our own environment.
+/// The variables that every call inherits from the driver.
 const ENV_ALWAYS: [&str; 3] = ["HOME", "LANG", "PATH"];
 /// How much of stderr goes into a message.
 const ERRORS_SHOWN_MAX: usize = 400;
 
-/// A program and how it is called.
+/// The program with its arguments, directory and environment.
 #[derive(Debug)]
 pub(crate) struct Program {
     argv: Vec<OsString>,
     directory: PathBuf,
     env: BTreeMap<String, OsString>,
-    /// Values of variables that it is passed on.
+    /// The values of the listed variables, which are redacted from messages.
     passed: Needles,
-    /// Secrets of nodes.
     secrets: Secrets,
 }
 
-/// Why a call gave no answer to read.
+/// The reason why a call produced no response.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
-    /// It was never started, so nothing happened.
+    /// The program never started, so nothing happened.
     #[error("cannot run {program}: {why}")]
-    NotRun {
-        /// Which program.
-        program: String,
-        /// The policy's class.
-        class: FailureClass,
-        /// What the system says.
-        why: String,
-    },
-    /// It was started, and what it did is unknown.
+    NotRun { program: String, class: FailureClass, why: String },
+    /// The program may have started, and its effect is unknown.
     #[error("{why}")]
-    Broken {
-        /// The policy's class.
-        class: FailureClass,
-        /// What went wrong.
-        why: String,
-    },
+    Broken { class: FailureClass, why: String },
 }
 
 impl Program {
-    /// The program `argv`, run in `directory` with our values of the variables named in `env`.
+    /// The program `argv`, run in `directory` with the driver's values of the variables named in
+    /// `env`.
     pub(super) fn new(
         argv: Vec<OsString>,
         directory: PathBuf,
@@ -80,27 +68,27 @@ impl Program {
         Self { argv, directory, env, passed, secrets }
     }
 
-    /// The secrets of the nodes that it makes.
     pub(super) const fn secrets(&self) -> &Secrets {
         &self.secrets
     }
 
-    /// Takes the values of passed-on variables and the secrets of nodes out of `text`.
+    /// Redacts the values of the listed variables and the secrets of nodes.
     pub(super) fn scrubbed(&self, text: &str) -> String {
         self.secrets.cleaned(&self.passed.cleaned(text))
     }
 
-    /// The last bytes of stderr that are kept: more than is shown, so that what was cut off is recognised.
+    /// The number of stderr bytes to keep. It exceeds the number shown, so that a secret at the cut
+    /// is recognised.
     fn errors_kept(&self) -> usize {
         let reach = self.passed.reach().max(self.secrets.needles().reach());
         ERRORS_SHOWN_MAX.saturating_add(reach)
     }
 
-    /// Calls it once with `request`, and gives what it wrote if it exited with 0 within `limit`.
+    /// Runs the program with `request` on stdin, and returns its output.
     ///
     /// # Errors
-    /// Says whether it was never run, or ran and broke off: by its status, by the limit, or by writing more than
-    /// `most` bytes.
+    /// Fails if the program cannot start, exits with a non-zero status, exceeds `limit`, or writes
+    /// more than `most` bytes.
     pub(super) async fn call(
         &self,
         request: &[u8],
@@ -108,23 +96,25 @@ impl Program {
         most: usize,
     ) -> Result<Vec<u8>, CallError> {
         let mut running = Running(self.command().spawn().map_err(|error| self.not_run(&error))?);
-        let (mut answer, mut errors) = (Vec::new(), Vec::new());
+        let (mut response, mut errors) = (Vec::new(), Vec::new());
         let bounds = [most, self.errors_kept()];
-        let talk = running.talk(request, bounds, (&mut answer, &mut errors));
-        let end = crate::pause::timeout(limit, talk).await;
+        let exchange = running.exchange(request, bounds, (&mut response, &mut errors));
+        let end = crate::pause::timeout(limit, exchange).await;
         drop(running);
         let (class, what) = match end {
-            Ok(Ok(status)) if status.success() => return Ok(answer),
+            Ok(Ok(status)) if status.success() => return Ok(response),
             Ok(Ok(status)) => (FailureClass::Crashed, format!("the program ended with {status}")),
-            Ok(Err(PipeError::Oversized)) => {
-                (FailureClass::Unavailable, format!("its answer is longer than {most} bytes"))
-            }
+            Ok(Err(PipeError::Oversized)) => (
+                FailureClass::Unavailable,
+                format!("the program's response is longer than {most} bytes"),
+            ),
             Ok(Err(PipeError::Io(error))) => {
-                (FailureClass::Unavailable, format!("its answer cannot be read: {error}"))
+                (FailureClass::Unavailable, format!("cannot read the program's response: {error}"))
             }
-            Err(_elapsed) => {
-                (FailureClass::TimedOut, format!("no answer within {} ms", limit.as_millis()))
-            }
+            Err(_elapsed) => (
+                FailureClass::TimedOut,
+                format!("the program did not respond within {} ms", limit.as_millis()),
+            ),
         };
         Err(CallError::Broken {
             class,
@@ -148,7 +138,7 @@ impl Program {
         command
     }
 
-    /// Only these kinds of error prove that no program ran; after any other it may have.
+    /// Only a few kinds of spawn error prove that the program did not run.
     fn not_run(&self, error: &io::Error) -> CallError {
         let program =
             self.argv.first().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
@@ -169,42 +159,42 @@ impl Program {
     }
 }
 
-/// A child whose whole group ends with it, unless it exited by itself.
+/// A child whose process group is killed on drop, unless the child has exited.
 struct Running(Child);
 
 impl Running {
-    async fn talk(
+    async fn exchange(
         &mut self,
         request: &[u8],
         [most, errors_most]: [usize; 2],
-        (answer, errors): (&mut Vec<u8>, &mut Vec<u8>),
+        (response, errors): (&mut Vec<u8>, &mut Vec<u8>),
     ) -> Result<ExitStatus, PipeError> {
         let missing = || PipeError::Io(io::ErrorKind::BrokenPipe.into());
         let stdin = self.0.stdin.take().ok_or_else(missing)?;
         let stdout = self.0.stdout.take().ok_or_else(missing)?;
         let stderr = self.0.stderr.take().ok_or_else(missing)?;
-        let (leave, left) = watch::channel(false);
+        let (exit_sender, exited) = watch::channel(false);
         let exit = async {
             let status = self.0.wait().await.map_err(PipeError::Io);
-            leave.send_replace(true);
+            exit_sender.send_replace(true);
             status
         };
-        let aside = async {
+        let other_pipes = async {
             tokio::join!(
-                read_errors(stderr, errors, errors_most, left.clone()),
-                feed(stdin, request, left.clone())
+                read_errors(stderr, errors, errors_most, exited.clone()),
+                feed(stdin, request, exited.clone())
             );
             Ok(())
         };
-        let answered = read_answer(stdout, answer, most, left.clone());
-        let (status, (), ()) = tokio::try_join!(exit, answered, aside)?;
+        let response_read = read_response(stdout, response, most, exited.clone());
+        let (status, (), ()) = tokio::try_join!(exit, response_read, other_pipes)?;
         Ok(status)
     }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // The id is there only while the child is not reaped, so the number cannot name anybody else's group.
+        // The id is available only until the child is reaped, so it cannot refer to another group.
         let group = self.0.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let Some(group) = group
             && let Err(error) = kill_process_group(group, Signal::KILL)
@@ -214,7 +204,7 @@ impl Drop for Running {
     }
 }
 
-/// The end of what the program wrote to stderr, ready to follow a message.
+/// The end of the program's stderr, formatted as a suffix for a message.
 fn tail(errors: &str) -> String {
     let text = errors.trim();
     if text.is_empty() {
@@ -224,5 +214,5 @@ fn tail(errors: &str) -> String {
     while !text.is_char_boundary(start) {
         start += 1;
     }
-    format!("; it said: {}", text.get(start..).unwrap_or_default())
+    format!("; stderr: {}", text.get(start..).unwrap_or_default())
 }

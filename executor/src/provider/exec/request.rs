@@ -1,4 +1,4 @@
-//! What the program reads: one JSON object per call.
+//! The requests of the `exec` protocol: one JSON object per call.
 
 use reconciler_core::{
     desired::NodeSpec,
@@ -11,34 +11,35 @@ use serde_json::{Value, json};
 
 use crate::{plugin::EffectContext, secret::SecretEnv};
 
-/// The version of the protocol; it rises when an old program would misread a request.
+/// The protocol version. Raise it if an old program would misread a request.
 pub(super) const VERSION: u32 = 1;
 
-/// The calls, as the program reads them.
+/// The calls of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Call {
-    /// Allocate without running.
+    /// Allocates a machine without starting anything.
     CreateLease,
-    /// Where is it reached?
+    /// Looks up the machine's address.
     LookupEndpoint,
-    /// Everything of one run.
+    /// Lists the leases of a run.
     ListOwned,
-    /// One attempt.
+    /// Inspects one attempt.
     Inspect,
-    /// Give back.
+    /// Destroys a lease.
     DestroyLease,
-    /// Verify and run.
+    /// Runs the verify commands and starts the workload.
     StartBootstrap,
-    /// End the workload.
+    /// Stops the workload.
     CancelBootstrap,
-    /// The workload joined.
+    /// Reports that the node has joined.
     CompleteBootstrap,
-    /// Run a hook to its end.
+    /// Runs a hook to completion.
     RunHook,
 }
 
-/// One request; what a call does not need is left out. It may hold secrets, so it is never shown.
+/// One request, without the fields that its call does not need. It may hold secrets, so it is never
+/// printed.
 #[derive(Serialize)]
 pub(crate) struct Request<'a> {
     pub(super) version: u32,
@@ -66,23 +67,24 @@ pub(crate) struct Request<'a> {
     pub(super) grace_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) timeout_ms: Option<u64>,
-    #[serde(skip_serializing_if = "Handed::is_empty")]
-    pub(super) secrets: Handed,
+    #[serde(skip_serializing_if = "SecretVars::is_empty")]
+    pub(super) secrets: SecretVars,
     #[serde(flatten, skip_serializing_if = "Option::is_none")]
     pub(super) hook: Option<HookCall<'a>>,
 }
 
-/// The secret variables of what a call starts: written to the program's standard input, and to nothing else.
+/// The secret variables of a workload or hook. They are written only to the program's standard
+/// input.
 #[derive(Default)]
-pub(crate) struct Handed(pub(super) SecretEnv);
+pub(crate) struct SecretVars(pub(super) SecretEnv);
 
-impl Handed {
+impl SecretVars {
     fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 }
 
-impl Serialize for Handed {
+impl Serialize for SecretVars {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.0.iter().map(|(name, value)| (name, value.expose())))
     }
@@ -108,12 +110,17 @@ pub(crate) struct Node<'a> {
 impl<'a> Request<'a> {
     /// The request of an effect.
     pub(super) fn effect(call: Call, ctx: &'a EffectContext) -> Self {
-        let look = Self::look(call, ctx.run, &ctx.slot, ctx.attempt);
-        Self { fence: Some(ctx.fence), key: Some(ctx.key), ..look }
+        let of_attempt = Self::of_attempt(call, ctx.run, &ctx.slot, ctx.attempt);
+        Self { fence: Some(ctx.fence), key: Some(ctx.key), ..of_attempt }
     }
 
-    /// The request of a look at one attempt.
-    pub(super) fn look(call: Call, run: Uuid, slot: &'a LogicalNodeId, attempt: AttemptId) -> Self {
+    /// A request about one attempt, without a fence or a key.
+    pub(super) fn of_attempt(
+        call: Call,
+        run: Uuid,
+        slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+    ) -> Self {
         let node = Node {
             slot,
             group: slot.group.as_str(),
@@ -141,13 +148,13 @@ impl<'a> Request<'a> {
             workload: None,
             grace_ms: None,
             timeout_ms: None,
-            secrets: Handed::default(),
+            secrets: SecretVars::default(),
             hook: None,
         }
     }
 }
 
-/// What a node is, as the program reads it.
+/// The node spec in the protocol's format.
 pub(super) fn spec_value(spec: &NodeSpec) -> Value {
     let verify = spec.boot.verify.iter();
     let verify: Vec<Value> = verify

@@ -1,9 +1,10 @@
-//! What the program's answers mean: only a complete, well-typed answer says anything (C1).
+//! Parses the responses of the `exec` protocol.
 //!
-//! Anything else, be it an empty string, `[]`, HTML or half a document, is doubt: an effect may have happened,
-//! and an observation shows nothing.
+//! Only a complete, well-typed response counts. After anything else, such as empty output, `[]`,
+//! HTML or half a document, an effect is ambiguous and an observation is unknown.
 //!
-//! Only free text (`message`, `tail`) is redacted. Ids, slots, handles and keys are data and stay as they are.
+//! Only free text (`message`, `tail`) is redacted. Ids, slots, handles and keys are data and stay
+//! as they are.
 
 use reconciler_core::{
     effect::{
@@ -24,48 +25,49 @@ use super::{
 };
 use crate::plugin::{Leased, Stopped};
 
-/// Pause after a rate limit that names none.
+/// The pause after a rate limit that gives no `retry_after_ms`.
 const RETRY_AFTER_DEFAULT_MS: u64 = 10_000;
-/// Longest lease id, slot name or host that is believed to be one.
+/// The length limit of a lease id, slot name or host.
 const ID_LEN_MAX: usize = 1_024;
 
-/// An answer that came whole: what the program says.
+/// A well-formed response.
 #[derive(Debug)]
-pub(crate) enum Answer {
+pub(crate) enum Response {
     /// `{"ok": …}`
     Ok(Value),
     /// `{"error": …}`
     Error(EffectFailure),
 }
 
-impl Answer {
-    /// Reads the one document that an answer is, and its `backend_id`.
+impl Response {
+    /// Parses a response, and returns it with its `backend_id`.
     pub(super) fn read(bytes: &[u8], program: &Program) -> Result<(Self, Option<String>), String> {
         if bytes.iter().all(u8::is_ascii_whitespace) {
-            return Err("it answered nothing".to_owned());
+            return Err("the program wrote no response".to_owned());
         }
         let value: Value = serde_json::from_slice(bytes)
-            .map_err(|error| format!("its answer is not one JSON document: {error}"))?;
-        let said = || -> Result<_, FieldError> {
-            let top = Fields::of(&value, "answer")?;
-            let (answer, body) = match (top.object("ok")?, top.object("error")?) {
+            .map_err(|error| format!("the program's response is not one JSON document: {error}"))?;
+        let parse = || -> Result<_, FieldError> {
+            let top = Fields::of(&value, "response")?;
+            let (response, body) = match (top.object("ok")?, top.object("error")?) {
                 (Some(ok), None) => (Self::Ok(top.need("ok")?.clone()), ok),
                 (None, Some(error)) => (Self::Error(failure(&error, program)?), error),
                 (None, None) | (Some(_), Some(_)) => {
-                    return Err(top.wrong("ok", "there if `error` is not, and only then"));
+                    return Err(top.wrong("ok", "present if and only if `error` is absent"));
                 }
             };
             let holder = [&body, &top].into_iter().find(|at| at.find("backend_id").is_some());
             let backend_id = holder.map(|at| need_text(at, "backend_id")).transpose()?;
-            Ok((answer, backend_id.map(str::to_owned)))
+            Ok((response, backend_id.map(str::to_owned)))
         };
-        said().map_err(|error| not_understood(&error, program))
+        parse().map_err(|error| invalid_response(&error, program))
     }
 }
 
-/// The message for a malformed answer. It may quote a key that the program chose, so it is redacted.
-pub(super) fn not_understood(error: &FieldError, program: &Program) -> String {
-    program.scrubbed(&format!("its answer is not understood: {error}"))
+/// The message for a malformed response. It may quote a key that the program chose, so it is
+/// redacted.
+pub(super) fn invalid_response(error: &FieldError, program: &Program) -> String {
+    program.scrubbed(&format!("the program's response is invalid: {error}"))
 }
 
 fn failure(error: &Fields<'_>, program: &Program) -> Result<EffectFailure, FieldError> {
@@ -93,20 +95,21 @@ fn failure(error: &Fields<'_>, program: &Program) -> Result<EffectFailure, Field
     Ok(EffectFailure { certainty, class, message })
 }
 
-/// The answer of `create-lease`; `fence` is that of the request.
+/// Parses the response to `create-lease`. `fence` is that of the request.
 pub(super) fn leased(ok: &Value, fence: Fence) -> Result<Leased, FieldError> {
     let ok = Fields::of(ok, "ok")?;
     Ok(Leased { lease: lease(&ok, fence)?, endpoint: endpoint(&ok)? })
 }
 
-/// The answer of `lookup-endpoint`: the field must be there, so that a forgotten one is not "not yet".
+/// Parses the response to `lookup-endpoint`. The field is required, so that forgetting it does not
+/// mean "not yet".
 pub(super) fn looked_up(ok: &Value) -> Result<Option<Endpoint>, FieldError> {
     let ok = Fields::of(ok, "ok")?;
     ok.need("endpoint")?;
     endpoint(&ok)
 }
 
-/// The answer of `start-bootstrap`.
+/// Parses the response to `start-bootstrap`.
 pub(super) fn started(ok: &Value) -> Result<ProviderMetadata, FieldError> {
     let ok = Fields::of(ok, "ok")?;
     match ok.object("handle")? {
@@ -115,13 +118,13 @@ pub(super) fn started(ok: &Value) -> Result<ProviderMetadata, FieldError> {
     }
 }
 
-/// The answer of `cancel-bootstrap`.
+/// Parses the response to `cancel-bootstrap`.
 pub(super) fn stopped(ok: &Value) -> Result<Stopped, FieldError> {
     let killed = Fields::of(ok, "ok")?.flag("killed")?.unwrap_or(false);
     Ok(if killed { Stopped::Killed } else { Stopped::Gracefully })
 }
 
-/// The answer of `inspect`; `known` is what we knew of the lease.
+/// Parses the response to `inspect`. `known` is the recorded lease.
 pub(super) fn inspected(
     ok: &Value,
     known: Option<&LeaseFacts>,
@@ -132,7 +135,7 @@ pub(super) fn inspected(
         return Ok(Inspection::Absent);
     }
     Ok(Inspection::Present {
-        // An unknown fence counts as the oldest: what is older than ours may be adopted.
+        // An unknown fence counts as the oldest, which lets this driver adopt the lease.
         lease: lease(&ok, known.map_or_else(Fence::default, |lease| lease.fence))?,
         endpoint: endpoint(&ok)?,
         workload: workload(&ok, program)?,
@@ -140,7 +143,7 @@ pub(super) fn inspected(
     })
 }
 
-/// The answer of `list-owned`.
+/// Parses the response to `list-owned`.
 pub(super) fn listed(ok: &Value, run: Uuid, program: &Program) -> Result<Listing, FieldError> {
     let ok = Fields::of(ok, "ok")?;
     let complete = ok.flag("complete")?.unwrap_or(false);
@@ -161,13 +164,14 @@ pub(super) fn listed(ok: &Value, run: Uuid, program: &Program) -> Result<Listing
     }
     Ok(match garbled {
         Some(error) => {
-            let why = program.scrubbed(&format!("an entry is not understood: {error}"));
+            let why = program.scrubbed(&format!("a listing entry is invalid: {error}"));
             Listing::Partial(owned, Redacted::new(&why))
         }
         None if complete => Listing::Complete(owned),
-        None => {
-            Listing::Partial(owned, Redacted::new("the program does not say that it is complete"))
-        }
+        None => Listing::Partial(
+            owned,
+            Redacted::new("the program did not mark the listing as complete"),
+        ),
     })
 }
 
@@ -180,7 +184,9 @@ fn owned_lease(entry: &Value, path: &str, program: &Program) -> Result<OwnedLeas
         slot: slot.parse().map_err(|_bad| entry.wrong("slot", "a slot such as web-0"))?,
         attempt: attempt.parse().map_err(|_bad| entry.wrong("attempt", "a UUID"))?,
         fence: Fence::new(fence),
-        revision: entry.read("revision", "that of create-lease", |it| it.as_str()?.parse().ok())?,
+        revision: entry.read("revision", "the revision given to create-lease", |it| {
+            it.as_str()?.parse().ok()
+        })?,
         lease: lease(&entry, Fence::new(fence))?,
         endpoint: endpoint(&entry)?,
         workload: workload(&entry, program)?,
@@ -188,7 +194,7 @@ fn owned_lease(entry: &Value, path: &str, program: &Program) -> Result<OwnedLeas
     })
 }
 
-/// The lease in `of`; the fence beside it or in it goes before `fence`.
+/// Parses the lease in `of`. `fence` is the default if neither the lease nor `of` has one.
 fn lease(of: &Fields<'_>, fence: Fence) -> Result<LeaseFacts, FieldError> {
     let beside = of.number("fence")?;
     let of = of.object("lease")?.ok_or_else(|| FieldError::Missing(of.at("lease")))?;
@@ -204,7 +210,7 @@ fn lease(of: &Fields<'_>, fence: Fence) -> Result<LeaseFacts, FieldError> {
 
 fn handle(facts: &Fields<'_>) -> Result<ProviderMetadata, FieldError> {
     if facts.len() > limits::HANDLE_FACTS_MAX {
-        return Err(facts.wrong("*", "at most 32 facts"));
+        return Err(facts.wrong("*", "at most 32 entries"));
     }
     facts.all("a string", |value| value.as_str().map(ToOwned::to_owned)).map(ProviderMetadata::new)
 }
@@ -236,11 +242,11 @@ fn workload(of: &Fields<'_>, program: &Program) -> Result<WorkloadState, FieldEr
     }
 }
 
-/// How something ended: `code` or `signal`, and the `tail` of its output.
+/// Parses an exit: `code` or `signal`, and the `tail` of the output.
 fn exited(of: &Fields<'_>, program: &Program) -> Result<(ExitStatus, Redacted), FieldError> {
     let small = |value: &Value| value.as_i64().and_then(|code| i32::try_from(code).ok());
-    let code = of.read("code", "a whole number", small)?;
-    let signal = of.read("signal", "a whole number", small)?;
+    let code = of.read("code", "an integer", small)?;
+    let signal = of.read("signal", "an integer", small)?;
     let status = match (code, signal) {
         (Some(code), _) => ExitStatus::Code(code),
         (None, Some(signal)) => ExitStatus::Signal(signal),
@@ -250,7 +256,7 @@ fn exited(of: &Fields<'_>, program: &Program) -> Result<(ExitStatus, Redacted), 
     Ok((status, Redacted::new(&tail)))
 }
 
-/// The hook that was begun last; without the field nothing is said of any.
+/// Parses the state of the last hook, which is unreported if the field is missing.
 fn hook(of: &Fields<'_>, program: &Program) -> Result<HookSight, FieldError> {
     let Some(hook) = of.object("hook")? else { return Ok(HookSight::Untold) };
     let key = || {
@@ -271,7 +277,7 @@ fn hook(of: &Fields<'_>, program: &Program) -> Result<HookSight, FieldError> {
 fn need_text<'a>(of: &Fields<'a>, key: &str) -> Result<&'a str, FieldError> {
     let text = of.text(key)?.ok_or_else(|| FieldError::Missing(of.at(key)))?;
     if text.is_empty() || text.len() > ID_LEN_MAX || text.chars().any(char::is_control) {
-        return Err(of.wrong(key, "a plain text of 1 to 1024 bytes"));
+        return Err(of.wrong(key, "a string of 1 to 1024 bytes without control characters"));
     }
     Ok(text)
 }

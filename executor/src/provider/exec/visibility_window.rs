@@ -1,4 +1,4 @@
-//! Which attempts were asked for so lately that their absence proves nothing yet (C2, C3).
+//! Tracks the attempts that were created so recently that "not found" proves nothing.
 
 use std::{
     collections::BTreeMap,
@@ -10,35 +10,34 @@ use reconciler_core::id::Uuid;
 
 /// Attempts within the visibility window of their creation.
 #[derive(Debug)]
-pub(crate) struct Young {
+pub(crate) struct VisibilityWindow {
     window: Duration,
-    asked: Mutex<BTreeMap<Uuid, Instant>>,
+    created: Mutex<BTreeMap<Uuid, Instant>>,
 }
 
-impl Young {
-    /// Nothing is young yet.
+impl VisibilityWindow {
     pub(super) fn new(window: Duration) -> Self {
-        Self { window, asked: Mutex::default() }
+        Self { window, created: Mutex::default() }
     }
 
-    /// A creation of `attempt` goes out, or has just come back.
+    /// Starts the window of `attempt`. Called before and after its create call.
     pub(super) fn note(&self, attempt: Uuid) {
-        let mut asked = self.asked();
-        asked.retain(|_, at| at.elapsed() < self.window);
-        asked.insert(attempt, Instant::now());
+        let mut created = self.created();
+        created.retain(|_, at| at.elapsed() < self.window);
+        created.insert(attempt, Instant::now());
     }
 
-    /// `attempt` surely does not exist, or is given back: its absence is what is expected.
+    /// Ends the window, because the create definitely failed or the lease was destroyed.
     pub(super) fn forget(&self, attempt: Uuid) {
-        self.asked().remove(&attempt);
+        self.created().remove(&attempt);
     }
 
-    /// True if `attempt` may exist without being seen.
+    /// True if `attempt` may exist without being visible.
     pub(super) fn holds(&self, attempt: Uuid) -> bool {
-        self.asked().get(&attempt).is_some_and(|at| at.elapsed() < self.window)
+        self.created().get(&attempt).is_some_and(|at| at.elapsed() < self.window)
     }
 
-    fn asked(&self) -> MutexGuard<'_, BTreeMap<Uuid, Instant>> {
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
+    fn created(&self) -> MutexGuard<'_, BTreeMap<Uuid, Instant>> {
+        self.created.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

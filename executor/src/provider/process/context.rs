@@ -1,4 +1,4 @@
-//! What all operations of one process provider share: its place, its reservations, and one lane per attempt.
+//! The state that all calls of one process provider share.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,12 +29,12 @@ use super::{
     },
     logs::rotation::Rotation,
     os::{
-        blocking_pool::Errands,
+        blocking_pool::BlockingPool,
         exit_status::{send, wait},
         fd_limit,
     },
     shim::Shim,
-    tree::Census,
+    tree::ProcessTable,
 };
 use crate::provider::common::fence_file::{FenceFile, check_fence};
 use crate::{
@@ -42,55 +42,55 @@ use crate::{
     provider::common::mutex::locked,
 };
 
-/// Released attempts that are remembered; enough for every attempt that is under way at once.
+/// The number of released attempts to remember, which exceeds the number in progress at once.
 const RELEASED_MAX: usize = 65_536;
 
-/// The shared part of a process provider.
+/// The state of a process provider.
 #[derive(Debug)]
 pub(crate) struct ProcessContext {
-    pub(super) place: ProviderEnv,
+    pub(super) env: ProviderEnv,
     pub(super) fence: FenceFile,
     pub(super) ports: Ports,
     pub(super) inherited: Inherited,
     pub(super) rotation: Arc<Rotation>,
     pub(super) sweeper: Arc<Sweeper>,
-    pub(super) census: Census,
+    pub(super) process_table: ProcessTable,
     pub(super) data: Claims,
-    /// Ends that are to be told.
-    pub(super) errands: Errands,
+    /// Reads the exit statuses of watched workloads.
+    pub(super) exit_pool: BlockingPool,
     pub(super) shim: Arc<Shim>,
-    /// Effects that only work and never wait.
-    pub(super) briefs: Errands,
-    /// True once no probe of an earlier driver is left.
-    pub(super) asks_alone: Mutex<bool>,
-    begun: AtomicBool,
-    lanes: Mutex<BTreeMap<Uuid, Arc<Lane>>>,
+    /// Runs the effects that never wait.
+    pub(super) effect_pool: BlockingPool,
+    /// True once the probes of earlier drivers have been killed.
+    pub(super) old_probes_killed: Mutex<bool>,
+    had_effect: AtomicBool,
+    attempt_locks: Mutex<BTreeMap<Uuid, Arc<AttemptLock>>>,
     released: Mutex<BTreeSet<Uuid>>,
     watched: Mutex<BTreeMap<Uuid, (ProviderMetadata, Arc<OwnedFd>)>>,
 }
 
 impl ProcessContext {
-    pub(super) fn new(mut place: ProviderEnv, log_max_bytes: u64) -> Self {
-        place.state_dir = resolved(&place.state_dir);
-        // Nodes start in other directories than the driver's.
-        place.base_dir = std::path::absolute(&place.base_dir).unwrap_or(place.base_dir);
+    pub(super) fn new(mut env: ProviderEnv, log_max_bytes: u64) -> Self {
+        env.state_dir = resolved(&env.state_dir);
+        // Nodes do not start in the driver's working directory.
+        env.base_dir = std::path::absolute(&env.base_dir).unwrap_or(env.base_dir);
         Self {
-            fence: FenceFile::open(&place.state_dir),
+            fence: FenceFile::open(&env.state_dir),
             ports: Ports::default(),
             inherited: Inherited::read(),
             rotation: Arc::new(Rotation::new(log_max_bytes)),
             sweeper: Arc::default(),
-            census: Census::default(),
-            data: Claims::new(&place.state_dir),
-            errands: Errands::new(1),
-            shim: Shim::new(place.state_dir.clone(), log_max_bytes),
-            briefs: Errands::new(turns()),
-            asks_alone: Mutex::default(),
-            begun: AtomicBool::new(false),
-            lanes: Mutex::default(),
+            process_table: ProcessTable::default(),
+            data: Claims::new(&env.state_dir),
+            exit_pool: BlockingPool::new(1),
+            shim: Shim::new(env.state_dir.clone(), log_max_bytes),
+            effect_pool: BlockingPool::new(pool_size()),
+            old_probes_killed: Mutex::default(),
+            had_effect: AtomicBool::new(false),
+            attempt_locks: Mutex::default(),
             released: Mutex::default(),
             watched: Mutex::default(),
-            place,
+            env,
         }
     }
 
@@ -99,28 +99,28 @@ impl ProcessContext {
         Ok(self.fence.admit(fence, false)?)
     }
 
-    /// True once: for the first effect that was admitted here.
-    pub(super) fn begins_here(&self) -> bool {
-        !self.begun.swap(true, Ordering::SeqCst)
+    /// Returns true only on the first call.
+    pub(super) fn is_first_effect(&self) -> bool {
+        !self.had_effect.swap(true, Ordering::SeqCst)
     }
 
     /// The directory of an attempt's lease.
     pub(super) fn dir(&self, slot: &LogicalNodeId, attempt: AttemptId) -> LeaseDir {
-        LeaseDir::new(self.place.state_dir.join(lease_name(slot, attempt.ordinal)))
+        LeaseDir::new(self.env.state_dir.join(lease_name(slot, attempt.ordinal)))
     }
 
-    /// The directory of the lease of that name, if it is one.
+    /// The directory of the lease `name`, or `None` if that is not a lease name.
     pub(super) fn leased(&self, name: &str) -> Option<LeaseDir> {
         parse_lease_name(name)?;
-        Some(LeaseDir::new(self.place.state_dir.join(name)))
+        Some(LeaseDir::new(self.env.state_dir.join(name)))
     }
 
-    /// Where the lease of that name is moved before it is removed.
+    /// The path to which a lease is moved before it is deleted.
     pub(super) fn gone_path(&self, name: &str) -> PathBuf {
-        self.place.state_dir.join(format!(".gone.{name}"))
+        self.env.state_dir.join(format!(".gone.{name}"))
     }
 
-    /// The lease of `ctx` and whose it is; `None` if there is no such lease.
+    /// The lease directory of `ctx`, and its owner if the lease exists.
     pub(super) fn owned(&self, ctx: &EffectContext) -> Result<(LeaseDir, Option<Owner>), Problem> {
         let dir = self.dir(&ctx.slot, ctx.attempt);
         let owner = owned_by(&dir, ctx.run, &ctx.slot, ctx.attempt)?;
@@ -130,14 +130,14 @@ impl ProcessContext {
         Ok((dir, owner))
     }
 
-    /// The lane of an attempt.
-    pub(super) fn lane(&self, attempt: Uuid) -> Arc<Lane> {
-        Arc::clone(locked(&self.lanes).entry(attempt).or_default())
+    /// The lock of an attempt.
+    pub(super) fn attempt_lock(&self, attempt: Uuid) -> Arc<AttemptLock> {
+        Arc::clone(locked(&self.attempt_locks).entry(attempt).or_default())
     }
 
-    /// Forgets an attempt that is gone, but for the fact that this process saw it go.
+    /// Drops the state of a destroyed attempt, and remembers that this process destroyed it.
     pub(super) fn release(&self, attempt: Uuid) {
-        locked(&self.lanes).remove(&attempt);
+        locked(&self.attempt_locks).remove(&attempt);
         locked(&self.watched).remove(&attempt);
         let mut released = locked(&self.released);
         if released.len() >= RELEASED_MAX {
@@ -146,12 +146,12 @@ impl ProcessContext {
         released.insert(attempt);
     }
 
-    /// Forgets that the attempt went: it gets a lease once more.
+    /// Undoes [`Self::release`] for an attempt that gets a lease again.
     pub(super) fn unrelease(&self, attempt: Uuid) {
         locked(&self.released).remove(&attempt);
     }
 
-    /// Notes that `fd` is proven to refer to `workload`: it tells at a small part of what files and `/proc` cost.
+    /// Caches the pidfd of `workload`. Polling it is much cheaper than reading files and `/proc`.
     pub(super) fn note_watched(
         &self,
         attempt: Uuid,
@@ -162,7 +162,7 @@ impl ProcessContext {
         locked(&self.watched).insert(attempt, (workload.clone(), Arc::clone(fd)));
     }
 
-    /// The descriptor of `workload`, if one was noted.
+    /// The cached pidfd of `workload`.
     pub(super) fn watched(
         &self,
         attempt: Uuid,
@@ -172,13 +172,14 @@ impl ProcessContext {
         watched.get(&attempt).filter(|(known, _)| known == workload).map(|(_, fd)| Arc::clone(fd))
     }
 
-    /// The workload of an attempt, if it is watched and runs.
+    /// The workload of an attempt, if it is watched and still running.
     pub(super) fn running(&self, attempt: Uuid) -> Option<ProviderMetadata> {
         let (workload, fd) = locked(&self.watched).get(&attempt).cloned()?;
         matches!(wait(&fd, Instant::now()), Ok(false)).then_some(workload)
     }
 
-    /// True if a start is in progress on a lease or was interrupted, once the shim has finished what it was asked for.
+    /// True if a start is in progress on a lease or was interrupted, once the shim has finished
+    /// what it was asked for.
     pub(super) fn is_starting(&self, dir: &LeaseDir) -> Result<bool, Problem> {
         if !dir.is_starting()? {
             return Ok(false);
@@ -187,14 +188,14 @@ impl ProcessContext {
         dir.is_starting()
     }
 
-    /// True if this process itself saw the attempt's processes and directory go.
+    /// True if this process destroyed the attempt's processes and directory.
     pub(super) fn has_released(&self, attempt: Uuid) -> bool {
         locked(&self.released).contains(&attempt)
     }
 }
 
-/// The path without links, whichever way it was given: nodes carry it, and are recognised by it. What does not
-/// exist yet will be made as a plain directory.
+/// Makes `path` absolute and resolves its links, because nodes carry it and are recognised by it.
+/// Components that do not exist yet will be created as plain directories.
 fn resolved(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let whole = path.ancestors().find_map(|known| {
@@ -204,7 +205,7 @@ fn resolved(path: &Path) -> PathBuf {
     whole.unwrap_or(path)
 }
 
-/// Whose the lease in `dir` is, if it is the given attempt's.
+/// The owner of the lease in `dir`, if it exists. Fails if it belongs to another attempt.
 pub(super) fn owned_by(
     dir: &LeaseDir,
     run: Uuid,
@@ -222,9 +223,9 @@ pub(super) fn owned_by(
     Ok(Some(owner))
 }
 
-/// One attempt's way through the provider: its effects come one after another, and a cancel overtakes.
+/// Serializes the effects of one attempt, and lets a cancel preempt them.
 #[derive(Debug, Default)]
-pub(crate) struct Lane {
+pub(crate) struct AttemptLock {
     busy: Mutex<()>,
     cancelled: AtomicBool,
     command: Mutex<Option<(Pid, Arc<OwnedFd>)>>,
@@ -232,14 +233,14 @@ pub(crate) struct Lane {
     exit: Mutex<Option<(Instant, bool)>>,
 }
 
-impl Lane {
-    /// Waits until no other effect of this attempt is under way.
+impl AttemptLock {
+    /// Waits until no other effect of this attempt is in progress.
     pub(super) fn enter(&self) -> MutexGuard<'_, ()> {
         locked(&self.busy)
     }
 
-    /// Breaks a verify command or a hook off that still runs, then waits for the lane.
-    pub(super) fn overtake(&self) -> MutexGuard<'_, ()> {
+    /// Kills a running verify command or hook, then waits for the lock.
+    pub(super) fn preempt(&self) -> MutexGuard<'_, ()> {
         self.cancelled.store(true, Ordering::SeqCst);
         self.kill_command();
         let guard = locked(&self.busy);
@@ -247,12 +248,12 @@ impl Lane {
         guard
     }
 
-    /// True if an effect of this attempt is under way.
+    /// True if an effect of this attempt is in progress.
     pub(super) fn is_busy(&self) -> bool {
         matches!(self.busy.try_lock(), Err(TryLockError::WouldBlock))
     }
 
-    /// True if a cancel waits for the lane.
+    /// True if a cancel is waiting for the lock.
     pub(super) fn is_cancelled(&self) -> bool {
         self.cancelled.load(Ordering::SeqCst)
     }
@@ -269,7 +270,7 @@ impl Lane {
         if let Some((pid, fd)) = locked(&self.command).as_ref()
             && let Err(problem) = send(*pid, fd, Signal::KILL)
         {
-            tracing::warn!(problem = %problem.told(), "cannot kill a command");
+            tracing::warn!(problem = %problem.message(), "cannot kill a command");
         }
     }
 
@@ -283,7 +284,8 @@ impl Lane {
         *locked(&self.exit) = None;
     }
 
-    /// True if the workload exited so recently that its process id cannot have led another session since.
+    /// True if the workload exited so recently that its process id cannot have led another session
+    /// since.
     pub(super) fn has_just_exited(&self) -> bool {
         locked(&self.exit).is_some_and(|(at, _)| at.elapsed() < Duration::from_secs(30))
     }
@@ -294,7 +296,7 @@ impl Lane {
     }
 }
 
-/// Two for each processor: one works while the other waits for the file system.
-fn turns() -> usize {
+/// Two threads per CPU: one works while the other waits for the file system.
+fn pool_size() -> usize {
     std::thread::available_parallelism().map_or(4, |cores| cores.get().saturating_mul(2))
 }

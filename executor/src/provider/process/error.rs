@@ -1,4 +1,4 @@
-//! What can go wrong in this provider, and how it is told to the rest: class, certainty, cleaned message.
+//! The errors of the process provider, and their conversion to effect failures.
 
 use std::{error::Error, io, path::PathBuf};
 
@@ -12,22 +12,21 @@ use crate::provider::common::{
     template::TemplateError,
 };
 
-/// Why something was not done.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Problem {
     #[error(transparent)]
     Fenced(#[from] StaleFence),
-    #[error("{path} belongs to somebody else ({why}); it was not touched")]
+    #[error("{path} belongs to {why}, so it was left unchanged")]
     Foreign { path: PathBuf, why: &'static str },
-    #[error("{path} is not as this provider wrote it")]
-    Garbled {
+    #[error("{path} is corrupt")]
+    Corrupt {
         path: PathBuf,
         #[source]
         source: io::Error,
     },
-    #[error("cannot {doing} {path}")]
+    #[error("cannot {action} {path}")]
     Io {
-        doing: &'static str,
+        action: &'static str,
         path: PathBuf,
         #[source]
         source: io::Error,
@@ -40,28 +39,28 @@ pub(crate) enum Problem {
     Secrets(String),
     #[error("{0}")]
     Workload(String),
-    #[error("the driver does not listen to agents; its log says why")]
+    #[error("the driver is not listening for agents; see its log for the reason")]
     NoAgents,
     #[error("there is no lease at {0}")]
     NoLease(PathBuf),
-    #[error("process {pid} did not end although it was killed")]
+    #[error("process {pid} did not exit after SIGKILL")]
     Unkillable { pid: i32 },
-    #[error("levelhead-shim, the parent process of all nodes, was killed or does not answer")]
+    #[error("levelhead-shim, the parent process of all nodes, was killed or is not responding")]
     ShimLost(#[source] io::Error),
-    #[error("the provider's own code failed")]
+    #[error("internal error in the process provider")]
     Crashed,
 }
 
 impl Problem {
     pub(super) fn io(
-        doing: &'static str,
+        action: &'static str,
         path: impl Into<PathBuf>,
     ) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
-        move |source| Self::Io { doing, path, source }
+        move |source| Self::Io { action, path, source }
     }
 
-    /// True for a failure of the system to grant access.
+    /// True if the error is a permission error.
     pub(super) fn is_denied(&self) -> bool {
         matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
     }
@@ -69,7 +68,7 @@ impl Problem {
     fn class(&self) -> FailureClass {
         match self {
             Self::Fenced(_) => FailureClass::Fenced,
-            Self::Foreign { .. } | Self::Garbled { .. } | Self::Template(_) | Self::Invalid(_) => {
+            Self::Foreign { .. } | Self::Corrupt { .. } | Self::Template(_) | Self::Invalid(_) => {
                 FailureClass::Invalid
             }
             Self::Io { source, .. } => class_of(source),
@@ -82,18 +81,18 @@ impl Problem {
         }
     }
 
-    /// The failure of an effect that surely did not happen.
+    /// The failure of an effect that certainly did not happen.
     pub(super) fn definite(&self) -> EffectFailure {
         self.failure(Certainty::Definite)
     }
 
-    /// The failure of an effect that may have happened in part.
+    /// The failure of an effect that may have partly happened.
     pub(super) fn ambiguous(&self) -> EffectFailure {
         let refused = matches!(
             self,
             Self::Fenced(_)
                 | Self::Foreign { .. }
-                | Self::Garbled { .. }
+                | Self::Corrupt { .. }
                 | Self::Template(_)
                 | Self::Invalid(_)
                 | Self::Secrets(_)
@@ -103,11 +102,11 @@ impl Problem {
     }
 
     fn failure(&self, certainty: Certainty) -> EffectFailure {
-        EffectFailure { certainty, class: self.class(), message: self.told() }
+        EffectFailure { certainty, class: self.class(), message: self.message() }
     }
 
-    /// The message and those of its causes on one line.
-    pub(super) fn told(&self) -> Redacted {
+    /// The redacted message and its causes, on one line.
+    pub(super) fn message(&self) -> Redacted {
         let mut text = self.to_string();
         let mut cause = self.source();
         while let Some(error) = cause {
@@ -124,7 +123,7 @@ impl From<FenceError> for Problem {
         match error {
             FenceError::Stale(stale) => Self::Fenced(stale),
             FenceError::Corrupt(path) => {
-                Self::Garbled { path, source: io::ErrorKind::InvalidData.into() }
+                Self::Corrupt { path, source: io::ErrorKind::InvalidData.into() }
             }
             FenceError::Io { action, path, source } => Self::io(action, path)(source),
         }
@@ -138,7 +137,7 @@ impl From<Problem> for io::Error {
     }
 }
 
-/// A machine that is full is no fault of the request.
+/// Running out of resources is a capacity failure, not a fault of the request.
 fn class_of(error: &io::Error) -> FailureClass {
     match error.raw_os_error() {
         Some(

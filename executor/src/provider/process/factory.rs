@@ -1,8 +1,6 @@
-//! Makes process providers from their options.
+//! Builds process providers.
 //!
-//! | Option | Meaning | If not given |
-//! |---|---|---|
-//! | `log_max_bytes` | size of one output file before it is rotated | 10 MiB |
+//! The only option is `log_max_bytes`, the size at which a log file is rotated (default 10 MiB).
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -24,7 +22,7 @@ use crate::{
     },
 };
 
-/// Makes providers of kind `process`.
+/// Builds providers of kind `process`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProcessFactory;
 
@@ -45,8 +43,8 @@ impl ProviderFactory for ProcessFactory {
         read(options).1
     }
 
-    fn log_paths(&self, place: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
-        ProcessProvider::log_paths(&place.state_dir, slot)
+    fn log_paths(&self, env: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
+        ProcessProvider::log_paths(&env.state_dir, slot)
     }
 
     fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
@@ -56,19 +54,19 @@ impl ProviderFactory for ProcessFactory {
     fn data_store(
         &self,
         _options: &ProviderOptions,
-        place: &ProviderEnv,
+        env: &ProviderEnv,
         _run: Uuid,
     ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
-        Ok(Some(Box::new(Store(place.state_dir.clone()))))
+        Ok(Some(Box::new(Store(env.state_dir.clone()))))
     }
 
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderEnv,
+        env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         let log_max_bytes = reject_invalid(read(options))?;
-        Ok(Arc::new(ProcessProvider::new(place.clone(), log_max_bytes)))
+        Ok(Arc::new(ProcessProvider::new(env.clone(), log_max_bytes)))
     }
 }
 

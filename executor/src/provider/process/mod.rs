@@ -1,10 +1,12 @@
-//! Nodes as processes of this machine.
+//! The `process` provider, which runs nodes as local processes.
 //!
-//! A lease is a directory with an owner file (`lease`, `files`, `records`, `owners`), its `ports` and the slot's `data`.
-//! Every process is described by `prepare` and started by the `shim`, which outlives the driver, writes the `logs` and
-//! records exit statuses. A workload (`session`) is recognised by more than its process id (`identity`), watched without
-//! polling (`watch`), and stopped with all its descendants (`stop`, `tree`). Verify commands, hooks and probes run to
-//! their end (`command`). `look` inspects leases, and `fence` refuses a stale driver.
+//! - `lease`: a lease is a directory with an owner file and reserved ports.
+//! - `bootstrap`: starts and stops workloads, and runs verify commands, hooks and probes.
+//! - `shim`: the parent of all nodes. It outlives the driver, writes the `logs` and records exit
+//!   statuses.
+//! - `tree`: finds and stops all descendants of a workload.
+//! - `data`: the slot directories that outlive leases.
+//! - `os` and `sys`: Linux primitives.
 
 pub(crate) mod bootstrap;
 mod context;

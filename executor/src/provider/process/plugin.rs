@@ -1,8 +1,7 @@
-//! The provider seam over processes of this machine: hands each call to a thread that may block.
+//! Implements the two plugin traits for local processes.
 //!
-//! Spawning suspends its thread until the program is executed, and every other call touches the file system or
-//! waits, so none runs on the reactor. A call that was begun goes on to its end whether or not anybody still
-//! waits for it, which keeps its effect whole.
+//! Every call touches the file system or waits, so it runs on a blocking thread. A call that has
+//! started runs to completion even if its caller stops waiting, so no effect is left half done.
 
 use std::{sync::Arc, time::Duration};
 
@@ -19,23 +18,22 @@ use super::{
     context::ProcessContext,
     error::Problem,
     lease::{files::Process, inspect, lifecycle},
-    logs::{files, last_failure},
+    logs::{archive, files},
 };
 use crate::plugin::{
     BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, ProviderEnv,
     ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped,
 };
 
-/// Exits come by themselves; a listing only finds what nobody told.
+/// Exits are watched, so a listing only finds changes that nothing reported.
 const LISTING_PERIOD: Duration = Duration::from_mins(1);
 
-/// Nodes as processes of this machine, each in a session of its own that survives the driver.
+/// Creates lease directories and runs processes in them.
 #[derive(Debug)]
 pub(super) struct ProcessPlugin {
-    ground: Arc<ProcessContext>,
+    provider: Arc<ProcessContext>,
 }
 
-/// What every process provider can do.
 pub(super) const fn capabilities() -> Capabilities {
     Capabilities {
         kind: "process",
@@ -55,48 +53,48 @@ pub(super) const fn capabilities() -> Capabilities {
 }
 
 impl ProcessPlugin {
-    pub(super) fn new(place: ProviderEnv, log_max_bytes: u64) -> Self {
-        Self { ground: Arc::new(ProcessContext::new(place, log_max_bytes)) }
+    pub(super) fn new(env: ProviderEnv, log_max_bytes: u64) -> Self {
+        Self { provider: Arc::new(ProcessContext::new(env, log_max_bytes)) }
     }
 
-    /// An effect that may wait for something: for a workload to end, or for a command.
+    /// Runs an effect that may wait for a workload or a command, on a thread of its own.
     fn effect<'a, T: Send + 'static>(
         &self,
         job: impl FnOnce(&ProcessContext) -> Result<T, EffectFailure> + Send + 'static,
     ) -> BoxFuture<'a, Result<T, EffectFailure>> {
-        Box::pin(answered(beside(&self.ground, job)))
+        Box::pin(effect_result(on_blocking_thread(&self.provider, job)))
     }
 
-    /// An effect that only works: more of them at once than the machine can do would get in each other's way.
-    fn brief<'a, T: Send + 'static>(
+    /// Runs an effect that never waits on a small pool, so that many at once do not compete for the
+    /// CPU.
+    fn quick_effect<'a, T: Send + 'static>(
         &self,
         job: impl FnOnce(&ProcessContext) -> Result<T, EffectFailure> + Send + 'static,
     ) -> BoxFuture<'a, Result<T, EffectFailure>> {
-        let (ground, (sender, answer)) = (Arc::clone(&self.ground), oneshot::channel());
-        self.ground.briefs.run(move || drop(sender.send(job(&ground))));
-        Box::pin(answered(answer))
+        let (provider, (sender, result)) = (Arc::clone(&self.provider), oneshot::channel());
+        self.provider.effect_pool.run(move || drop(sender.send(job(&provider))));
+        Box::pin(effect_result(result))
     }
 }
 
-/// What came of an effect; one that broke off may have had a part of it.
-async fn answered<T>(
-    answer: oneshot::Receiver<Result<T, EffectFailure>>,
+/// Awaits an effect. One that panicked may have been partly applied.
+async fn effect_result<T>(
+    result: oneshot::Receiver<Result<T, EffectFailure>>,
 ) -> Result<T, EffectFailure> {
-    answer.await.unwrap_or_else(|_| Err(Problem::Crashed.ambiguous()))
+    result.await.unwrap_or_else(|_| Err(Problem::Crashed.ambiguous()))
 }
 
-/// Does `job` on a thread that may block.
-fn beside<T: Send + 'static>(
-    ground: &Arc<ProcessContext>,
+fn on_blocking_thread<T: Send + 'static>(
+    provider: &Arc<ProcessContext>,
     job: impl FnOnce(&ProcessContext) -> T + Send + 'static,
 ) -> oneshot::Receiver<T> {
-    let ground = Arc::clone(ground);
-    let (sender, answer) = oneshot::channel();
+    let provider = Arc::clone(provider);
+    let (sender, result) = oneshot::channel();
     drop(tokio::task::spawn_blocking(move || {
-        // Whoever does not wait any more needs no answer.
-        drop(sender.send(job(&ground)));
+        // The caller may have stopped waiting.
+        drop(sender.send(job(&provider)));
     }));
-    answer
+    result
 }
 
 impl ProviderPlugin for ProcessPlugin {
@@ -118,7 +116,7 @@ impl ProviderPlugin for ProcessPlugin {
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         let (ctx, request) = (ctx.clone(), request.clone());
-        self.brief(move |ground| lifecycle::create(ground, &ctx, &request))
+        self.quick_effect(move |provider| lifecycle::create(provider, &ctx, &request))
     }
 
     fn lookup_endpoint<'a>(
@@ -127,8 +125,8 @@ impl ProviderPlugin for ProcessPlugin {
         _lease: &'a LeaseFacts,
     ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
         let ctx = ctx.clone();
-        self.brief(move |ground| {
-            let (dir, owner) = ground.owned(&ctx).map_err(|problem| problem.definite())?;
+        self.quick_effect(move |provider| {
+            let (dir, owner) = provider.owned(&ctx).map_err(|problem| problem.definite())?;
             match owner {
                 Some(owner) => Ok(Some(owner.endpoint())),
                 None => Err(Problem::NoLease(dir.path().to_owned()).definite()),
@@ -137,8 +135,9 @@ impl ProviderPlugin for ProcessPlugin {
     }
 
     fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
-        let answer = beside(&self.ground, move |ground| inspect::list(ground, run));
-        Box::pin(async move { answer.await.unwrap_or_else(|_| Listing::Unknown(crashed())) })
+        let result =
+            on_blocking_thread(&self.provider, move |provider| inspect::list(provider, run));
+        Box::pin(async move { result.await.unwrap_or_else(|_| Listing::Unknown(crashed())) })
     }
 
     fn inspect<'a>(
@@ -148,16 +147,17 @@ impl ProviderPlugin for ProcessPlugin {
         attempt: AttemptId,
         lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
-        // What this process itself saw go needs no look at the disk.
-        if self.ground.has_released(attempt.uuid) {
+        // This process destroyed the lease, so there is no need to read the disk.
+        if self.provider.has_released(attempt.uuid) {
             return Box::pin(std::future::ready(Inspection::Absent));
         }
         let (slot, leased) = (slot.clone(), lease.is_some());
-        let job =
-            move |ground: &ProcessContext| inspect::inspect(ground, run, &slot, attempt, leased);
-        let answer = beside(&self.ground, job);
+        let job = move |provider: &ProcessContext| {
+            inspect::inspect(provider, run, &slot, attempt, leased)
+        };
+        let result = on_blocking_thread(&self.provider, job);
         Box::pin(
-            async move { answer.await.unwrap_or_else(|_| Inspection::Unknown { why: crashed() }) },
+            async move { result.await.unwrap_or_else(|_| Inspection::Unknown { why: crashed() }) },
         )
     }
 
@@ -166,18 +166,18 @@ impl ProviderPlugin for ProcessPlugin {
         ctx: &'a EffectContext,
         _lease: &'a LeaseFacts,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let (is_over, ctx) = (self.ground.lane(ctx.attempt.uuid).is_over(), ctx.clone());
-        let job = move |ground: &ProcessContext| lifecycle::destroy(ground, &ctx);
-        if is_over { self.brief(job) } else { self.effect(job) }
+        let (is_over, ctx) = (self.provider.attempt_lock(ctx.attempt.uuid).is_over(), ctx.clone());
+        let job = move |provider: &ProcessContext| lifecycle::destroy(provider, &ctx);
+        if is_over { self.quick_effect(job) } else { self.effect(job) }
     }
 
     fn promote_data(&self, slot: &LogicalNodeId, attempt: AttemptId) {
-        self.ground.data.promote(slot, attempt.uuid);
+        self.provider.data.promote(slot, attempt.uuid);
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        let swept = beside(&self.ground, |ground| ground.sweeper.sweep());
-        // What a panic left is cleared by the next listing.
+        let swept = on_blocking_thread(&self.provider, |provider| provider.sweeper.sweep());
+        // If this panics, the next listing removes what is left.
         Box::pin(async move { swept.await.unwrap_or_default() })
     }
 }
@@ -191,8 +191,8 @@ impl ProvisionPlugin for ProcessPlugin {
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         let (ctx, start) = (ctx.clone(), start.clone());
         let verifies = !start.request.spec.boot.verify.is_empty();
-        let job = move |ground: &ProcessContext| session::start(ground, &ctx, &start, &sink);
-        if verifies { self.effect(job) } else { self.brief(job) }
+        let job = move |provider: &ProcessContext| session::start(provider, &ctx, &start, &sink);
+        if verifies { self.effect(job) } else { self.quick_effect(job) }
     }
 
     fn stop_workload<'a>(
@@ -203,7 +203,7 @@ impl ProvisionPlugin for ProcessPlugin {
         grace: Duration,
     ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
         let (ctx, known) = (ctx.clone(), Process::from_handle(workload));
-        self.effect(move |ground| stop::cancel(ground, &ctx, known.as_ref(), grace))
+        self.effect(move |provider| stop::cancel(provider, &ctx, known.as_ref(), grace))
     }
 
     fn complete_bootstrap<'a>(
@@ -213,7 +213,7 @@ impl ProvisionPlugin for ProcessPlugin {
         _workload: &'a ProviderMetadata,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let ctx = ctx.clone();
-        self.brief(move |ground| session::complete(ground, &ctx))
+        self.quick_effect(move |provider| session::complete(provider, &ctx))
     }
 
     fn run_hook<'a>(
@@ -222,29 +222,30 @@ impl ProvisionPlugin for ProcessPlugin {
         run: &'a HookRun,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let (ctx, run) = (ctx.clone(), run.clone());
-        self.effect(move |ground| hook::run(ground, &ctx, &run))
+        self.effect(move |provider| hook::run(provider, &ctx, &run))
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
-        let ask = ask.clone();
-        let answer = beside(&self.ground, move |ground| probe::ask(ground, &ask));
-        Box::pin(async move { answer.await.unwrap_or_else(|_| ProbeAnswer::Unknown(crashed())) })
+    fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+        let call = call.clone();
+        let result =
+            on_blocking_thread(&self.provider, move |provider| probe::run(provider, &call));
+        Box::pin(async move { result.await.unwrap_or_else(|_| ProbeAnswer::Unknown(crashed())) })
     }
 
     fn remove_logs(&self, slot: &LogicalNodeId, fence: Fence) {
-        let admitted = self.ground.admit(fence);
-        if let Err(problem) = admitted.and_then(|()| last_failure::forget(&self.ground, slot)) {
-            tracing::warn!(problem = %problem.told(), "cannot remove the output of previous attempts");
+        let admitted = self.provider.admit(fence);
+        if let Err(problem) = admitted.and_then(|()| archive::forget(&self.provider, slot)) {
+            tracing::warn!(problem = %problem.message(), "cannot remove the output of previous attempts");
         }
     }
 
     fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         let lease = lease.id.clone();
-        let answer = beside(&self.ground, move |ground| {
-            let dir = ground.leased(lease.as_str());
-            dir.map(|dir| files::tail(&dir, &ground.place.secrets)).unwrap_or_default()
+        let result = on_blocking_thread(&self.provider, move |provider| {
+            let dir = provider.leased(lease.as_str());
+            dir.map(|dir| files::tail(&dir, &provider.env.secrets)).unwrap_or_default()
         });
-        Box::pin(async move { answer.await.unwrap_or_default() })
+        Box::pin(async move { result.await.unwrap_or_default() })
     }
 
     fn watch(
@@ -252,11 +253,11 @@ impl ProvisionPlugin for ProcessPlugin {
         lease: &LeaseFacts,
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>> {
-        let watched = watch(&self.ground, lease, workload)?;
+        let watched = watch(&self.provider, lease, workload)?;
         Some(Box::pin(watched))
     }
 }
 
 fn crashed() -> Redacted {
-    Problem::Crashed.told()
+    Problem::Crashed.message()
 }

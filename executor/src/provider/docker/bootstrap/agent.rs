@@ -1,39 +1,41 @@
-//! The agent in a container: its first process, which runs the node's command.
+//! Makes the agent the first process of a container, where it runs the node's command.
 
 use bollard::models::{ContainerCreateBody, Mount, MountType};
 
-use crate::provider::docker::{error::Problem, lease::container_spec::Blueprint};
+use crate::provider::docker::{error::Problem, lease::container_spec::ContainerSpec};
 
-/// Where it stands in a container that it is mounted into.
-const PLACE: &str = "/.levelhead-agent";
+/// The path at which the agent is mounted.
+const MOUNT_PATH: &str = "/.levelhead-agent";
 
-/// Has the command of `body` run by the agent, which is in the image or mounted read-only.
-pub(crate) fn by_agent(
-    blueprint: &Blueprint<'_>,
+/// Rewrites `body` to run its command under the agent, which is in the image or mounted read-only.
+pub(crate) fn wrap_in_agent(
+    container_spec: &ContainerSpec<'_>,
     body: &mut ContainerCreateBody,
 ) -> Result<(), Problem> {
-    let (request, options) = (blueprint.request, &blueprint.ground.options);
+    let (request, options) = (container_spec.request, &container_spec.provider.options);
     if options.entrypoint {
-        let text = "an agent cannot stand in front of the image's own entrypoint: name it in the command, and leave the option `entrypoint` out";
+        let text = "an agent cannot be combined with the option `entrypoint`; remove the option, and put the image's entrypoint in `boot.command`";
         return Err(Problem::Invalid(text.to_owned()));
     }
-    let grants = blueprint.ground.place.secrets.grants().ok_or(Problem::NoAgents)?;
-    let inside = blueprint.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
+    let grants = container_spec.provider.env.secrets.grants().ok_or(Problem::NoAgents)?;
+    let inside =
+        container_spec.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
     let boot = (&request.spec.boot, &inside);
-    let mut told = grants.env(&request.slot, request.attempt.uuid, blueprint.fence, boot);
-    told.extend(crate::agent_api::workload_env::settings_env(&request.spec));
+    let mut agent_env = grants.env(&request.slot, request.attempt.uuid, container_spec.fence, boot);
+    agent_env.extend(crate::agent_api::workload_env::settings_env(&request.spec));
     let env = body.env.get_or_insert_default();
-    env.retain(|line| line.split('=').next().is_none_or(|name| !told.contains_key(name)));
-    env.extend(told.iter().map(|(name, value)| format!("{name}={value}")));
+    env.retain(|line| line.split('=').next().is_none_or(|name| !agent_env.contains_key(name)));
+    env.extend(agent_env.iter().map(|(name, value)| format!("{name}={value}")));
     let command = body.entrypoint.take().into_iter().chain(body.cmd.take()).flatten();
     let words = ["agent", "--"].map(str::to_owned);
     body.cmd = Some(words.into_iter().chain(command).collect());
-    body.entrypoint = Some(vec![options.agent_path.clone().unwrap_or_else(|| PLACE.to_owned())]);
+    body.entrypoint =
+        Some(vec![options.agent_path.clone().unwrap_or_else(|| MOUNT_PATH.to_owned())]);
     if options.agent_path.is_none() {
         let mount = Mount {
             typ: Some(MountType::BIND),
             source: Some(source(options.agent_source.as_deref())?),
-            target: Some(PLACE.to_owned()),
+            target: Some(MOUNT_PATH.to_owned()),
             read_only: Some(true),
             ..Mount::default()
         };
@@ -43,12 +45,13 @@ pub(crate) fn by_agent(
     Ok(())
 }
 
-/// The program that is mounted.
+/// The host path of the agent binary to mount.
 fn source(named: Option<&str>) -> Result<String, Problem> {
     if let Some(named) = named {
         return Ok(named.to_owned());
     }
-    let own = crate::program::path()
-        .map_err(|error| Problem::Invalid(format!("this program cannot be found: {error}")))?;
+    let own = crate::program::path().map_err(|error| {
+        Problem::Invalid(format!("cannot find the levelhead executable: {error}"))
+    })?;
     Ok(own.to_string_lossy().into_owned())
 }

@@ -1,7 +1,8 @@
-//! Runs one command to its end in a container of its own beside a node: same image, environment, volumes and, while
-//! the node runs, the node's network and processes.
+//! Runs a verify command or a hook in a helper container.
 //!
-//! A command that was run in the node's container could be neither ended nor recognised later; a container can.
+//! The helper has the node's image, environment and volumes, and shares its network and PID
+//! namespaces while the node runs. Unlike a command started with `docker exec`, a container can be
+//! killed, and found again later.
 
 use std::time::{Duration, Instant};
 
@@ -17,66 +18,68 @@ use crate::provider::docker::{
     logs::tail::tail,
 };
 
-/// Left of an effect's time for the forced end and the report.
+/// The part of an effect's time that is kept for SIGKILL and the report.
 const MARGIN: Duration = Duration::from_secs(3);
 
-/// How a command ended.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ended {
-    /// `None` if it was ended because its time was over.
+    /// `None` if the command timed out and was killed.
     pub(crate) status: Option<ExitStatus>,
     pub(crate) tail: Redacted,
 }
 
 impl Ended {
-    /// Why `what` failed, if it did.
+    /// The failure of the command `what`, if it failed.
     pub(crate) fn problem(&self, what: &str) -> Option<Problem> {
         let how = match &self.status {
             Some(ExitStatus::Code(0)) => return None,
             Some(ExitStatus::Code(code)) => format!("exited with status {code}"),
-            Some(ExitStatus::Signal(signal)) => format!("was ended by signal {signal}"),
-            Some(ExitStatus::Unknown) => "is gone; nobody saw how it ended".to_owned(),
-            None => "took too long and was ended".to_owned(),
+            Some(ExitStatus::Signal(signal)) => format!("was killed by signal {signal}"),
+            Some(ExitStatus::Unknown) => "exited with an unknown status".to_owned(),
+            None => "timed out and was killed".to_owned(),
         };
         let tail = self.tail.as_str();
         let text = if tail.trim().is_empty() {
             format!("{what} {how}")
         } else {
-            format!("{what} {how}; its last lines: {tail}")
+            format!("{what} {how}; last output: {tail}")
         };
         Some(Problem::Workload(text))
     }
 }
 
-/// Makes the container of a command; nothing runs yet.
-pub(crate) async fn make(
-    ground: &DockerContext,
+/// Creates a helper container without starting it.
+pub(crate) async fn create_helper(
+    provider: &DockerContext,
     body: ContainerCreateBody,
     name: String,
     limit: Instant,
 ) -> Result<String, Problem> {
-    let platform = ground.options.platform.clone().unwrap_or_default();
+    let platform = provider.options.platform.clone().unwrap_or_default();
     let options = CreateContainerOptions { name: Some(name), platform };
     let make =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
-    Ok(Box::pin(ground.engine.ask(limit, make)).await?.id)
+    Ok(Box::pin(provider.engine.call(limit, make)).await?.id)
 }
 
-/// Starts it and waits for its end, but not longer than `time`, nor up to `limit`.
+/// Starts a helper container and waits for it to exit. Kills it after `time`, or shortly before
+/// `limit`.
 pub(crate) async fn run_to_end(
-    ground: &DockerContext,
+    provider: &DockerContext,
     id: &str,
     time: Duration,
     limit: Instant,
 ) -> Result<Ended, Problem> {
     let start = |client: bollard::Docker| async move { client.start_container(id, None).await };
-    if let Err(error) = ground.engine.ask(limit, start).await {
-        // An engine that could not start it has run nothing of it; whatever else broke is doubt.
-        let ran = ground.inspect(id, limit).await?.map(|container| container.run);
+    if let Err(error) = provider.engine.call(limit, start).await {
+        // If the container never started, the command did not run. Any other failure is ambiguous.
+        let ran = provider.inspect(id, limit).await?.map(|container| container.run);
         return match ran {
-            Some(Run::Never) => {
-                Err(Problem::Workload(format!("it cannot be started: {}", error.words())))
-            }
+            Some(Run::Never) => Err(Problem::Workload(format!(
+                "cannot start the command's container: {}",
+                error.message()
+            ))),
             Some(Run::Running { .. } | Run::Ended { .. } | Run::Unclear) | None => {
                 Err(error.into())
             }
@@ -84,42 +87,48 @@ pub(crate) async fn run_to_end(
     }
     let own = Instant::now() + time;
     let until = own.min(limit.checked_sub(MARGIN).unwrap_or(own));
-    let in_time = wait(ground, id, until).await?;
+    let in_time = wait(provider, id, until).await?;
     if !in_time {
-        kill(ground, id, limit).await?;
-        wait(ground, id, limit).await?;
+        kill(provider, id, limit).await?;
+        wait(provider, id, limit).await?;
     }
-    let Some(container) = ground.inspect(id, limit).await? else {
-        return Err(Problem::Doubt("its container was removed while it ran".to_owned()));
+    let Some(container) = provider.inspect(id, limit).await? else {
+        return Err(Problem::Ambiguous(
+            "the command's container was removed while it was running".to_owned(),
+        ));
     };
     match container.run {
         Run::Ended { status, why, .. } => {
-            let tail = with_why(why, &tail(ground, id).await);
+            let tail = with_why(why, &tail(provider, id).await);
             Ok(Ended { status: in_time.then_some(status), tail })
         }
         Run::Never | Run::Running { .. } | Run::Unclear => {
-            Err(Problem::Doubt("it did not end although it was killed".to_owned()))
+            Err(Problem::Ambiguous("the command's container did not exit after SIGKILL".to_owned()))
         }
     }
 }
 
-/// Waits for the end of what runs in a container. True if it ended in time.
-async fn wait(ground: &DockerContext, id: &str, until: Instant) -> Result<bool, Problem> {
+/// Waits for a container to exit. Returns false on a timeout.
+async fn wait(provider: &DockerContext, id: &str, until: Instant) -> Result<bool, Problem> {
     let options = WaitContainerOptions { condition: "not-running".to_owned() };
-    let client = ground.engine.client().await?;
+    let client = provider.engine.client().await?;
     let mut ends = std::pin::pin!(client.wait_container(id, Some(options)));
     let until = tokio::time::Instant::from_std(until);
-    // How it ended is for the look that follows; that the wait broke off as well.
+    // The caller inspects the container next, which also covers a failed wait.
     Ok(tokio::time::timeout_at(until, ends.next()).await.is_ok())
 }
 
-/// Ends what runs in a container at once.
-pub(crate) async fn kill(ground: &DockerContext, id: &str, limit: Instant) -> Result<(), Problem> {
+/// Sends SIGKILL to a container.
+pub(crate) async fn kill(
+    provider: &DockerContext,
+    id: &str,
+    limit: Instant,
+) -> Result<(), Problem> {
     let options = KillContainerOptions { signal: "KILL".to_owned() };
     let kill =
         |client: bollard::Docker| async move { client.kill_container(id, Some(options)).await };
-    match ground.engine.ask(limit, kill).await {
-        // It ended by itself, or is gone.
+    match provider.engine.call(limit, kill).await {
+        // A 404 or 409 means that it is gone or has already exited.
         Err(error) if !error.is_absence() && !error.is_conflict() => Err(error.into()),
         Ok(()) | Err(_) => Ok(()),
     }

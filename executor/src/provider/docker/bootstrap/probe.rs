@@ -1,7 +1,8 @@
-//! Asks a workload by a command in its own container.
+//! Runs command probes in the node's container.
 //!
-//! A container for each question, as for a hook, would cost more than the node. So it is the engine's `exec`, which can
-//! be neither named nor ended: one that took too long is remembered, and no other is begun beside it.
+//! A helper container per probe would cost more than the node, so probes use the engine's `exec`.
+//! An exec cannot be killed. One that timed out is remembered, and no other of its kind starts
+//! until it ends.
 
 use std::time::Instant;
 
@@ -21,20 +22,20 @@ use crate::{
     secret::redact::log_tail::clean,
 };
 
-/// How much of what a command wrote is kept.
+/// The number of output bytes to keep.
 const OUTPUT_MAX: usize = 64 * 1024;
 
-/// How a command ended.
+/// The result of a command.
 struct Ended {
     code: Option<i64>,
     output: Redacted,
 }
 
-/// Runs the command of `ask` to its end, or leaves it behind when its time is over.
-pub(crate) async fn ask(ground: &DockerContext, ask: &ProbeCall) -> ProbeAnswer {
-    match asked(ground, ask).await {
+/// Runs one probe. A command that times out is left running.
+pub(crate) async fn run(provider: &DockerContext, call: &ProbeCall) -> ProbeAnswer {
+    match execute(provider, call).await {
         Ok(None) => {
-            let text = format!("it took longer than {} ms", ask.timeout.as_millis());
+            let text = format!("the command timed out after {} ms", call.timeout.as_millis());
             ProbeAnswer::Failed(Redacted::new(&text))
         }
         Ok(Some(Ended { code: Some(0), .. })) => ProbeAnswer::Passed,
@@ -42,27 +43,27 @@ pub(crate) async fn ask(ground: &DockerContext, ask: &ProbeCall) -> ProbeAnswer 
             let text = format!("the command exited with {code}: {output}");
             ProbeAnswer::Failed(Redacted::new(text.trim_end_matches([':', ' '])))
         }
-        Ok(Some(Ended { code: None, .. })) => {
-            ProbeAnswer::Unknown(Redacted::new("the engine does not say how the command ended"))
-        }
-        Err(problem @ Problem::Workload(_)) => ProbeAnswer::Failed(problem.told()),
-        Err(problem) => ProbeAnswer::Unknown(problem.told()),
+        Ok(Some(Ended { code: None, .. })) => ProbeAnswer::Unknown(Redacted::new(
+            "the engine did not report the command's exit status",
+        )),
+        Err(problem @ Problem::Workload(_)) => ProbeAnswer::Failed(problem.message()),
+        Err(problem) => ProbeAnswer::Unknown(problem.message()),
     }
 }
 
-/// How the command ended; `None` if its time is over first.
-async fn asked(ground: &DockerContext, ask: &ProbeCall) -> Result<Option<Ended>, Problem> {
-    let limit = Instant::now() + ask.timeout;
-    let container = ask.lease.id.as_str();
-    let place = (container.to_owned(), ask.kind);
-    let behind = locked(&ground.left_behind).get(&place).cloned();
-    if let Some(exec) = behind {
-        if is_running(ground, &exec, limit).await? {
+/// Returns `None` if the command timed out.
+async fn execute(provider: &DockerContext, call: &ProbeCall) -> Result<Option<Ended>, Problem> {
+    let limit = Instant::now() + call.timeout;
+    let container = call.lease.id.as_str();
+    let key = (container.to_owned(), call.kind);
+    let timed_out = locked(&provider.timed_out_execs).get(&key).cloned();
+    if let Some(exec) = timed_out {
+        if is_running(provider, &exec, limit).await? {
             return Ok(None);
         }
-        locked(&ground.left_behind).remove(&place);
+        locked(&provider.timed_out_execs).remove(&key);
     }
-    let argv = filled(ground, ask, limit).await?;
+    let argv = filled(provider, call, limit).await?;
     let options = CreateExecOptions {
         cmd: Some(argv),
         attach_stdout: Some(true),
@@ -71,44 +72,44 @@ async fn asked(ground: &DockerContext, ask: &ProbeCall) -> Result<Option<Ended>,
     };
     let make =
         |client: bollard::Docker| async move { client.create_exec(container, options).await };
-    let exec = match ground.engine.ask(limit, make).await {
-        Err(error) if error.is_conflict() && error.words().contains("is paused") => {
-            return Err(Problem::Workload("its container is paused".to_owned()));
+    let exec = match provider.engine.call(limit, make).await {
+        Err(error) if error.is_conflict() && error.message().contains("is paused") => {
+            return Err(Problem::Workload("the container is paused".to_owned()));
         }
         answer => answer?.id,
     };
-    locked(&ground.left_behind).insert(place.clone(), exec.clone());
-    let Some(output) = outlived(ground, &exec, limit).await? else { return Ok(None) };
-    let look = |client: bollard::Docker| async move { client.inspect_exec(&exec).await };
-    let code = ground.engine.ask(DockerContext::soon(), look).await?.exit_code;
-    locked(&ground.left_behind).remove(&place);
+    locked(&provider.timed_out_execs).insert(key.clone(), exec.clone());
+    let Some(output) = collect_output(provider, &exec, limit).await? else { return Ok(None) };
+    let inspect = |client: bollard::Docker| async move { client.inspect_exec(&exec).await };
+    let code = provider.engine.call(DockerContext::inspect_deadline(), inspect).await?.exit_code;
+    locked(&provider.timed_out_execs).remove(&key);
     Ok(Some(Ended { code, output }))
 }
 
-/// The command with its placeholders filled by what stands on the container.
+/// Fills the command's placeholders from the container's labels.
 async fn filled(
-    ground: &DockerContext,
-    ask: &ProbeCall,
+    provider: &DockerContext,
+    call: &ProbeCall,
     limit: Instant,
 ) -> Result<Vec<String>, Problem> {
-    if !ask.argv.iter().any(|text| text.contains('{')) {
-        return Ok(ask.argv.clone());
+    if !call.argv.iter().any(|text| text.contains('{')) {
+        return Ok(call.argv.clone());
     }
-    let id = ask.lease.id.as_str();
-    let found = ground.inspect(id, limit).await?;
+    let id = call.lease.id.as_str();
+    let found = provider.inspect(id, limit).await?;
     let container = found.ok_or_else(|| Problem::NoLease(id.to_owned()))?;
-    let request = &ask.request;
-    let mark = container.mark_of(request.run, &request.slot, request.attempt.uuid)?;
-    let data = mark.data.and_then(|data| data.dir());
-    let ports = mark.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect();
+    let request = &call.request;
+    let identity = container.identity_of(request.run, &request.slot, request.attempt.uuid)?;
+    let data = identity.data.and_then(|data| data.dir());
+    let ports = identity.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect();
     let values = Values::new(&request.slot, request.attempt.uuid, &request.spec.boot, &ports);
     let values = values.with_data(data);
-    Ok(ask.argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)
+    Ok(call.argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)
 }
 
-/// What a command wrote until its end; `None` if its time is over first.
-async fn outlived(
-    ground: &DockerContext,
+/// Starts an exec and returns its output, or `None` if it timed out.
+async fn collect_output(
+    provider: &DockerContext,
     exec: &str,
     limit: Instant,
 ) -> Result<Option<Redacted>, Problem> {
@@ -126,13 +127,13 @@ async fn outlived(
         }
         Ok(bytes)
     };
-    match ground.engine.ask(limit, start).await {
+    match provider.engine.call(limit, start).await {
         Ok(bytes) => {
-            let text = ground.place.secrets.cleaned(&String::from_utf8_lossy(&bytes));
+            let text = provider.env.secrets.cleaned(&String::from_utf8_lossy(&bytes));
             Ok(Some(clean(&text, bytes.len() < OUTPUT_MAX)))
         }
-        Err(EngineError::Late) => Ok(None),
-        // A program that is not there is the node's own doing.
+        Err(EngineError::TimedOut) => Ok(None),
+        // A missing program is the node's fault.
         Err(EngineError::Refused { message, .. }) if message.contains("exec failed") => {
             Err(Problem::Workload(format!("the command cannot be started: {message}")))
         }
@@ -140,14 +141,14 @@ async fn outlived(
     }
 }
 
-/// True if a command that was left behind still runs.
+/// True if an exec that timed out is still running.
 async fn is_running(
-    ground: &DockerContext,
+    provider: &DockerContext,
     exec: &str,
     limit: Instant,
 ) -> Result<bool, EngineError> {
-    let look = |client: bollard::Docker| async move { client.inspect_exec(exec).await };
-    match ground.engine.ask(limit, look).await {
+    let inspect = |client: bollard::Docker| async move { client.inspect_exec(exec).await };
+    match provider.engine.call(limit, inspect).await {
         Ok(found) => Ok(found.running == Some(true)),
         Err(error) if error.is_absence() => Ok(false),
         Err(error) => Err(error),

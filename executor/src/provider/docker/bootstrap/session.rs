@@ -1,4 +1,4 @@
-//! Sessions: verify commands, then the start of a node's container; its polite and its forced end.
+//! Runs the verify commands, and starts and stops a node's container.
 
 use std::time::{Duration, Instant};
 
@@ -10,35 +10,35 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::helper_container::{kill, make, run_to_end};
+use super::helper_container::{create_helper, kill, run_to_end};
 use crate::{
     plugin::{EffectContext, SessionObservation, SessionSink, StartRequest, Stopped},
     provider::docker::{
-        context::{Container, DockerContext, Listed},
+        context::{Container, DockerContext, ListedContainer},
         error::Problem,
         lease::{
-            container_spec::Blueprint,
+            container_spec::ContainerSpec,
             container_state::{Run, handle},
-            create_request::Beside,
-            labels::{Mark, Role, verify_name},
+            create_request::HelperCommand,
+            labels::{Identity, Role, verify_name},
             lifecycle::remove,
-            ownership::ours,
+            ownership::owned_containers,
         },
     },
     secret::Missing,
 };
 
-/// Left of an effect's time for the forced end and the report.
+/// The part of an effect's time that is kept for SIGKILL and the report.
 const MARGIN: Duration = Duration::from_secs(2);
 
-/// Tells how far a session has come, each report with its number.
-struct Teller {
+/// Numbers and sends the progress reports of a session.
+struct Progress {
     sink: SessionSink,
     seq: u64,
 }
 
-impl Teller {
-    fn tell(&mut self, stage: SessionStage, line: Option<Redacted>) {
+impl Progress {
+    fn report(&mut self, stage: SessionStage, line: Option<Redacted>) {
         self.seq += 1;
         (self.sink)(SessionObservation { seq: self.seq, stage, line });
     }
@@ -46,59 +46,59 @@ impl Teller {
 
 /// Runs the verify commands, then starts the workload.
 pub(crate) async fn start(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     start: &StartRequest,
     sink: SessionSink,
 ) -> Result<ProviderMetadata, EffectFailure> {
     let failed = |problem: Problem| problem.failure();
-    let node = find(ground, ctx, start).await.map_err(failed)?;
-    let mark = DockerContext::owned(ctx, &node).map_err(failed)?;
-    ground.wakes.listen_to(&node.id);
-    if let Some(started) = adopted(ground, ctx, start, &node) {
-        ground.note_begun(ctx.attempt.uuid, ctx.key, &started);
+    let node = find(provider, ctx, start).await.map_err(failed)?;
+    let identity = DockerContext::owned(ctx, &node).map_err(failed)?;
+    provider.exit_waiters.unmute(&node.id);
+    if let Some(started) = adopted(provider, ctx, start, &node) {
+        provider.record_start(ctx.attempt.uuid, ctx.key, &started);
         return Ok(handle(&started));
     }
-    same_secrets(ground, start, &node).map_err(failed)?;
-    let mut teller = Teller { sink, seq: 0 };
-    if let Err(problem) = verify(ground, ctx, start, &mark, &mut teller).await {
+    same_secrets(provider, start, &node).map_err(failed)?;
+    let mut progress = Progress { sink, seq: 0 };
+    if let Err(problem) = verify(provider, ctx, start, &identity, &mut progress).await {
         let failure = problem.failure();
         if failure.certainty == Certainty::Definite {
-            teller.tell(SessionStage::BootCheckFailed, Some(failure.message.clone()));
+            progress.report(SessionStage::BootCheckFailed, Some(failure.message.clone()));
         }
         return Err(failure);
     }
-    teller.tell(SessionStage::SwactorStarting, None);
-    let result = launch(ground, ctx, &node).await.map_err(failed);
+    progress.report(SessionStage::SwactorStarting, None);
+    let result = launch(provider, ctx, &node).await.map_err(failed);
     match &result {
-        Ok(_) => teller.tell(SessionStage::WaitingForSwactorJoin, None),
+        Ok(_) => progress.report(SessionStage::WaitingForSwactorJoin, None),
         Err(failure) if failure.certainty == Certainty::Definite => {
-            teller.tell(SessionStage::StartFailed, Some(failure.message.clone()));
+            progress.report(SessionStage::StartFailed, Some(failure.message.clone()));
         }
-        // Whether it was started is for the look that follows to say.
+        // The next inspection shows whether the container started.
         Err(_) => {}
     }
     result
 }
 
 async fn find(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     start: &StartRequest,
 ) -> Result<Container, Problem> {
     let id = start.lease.id.as_str();
-    // With which secrets it was made only the engine knows.
+    // The cache does not hold the environment, which is needed to compare secrets.
     let plain = start.request.spec.boot.secret_env.is_empty();
-    if let Some(made) = ground.lone.take_fresh(id).filter(|_| plain) {
+    if let Some(made) = provider.created.take_fresh(id).filter(|_| plain) {
         return Ok(Container::fresh(id, made));
     }
-    let found = ground.inspect(id, ctx.deadline).await?;
+    let found = provider.inspect(id, ctx.deadline).await?;
     found.ok_or_else(|| Problem::NoLease(id.to_owned()))
 }
 
-/// When the workload was started that this very request asked for, if it was.
+/// The start time of the workload, if this same request already started it.
 fn adopted(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     start: &StartRequest,
     node: &Container,
@@ -106,29 +106,30 @@ fn adopted(
     let started = node.run.started()?;
     let ours = match node.run {
         Run::Running { .. } => true,
-        // The first session is the only one that can have started a container for the first time.
+        // In the first session, no other request can have started the container.
         Run::Ended { .. } => {
             start.session <= SessionId::new(1)
-                || ground.has_begun(ctx.attempt.uuid, ctx.key, started)
+                || provider.has_started(ctx.attempt.uuid, ctx.key, started)
         }
         Run::Never | Run::Unclear => false,
     };
     ours.then(|| started.to_owned())
 }
 
-/// A container keeps the environment that it was made with, so one whose secrets have changed since is no good.
+/// Fails if a secret has changed, because a container keeps the environment that it was created
+/// with.
 fn same_secrets(
-    ground: &DockerContext,
+    provider: &DockerContext,
     start: &StartRequest,
     node: &Container,
 ) -> Result<(), Problem> {
-    let secrets = ground.place.secrets.resolve(&start.request.spec.boot);
+    let secrets = provider.env.secrets.resolve(&start.request.spec.boot);
     let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::told(&missing)))?;
     for (name, value) in &secrets {
         let line = format!("{name}={}", value.expose());
         if !node.env.contains(&line) {
             return Err(Problem::Workload(format!(
-                "the secret in {name} has changed since its container was made; the next one gets the new value"
+                "the secret in {name} changed after the container was created; the next container gets the new value"
             )));
         }
     }
@@ -136,36 +137,43 @@ fn same_secrets(
 }
 
 async fn verify(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     start: &StartRequest,
-    mark: &Mark,
-    teller: &mut Teller,
+    identity: &Identity,
+    progress: &mut Progress,
 ) -> Result<(), Problem> {
     let (request, all) = (&start.request, &start.request.spec.boot.verify);
     if all.is_empty() {
         return Ok(());
     }
     let image = request.spec.shape.image.as_deref().unwrap_or_default();
-    let image = ground.images.locked(&ground.engine, request.revision, image, ctx.deadline).await?;
-    let blueprint = Blueprint {
-        ground,
+    let image =
+        provider.images.locked(&provider.engine, request.revision, image, ctx.deadline).await?;
+    let container_spec = ContainerSpec {
+        provider,
         request,
         fence: ctx.fence,
-        ports: &mark.ports,
-        data: mark.data.as_ref(),
+        ports: &identity.ports,
+        data: identity.data.as_ref(),
         image: &image,
     };
     let limit = ctx.deadline.min(Instant::now() + start.timeout);
     for command in all {
         let program = command.argv.first().map(String::as_str).unwrap_or_default();
-        teller.tell(SessionStage::BootChecking, Some(Redacted::new(program)));
-        let body = blueprint.beside(&Beside { argv: &command.argv, hook: None, node: None })?;
-        let id = make(ground, body, verify_name(&ctx.slot, ctx.attempt.uuid), ctx.deadline).await?;
+        progress.report(SessionStage::BootChecking, Some(Redacted::new(program)));
+        let body = container_spec.helper(&HelperCommand {
+            argv: &command.argv,
+            hook: None,
+            node: None,
+        })?;
+        let id =
+            create_helper(provider, body, verify_name(&ctx.slot, ctx.attempt.uuid), ctx.deadline)
+                .await?;
         let time = Duration::from_millis(command.timeout.get());
         let time = time.min(limit.saturating_duration_since(Instant::now()));
-        let ended = run_to_end(ground, &id, time, ctx.deadline).await;
-        remove(ground, ctx, &id).await?;
+        let ended = run_to_end(provider, &id, time, ctx.deadline).await;
+        remove(provider, ctx, &id).await?;
         if let Some(problem) = ended?.problem(&format!("verify command `{program}`")) {
             return Err(problem);
         }
@@ -173,94 +181,97 @@ async fn verify(
     Ok(())
 }
 
-/// Starts the container; what became of a start that failed is looked for at once.
+/// Starts the container, and inspects it to learn the outcome even if the call failed.
 async fn launch(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     node: &Container,
 ) -> Result<ProviderMetadata, Problem> {
     let id = node.id.as_str();
-    let go = |client: bollard::Docker| async move { client.start_container(id, None).await };
-    let went = ground.engine.ask(ctx.deadline, go).await;
-    let after = match &went {
-        Err(error) if error.is_absence() && error.words().contains("No such container") => None,
-        Ok(()) | Err(_) => ground.inspect(id, ctx.deadline.max(DockerContext::soon())).await?,
+    let start = |client: bollard::Docker| async move { client.start_container(id, None).await };
+    let result = provider.engine.call(ctx.deadline, start).await;
+    let after = match &result {
+        Err(error) if error.is_absence() && error.message().contains("No such container") => None,
+        Ok(()) | Err(_) => {
+            provider.inspect(id, ctx.deadline.max(DockerContext::inspect_deadline())).await?
+        }
     };
     let Some(after) = after else { return Err(Problem::NoLease(id.to_owned())) };
-    match (after.run.started(), went) {
+    match (after.run.started(), result) {
         (Some(started), _) if Some(started) != node.run.started() => {
-            ground.note_begun(ctx.attempt.uuid, ctx.key, started);
+            provider.record_start(ctx.attempt.uuid, ctx.key, started);
             Ok(handle(started))
         }
-        // The engine says that it failed, and that nothing was started: that is what it is.
+        // The engine reported an error and nothing started, so the failure is definite.
         (_, Err(error))
             if matches!(error, crate::provider::docker::error::EngineError::Refused { .. }) =>
         {
-            Err(Problem::Workload(format!("the container cannot be started: {}", error.words())))
+            Err(Problem::Workload(format!("the container cannot be started: {}", error.message())))
         }
         (_, Err(error)) => Err(error.into()),
-        (_, Ok(())) => Err(Problem::Doubt(
-            "the engine says that it started the container, which does not run".to_owned(),
+        (_, Ok(())) => Err(Problem::Ambiguous(
+            "the engine reported a successful start, but the container is not running".to_owned(),
         )),
     }
 }
 
-/// Ends session and workload of `ctx`; succeeds if there is none.
+/// Stops the session and the workload of `ctx`. Succeeds if there is none.
 pub(crate) async fn cancel(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     lease: &LeaseFacts,
     grace: Duration,
 ) -> Result<Stopped, EffectFailure> {
-    cancel_any(ground, ctx, lease, grace).await.map_err(|problem| problem.half_done())
+    cancel_any(provider, ctx, lease, grace).await.map_err(|problem| problem.partial_failure())
 }
 
 async fn cancel_any(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     lease: &LeaseFacts,
     grace: Duration,
 ) -> Result<Stopped, Problem> {
-    let all = ours(ground, ctx, lease).await?;
+    let all = owned_containers(provider, ctx, lease).await?;
     let mut stopped = Stopped::Gracefully;
-    // What an earlier driver left running beside the node ends first, and is given no grace.
+    // Helper containers that an earlier driver left running are killed first, without a grace
+    // period.
     for one in all.iter().filter(|one| one.runs || one.is_unclear) {
         if one.is(Role::Node) {
-            let hush = ground.wakes.hush(&one.id);
-            stopped = stop(ground, ctx, one, grace).await?;
-            hush.keep();
+            let mute = provider.exit_waiters.mute(&one.id);
+            stopped = stop(provider, ctx, one, grace).await?;
+            mute.keep();
         } else {
-            kill(ground, &one.id, ctx.deadline).await?;
+            kill(provider, &one.id, ctx.deadline).await?;
         }
     }
     Ok(stopped)
 }
 
-/// Stops a container: asks it to end, and ends it after the grace.
+/// Sends the stop signal to a container, and SIGKILL after `grace`.
 async fn stop(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
-    one: &Listed,
+    one: &ListedContainer,
     grace: Duration,
 ) -> Result<Stopped, Problem> {
     let id = one.id.as_str();
     if one.paused {
-        // One that is paused would not notice that it is asked to end.
+        // A paused container cannot handle the stop signal.
         let resume = |client: bollard::Docker| async move { client.unpause_container(id).await };
-        match ground.engine.ask(ctx.deadline, resume).await {
+        match provider.engine.call(ctx.deadline, resume).await {
             Err(error) if !error.is_conflict() && !error.is_absence() => return Err(error.into()),
             Ok(()) | Err(_) => {}
         }
     }
     let left = ctx.deadline.saturating_duration_since(Instant::now()).saturating_sub(MARGIN);
-    let (grace, begun) = (grace.min(left), Instant::now());
+    let (grace, stop_started) = (grace.min(left), Instant::now());
     let options = StopContainerOptions { signal: None, t: Some(whole_seconds(grace)) };
     let stop =
         |client: bollard::Docker| async move { client.stop_container(id, Some(options)).await };
-    match ground.engine.ask(ctx.deadline, stop).await {
+    match provider.engine.call(ctx.deadline, stop).await {
         Err(error) if !error.is_absence() => Err(error.into()),
         // An agent kills its workload shortly before the grace period ends.
-        Ok(()) if begun.elapsed() >= grace / 2 && was_killed(ground, ctx, id).await => {
+        Ok(()) if stop_started.elapsed() >= grace / 2 && was_killed(provider, ctx, id).await => {
             Ok(Stopped::Killed)
         }
         Ok(()) | Err(_) => Ok(Stopped::Gracefully),
@@ -268,12 +279,13 @@ async fn stop(
 }
 
 /// True if the container ended by SIGKILL, and not because it ran out of memory.
-async fn was_killed(ground: &DockerContext, ctx: &EffectContext, id: &str) -> bool {
-    let run = ground.inspect(id, ctx.deadline).await.ok().flatten().map(|container| container.run);
+async fn was_killed(provider: &DockerContext, ctx: &EffectContext, id: &str) -> bool {
+    let run =
+        provider.inspect(id, ctx.deadline).await.ok().flatten().map(|container| container.run);
     matches!(run, Some(Run::Ended { status: ExitStatus::Signal(libc::SIGKILL), why: None, .. }))
 }
 
-/// The engine counts in seconds: a part of one is a whole one, and no grace is none.
+/// Rounds up to seconds, the engine's unit.
 fn whole_seconds(grace: Duration) -> i32 {
     let up = u64::from(grace.subsec_nanos() > 0);
     i32::try_from(grace.as_secs().saturating_add(up)).unwrap_or(i32::MAX)

@@ -1,4 +1,4 @@
-//! The options of a docker provider: read once, every problem told at once.
+//! The options of a Docker provider.
 
 use std::{
     collections::BTreeMap,
@@ -45,26 +45,25 @@ const KEYS: [&str; 19] = [
     "agent_source",
 ];
 
-/// Ports that are given to nodes, unless the options say otherwise: below those that a system gives to its own
-/// outgoing connections.
+/// The default range of host ports for nodes, which is below Linux's ephemeral range.
 const PORT_RANGE: (u16, u16) = (20_000, 32_767);
-/// Labels that begin so carry identity and fence.
+/// The prefix of the labels that carry identity and fence.
 const RESERVED_LABEL: &str = "levelhead";
 
-/// Whether an image that the engine lacks is fetched.
+/// Whether a missing image is pulled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Pull {
     /// A node whose image is missing is refused.
     #[default]
     Never,
-    /// It is pulled before the first node of its revision is made.
+    /// A missing image is pulled before the first node of its revision is created.
     Missing,
 }
 
-/// What the operator wrote, with defaults.
+/// The parsed options, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Options {
-    /// Which engine; that of `DOCKER_HOST`, or the one of this machine, if none is named.
+    /// The engine's address. Without it, the engine is chosen as the `docker` command would.
     pub(crate) host: Option<String>,
     pub(crate) tls: Option<TlsFiles>,
     pub(crate) pull: Pull,
@@ -72,7 +71,7 @@ pub(crate) struct Options {
     pub(crate) platform: Option<String>,
     /// The address of the engine's machine on which ports are published.
     pub(crate) publish: IpAddr,
-    /// The first and the last port that may be given to a node.
+    /// The first and last host port that may be assigned to a node.
     pub(crate) port_range: (u16, u16),
     pub(crate) ports: BTreeMap<String, PortRule>,
     pub(crate) volumes: Vec<Volume>,
@@ -88,14 +87,14 @@ pub(crate) struct Options {
     /// Size of one output file before it is rotated; see `logs::LogLimit`.
     pub(crate) log_max_bytes: Option<u64>,
     pub(crate) gpu_driver: Option<String>,
-    /// Where the image has the agent; without it, this machine's is mounted.
+    /// The path of the agent in the image. Without it, the agent is mounted from the host.
     pub(crate) agent_path: Option<String>,
-    /// The program of the engine's machine that is mounted as the agent; this one if none is named.
+    /// The host path of the agent binary to mount. The default is this executable.
     pub(crate) agent_source: Option<String>,
 }
 
 impl Options {
-    /// True if nodes share the network of the engine's machine.
+    /// True if nodes use the host network.
     pub(crate) fn is_on_host(&self) -> bool {
         self.networks.first().is_some_and(|name| name == "host")
     }
@@ -106,7 +105,7 @@ impl Options {
     }
 }
 
-/// Reads `options`; what is wrong is left at its default and told.
+/// Reads `options`. An invalid option is reported and gets its default.
 pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     let mut reader = OptionReader::new(options);
     let found = Options {
@@ -120,24 +119,24 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         volumes: volumes::read_volumes(&mut reader),
         binds: volumes::read_binds(&mut reader),
         networks: networks(&mut reader),
-        user: reader.text("user", "such as user = \"1000:1000\""),
+        user: reader.text("user", "for example, user = \"1000:1000\""),
         read_only: reader.flag("read_only"),
         init: reader.flag("init"),
         entrypoint: reader.flag("entrypoint"),
         labels: labels(&mut reader),
         log_max_bytes: reader.log_max_bytes(),
-        gpu_driver: reader.text("gpu_driver", "such as gpu_driver = \"nvidia\""),
+        gpu_driver: reader.text("gpu_driver", "for example, gpu_driver = \"nvidia\""),
         agent_path: absolute(&mut reader, "agent_path"),
         agent_source: absolute(&mut reader, "agent_source"),
     };
     if found.agent_path.is_some() && found.agent_source.is_some() {
-        let message = "the image has the agent, or it is mounted: not both";
+        let message = "`agent_path` and `agent_source` cannot both be set";
         reader.report("agent_source", message, "remove one of `agent_path` and `agent_source`");
     }
     if found.tls.is_some() && found.host.as_deref().is_some_and(|host| host.starts_with("unix")) {
         reader.report(
             "tls",
-            "a Unix socket has no TLS",
+            "TLS cannot be used with a Unix socket",
             "remove `tls`, or name a host with tcp://",
         );
     }
@@ -150,42 +149,43 @@ fn pull(reader: &mut OptionReader<'_>) -> Pull {
         None | Some(Some("never")) => Pull::Never,
         Some(Some("missing")) => Pull::Missing,
         Some(_) => {
-            reader.report("pull", "it must be \"never\" or \"missing\"", "never is the default");
+            reader.report("pull", "must be \"never\" or \"missing\"", "never is the default");
             Pull::Never
         }
     }
 }
 
 fn platform(reader: &mut OptionReader<'_>) -> Option<String> {
-    let hint = "such as platform = \"linux/amd64\"";
+    let hint = "for example, platform = \"linux/amd64\"";
     let platform = reader.text("platform", hint)?;
     if Platform::parse(&platform).is_none() {
-        reader.report("platform", "it must be OS/ARCH or OS/ARCH/VARIANT", hint);
+        reader.report("platform", "must be OS/ARCH or OS/ARCH/VARIANT", hint);
     }
     Some(platform)
 }
 
 fn publish(reader: &mut OptionReader<'_>) -> IpAddr {
-    let hint = "such as publish = \"127.0.0.1\", or \"0.0.0.0\" for every address of the machine";
+    let hint =
+        "for example, publish = \"127.0.0.1\", or \"0.0.0.0\" for every address of the machine";
     let Some(text) = reader.text("publish", hint) else { return Ipv4Addr::LOCALHOST.into() };
     text.parse().unwrap_or_else(|_no_address| {
-        reader.report("publish", "it must be an address", hint);
+        reader.report("publish", "must be an IP address", hint);
         Ipv4Addr::LOCALHOST.into()
     })
 }
 
 fn absolute(reader: &mut OptionReader<'_>, key: &'static str) -> Option<String> {
-    let hint = format!("such as {key} = \"/usr/local/bin/levelhead\"");
+    let hint = format!("for example, {key} = \"/usr/local/bin/levelhead\"");
     let path = reader.text(key, &hint)?;
     if path.starts_with('/') {
         return Some(path);
     }
-    reader.report(key, "it must be an absolute path", &hint);
+    reader.report(key, "must be an absolute path", &hint);
     None
 }
 
 fn port_range(reader: &mut OptionReader<'_>) -> (u16, u16) {
-    let hint = "such as port_range = \"20000-32767\"";
+    let hint = "for example, port_range = \"20000-32767\"";
     let Some(text) = reader.text("port_range", hint) else { return PORT_RANGE };
     let ends = text.split_once('-').and_then(|(first, last)| {
         Some((first.trim().parse::<u16>().ok()?, last.trim().parse::<u16>().ok()?))
@@ -193,24 +193,24 @@ fn port_range(reader: &mut OptionReader<'_>) -> (u16, u16) {
     match ends {
         Some((first, last)) if first > 0 && first <= last => (first, last),
         Some(_) | None => {
-            reader.report("port_range", "it must be a first and a last port", hint);
+            reader.report("port_range", "must be a range of ports, FIRST-LAST", hint);
             PORT_RANGE
         }
     }
 }
 
 fn networks(reader: &mut OptionReader<'_>) -> Vec<String> {
-    let networks = reader.texts("networks", "such as networks = [\"backend\"]");
+    let networks = reader.texts("networks", "for example, networks = [\"backend\"]");
     let alone = |name: &String| matches!(name.as_str(), "host" | "none");
     if networks.iter().any(|name| name.contains(':')) {
         reader.report(
             "networks",
-            "it must name networks",
-            "networks of other nodes are not shared",
+            "must contain network names",
+            "sharing another container's network is not supported",
         );
     } else if networks.len() > 1 && networks.iter().any(alone) {
-        let message = "`host` and `none` stand alone";
-        reader.report("networks", message, "name one of them, or networks of the engine");
+        let message = "`host` and `none` cannot be combined with other networks";
+        reader.report("networks", message, "list only `host`, only `none`, or other networks");
     }
     networks
 }
@@ -220,13 +220,13 @@ fn labels(reader: &mut OptionReader<'_>) -> BTreeMap<String, String> {
     for (name, (key, value)) in reader.members("labels") {
         match value.as_str() {
             Some(_) if name.starts_with(RESERVED_LABEL) => {
-                let hint = format!("labels that begin with `{RESERVED_LABEL}` carry identity");
-                reader.report(key, "it is reserved", &hint);
+                let hint = format!("choose a name that does not start with `{RESERVED_LABEL}`");
+                reader.report(key, "this label is reserved", &hint);
             }
             Some(text) if is_plain(name) => {
                 labels.insert(name.to_owned(), text.to_owned());
             }
-            Some(_) | None => reader.report(key, "it must be a text", "write it in quotes"),
+            Some(_) | None => reader.report(key, "must be a string", "write it in quotes"),
         }
     }
     labels

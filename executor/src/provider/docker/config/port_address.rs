@@ -8,25 +8,29 @@ use reconciler_core::{
 
 use crate::provider::docker::{context::DockerContext, error::Problem};
 
-/// The published port if there is one, and otherwise the container's own address if the engine is on this machine.
+/// The published port if there is one, and otherwise the container's own address if the engine is
+/// on this machine.
 pub(crate) async fn find(
-    ground: &DockerContext,
+    provider: &DockerContext,
     lease: &LeaseFacts,
     endpoint: &Endpoint,
     port: u16,
 ) -> Result<(String, u16), Redacted> {
-    if ground.options.is_on_host() {
+    if provider.options.is_on_host() {
         return Ok((endpoint.host.to_string(), port));
     }
-    let container = ground.engine.inspect_container(lease.id.as_str(), DockerContext::soon()).await;
-    let container = container.map_err(|error| Problem::from(error).told())?;
+    let container = provider
+        .engine
+        .inspect_container(lease.id.as_str(), DockerContext::inspect_deadline())
+        .await;
+    let container = container.map_err(|error| Problem::from(error).message())?;
     let network = container.network_settings.unwrap_or_default();
     if let Some(published) = published(&network, port) {
         return Ok((endpoint.host.to_string(), published));
     }
     let networks = network.networks.unwrap_or_default().into_values();
     let own = networks.filter_map(|network| network.ip_address).filter(|ip| !ip.is_empty()).min();
-    own.filter(|_| ground.engine.host.is_here()).map(|ip| (ip, port)).ok_or_else(|| {
+    own.filter(|_| provider.engine.host.is_here()).map(|ip| (ip, port)).ok_or_else(|| {
         Redacted::new(&format!(
             "container port {port} is not published; add a name to `boot.ports` and map it to {port} in the provider's `ports`"
         ))

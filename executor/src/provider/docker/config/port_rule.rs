@@ -1,4 +1,4 @@
-//! The option `ports`: what is said of each port of a node.
+//! The option `ports`, which maps a node's named ports to container and host ports.
 
 use std::collections::BTreeMap;
 
@@ -6,18 +6,18 @@ use serde_json::Value;
 
 use crate::provider::common::options::OptionReader;
 
-/// What the options say of one port.
+/// The mapping of one port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PortRule {
-    /// Where the workload listens.
+    /// The container port.
     pub(crate) inside: u16,
-    /// Where the machine does, if that is fixed.
+    /// The host port, if it is fixed.
     pub(crate) outside: Option<u16>,
 }
 
 /// Reads the option `ports`.
 pub(crate) fn read(reader: &mut OptionReader<'_>) -> BTreeMap<String, PortRule> {
-    let hint = "such as http = 80, or http = \"8080:80\" where the machine's port is fixed as well";
+    let hint = "for example, http = 80, or http = \"8080:80\" to fix the host port too";
     let mut rules = BTreeMap::new();
     for (name, (key, value)) in reader.members("ports") {
         let port = |text: &str| text.parse::<u16>().ok().filter(|port| *port > 0);
@@ -32,7 +32,7 @@ pub(crate) fn read(reader: &mut OptionReader<'_>) -> BTreeMap<String, PortRule> 
         };
         match rule {
             Some(rule) => drop(rules.insert(name.to_owned(), rule)),
-            None => reader.report(key, "it is no port", hint),
+            None => reader.report(key, "must be a port or \"HOST:CONTAINER\"", hint),
         }
     }
     rules

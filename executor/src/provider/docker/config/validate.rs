@@ -1,4 +1,4 @@
-//! Groups that can never come up under the options of their provider.
+//! Finds groups that can never run with their provider's options.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::{
     provider::docker::{host, host::CliEnv},
 };
 
-/// The loopback address of a container is its own.
+/// An agent cannot reach the driver on the loopback address, because a container has its own.
 pub(crate) fn agent(
     options: &Options,
     group: &RunNodeGroupSpec,
@@ -22,7 +22,8 @@ pub(crate) fn agent(
     (group.spec.join == JoinMode::Agent && loopback && !options.is_on_host()).then(|| {
         OptionProblem {
             key: "join".to_owned(),
-            message: "its agents cannot reach a driver on the loopback address".to_owned(),
+            message: "agents in containers cannot reach a driver on the loopback address"
+                .to_owned(),
             hint: Some(hint.to_owned()),
         }
     })
@@ -48,7 +49,8 @@ pub(crate) fn program(options: &Options, group: &RunNodeGroupSpec) -> Option<Opt
     Some(OptionProblem { key, message, hint: Some(hint.to_owned()) })
 }
 
-/// True if a container may have this program at the path that it has here: mounted, or installed in the image.
+/// True if a container may have this program at the path that it has here: mounted, or installed in
+/// the image.
 fn may_have_own_binary(options: &Options) -> bool {
     let Ok(own) = std::env::current_exe() else { return true };
     let mounted = options.binds.iter().map(|bind| &bind.path).chain(&options.agent_path);
@@ -56,11 +58,11 @@ fn may_have_own_binary(options: &Options) -> bool {
     mounted.map(Path::new).chain(installed).any(|dir| own.starts_with(dir))
 }
 
-/// A port of the machine serves one container at a time.
+/// A fixed host port can serve only one container at a time.
 pub(crate) fn fixed_port(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
     let port = group.spec.boot.ports.iter().find_map(|name| options.ports.get(name)?.outside)?;
     let most = group.count.saturating_add(group.policy.update.surge(group.count));
-    let hint = "keep to count = 1 without `max_surge`, or name only the inner port in the provider's `ports`";
+    let hint = "use count = 1 without `max_surge`, or give only the container port in the provider's `ports`";
     (group.count > 0 && most > 1).then(|| OptionProblem {
         key: "count".to_owned(),
         message: format!("{most} nodes at once cannot share the fixed port {port}"),
@@ -93,7 +95,8 @@ pub(crate) fn unreachable_probe(
     })
 }
 
-/// The engine signals only process 1 of a container, so an init process has to pass the signal on to a group.
+/// The engine signals only process 1 of a container, so an init process has to pass the signal on
+/// to a group.
 pub(crate) fn stop_target(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
     let is_group = group.spec.settings().stop_target == Some(StopTarget::Group);
     (is_group && !options.init && group.spec.join != JoinMode::Agent).then(|| OptionProblem {
@@ -103,7 +106,7 @@ pub(crate) fn stop_target(options: &Options, group: &RunNodeGroupSpec) -> Option
     })
 }
 
-/// The fixed ports of a group, each with the address and the engine that it is of.
+/// Describes the fixed ports of a group, each with its address and engine.
 pub(crate) fn claims(options: &Options, group: &RunNodeGroupSpec) -> Vec<String> {
     let engine = options.host.as_ref().map(|host| format!(" at {host}")).unwrap_or_default();
     let ports = group.spec.boot.ports.iter().filter_map(|name| options.ports.get(name)?.outside);

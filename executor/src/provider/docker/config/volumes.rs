@@ -1,21 +1,21 @@
-//! The options `volumes` and `binds`: what of outside stands in a node's file system.
+//! The options `volumes` and `binds`.
 
 use serde_json::Value;
 
 use crate::provider::common::options::{OptionReader, is_plain};
 
-/// A volume of the engine.
+/// A Docker volume to mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Volume {
     pub(crate) name: String,
-    /// Where it stands in the node.
+    /// The mount path in the container.
     pub(crate) path: String,
-    /// True if it is the operator's: it has its own name, and outlives every node.
+    /// True if the volume keeps its declared name and outlives every node.
     pub(crate) keep: bool,
     pub(crate) read_only: bool,
 }
 
-/// A file or directory of the engine's machine.
+/// A host file or directory to mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Bind {
     pub(crate) source: String,
@@ -23,8 +23,7 @@ pub(crate) struct Bind {
     pub(crate) read_only: bool,
 }
 
-const VOLUME_HINT: &str =
-    "such as { name = \"data\", path = \"/data\" }, with keep = true if it is to outlive its node";
+const VOLUME_HINT: &str = "for example, { name = \"data\", path = \"/data\" }; add keep = true to keep it after its node is gone";
 
 /// Reads the option `volumes`.
 pub(crate) fn read_volumes(reader: &mut OptionReader<'_>) -> Vec<Volume> {
@@ -34,22 +33,25 @@ pub(crate) fn read_volumes(reader: &mut OptionReader<'_>) -> Vec<Volume> {
         let flag = |key: &str| table.get(key).map_or(Some(false), Value::as_bool);
         let known = |key: &String| ["name", "path", "keep", "read_only"].contains(&key.as_str());
         let (Some(name), Some(path)) = (text("name"), text("path")) else {
-            reader.report("volumes", "a volume lacks its name or its path", VOLUME_HINT);
+            reader.report("volumes", "a volume needs a name and a path", VOLUME_HINT);
             continue;
         };
         let (Some(keep), Some(read_only), true) =
             (flag("keep"), flag("read_only"), table.keys().all(known))
         else {
-            reader.report("volumes", format!("volume `{name}` is not understood"), VOLUME_HINT);
+            reader.report(
+                "volumes",
+                format!("volume `{name}` has an unknown key or an invalid value"),
+                VOLUME_HINT,
+            );
             continue;
         };
         let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
         if !name.chars().all(legal) || !path.starts_with('/') {
-            let message =
-                format!("volume `{name}` has an odd name, or a path that is not absolute");
+            let message = format!("volume `{name}` has an invalid name or a relative path");
             reader.report("volumes", message, VOLUME_HINT);
         } else if volumes.iter().any(|other| other.path == path) {
-            let message = format!("two volumes stand at {path}");
+            let message = format!("two volumes are mounted at {path}");
             reader.report("volumes", message, "give each a path of its own");
         } else {
             let (name, path) = (name.to_owned(), path.to_owned());
@@ -61,7 +63,8 @@ pub(crate) fn read_volumes(reader: &mut OptionReader<'_>) -> Vec<Volume> {
 
 /// Reads the option `binds`.
 pub(crate) fn read_binds(reader: &mut OptionReader<'_>) -> Vec<Bind> {
-    let hint = "such as \"/srv/web:/web:ro\": a path there, a path in the node, and ro or rw";
+    let hint =
+        "write HOST_PATH:CONTAINER_PATH[:ro|rw] with absolute paths, such as \"/srv/web:/web:ro\"";
     let mut binds = Vec::new();
     for text in reader.texts("binds", hint) {
         let mut parts = text.split(':');
@@ -78,7 +81,7 @@ pub(crate) fn read_binds(reader: &mut OptionReader<'_>) -> Vec<Bind> {
                 let (source, path) = (source.to_owned(), path.to_owned());
                 binds.push(Bind { source, path, read_only });
             }
-            _ => reader.report("binds", format!("`{text}` is not understood"), hint),
+            _ => reader.report("binds", format!("`{text}` is not a valid bind mount"), hint),
         }
     }
     binds

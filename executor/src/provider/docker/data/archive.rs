@@ -1,4 +1,5 @@
-//! Reads and writes the content of a volume through the engine's archive endpoints, which need no running container.
+//! Reads and writes the content of a volume through the engine's archive endpoints, which need no
+//! running container.
 
 use std::time::Instant;
 
@@ -21,7 +22,7 @@ const DIRECTORY: u8 = b'5';
 
 /// True if the volume at `path` holds nothing, or only the empty directory of `{data}`.
 pub(super) async fn is_empty(
-    ground: &DockerContext,
+    provider: &DockerContext,
     container: &str,
     path: &str,
     limit: Instant,
@@ -37,7 +38,7 @@ pub(super) async fn is_empty(
         }
         Ok(bytes)
     };
-    let bytes = ground.engine.ask(limit, start).await?;
+    let bytes = provider.engine.call(limit, start).await?;
     Ok(has_only_directories(&bytes, if path == DATA_MOUNT { 2 } else { 1 }))
 }
 
@@ -51,7 +52,7 @@ fn has_only_directories(archive: &[u8], most: usize) -> bool {
 
 /// Creates the directory of `{data}` so that `user`, as the engine spells it, can write to it.
 pub(super) async fn create_data_dir(
-    ground: &DockerContext,
+    provider: &DockerContext,
     container: &str,
     user: Option<&str>,
     limit: Instant,
@@ -61,7 +62,7 @@ pub(super) async fn create_data_dir(
     let upload = |client: Docker| async move {
         client.upload_to_container(container, Some(options), archive).await
     };
-    ground.engine.ask(limit, upload).await
+    provider.engine.call(limit, upload).await
 }
 
 /// A tar archive with the one directory `data`.
@@ -77,7 +78,8 @@ fn data_dir_archive(user: Option<&str>) -> Vec<u8> {
     };
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let gid = id(group).unwrap_or(0);
-    // Name, mode, owner, group, size, time, a blank checksum and the type; then no link name, and the format.
+    // Name, mode, owner, group, size, time, a blank checksum and the type; then no link name, and
+    // the format.
     let mut header = format!(
         "{:\0<100}{mode:07o}\0{uid:07o}\0{gid:07o}\0{:011o}\0{now:011o}\0{:8}5{:\0<100}ustar\x0000",
         "data/", 0, "", ""

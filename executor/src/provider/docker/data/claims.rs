@@ -31,7 +31,7 @@ use crate::{
             images,
             lease::{
                 labels,
-                labels::{Mark, Role},
+                labels::{Identity, Role},
             },
         },
     },
@@ -77,7 +77,8 @@ impl Claims {
         slot: &LogicalNodeId,
         change: impl FnOnce(&mut Ledger) -> T,
     ) -> Result<T, Problem> {
-        let failed = |error| Problem::Away(format!("cannot record the volumes of {slot}: {error}"));
+        let failed =
+            |error| Problem::Unavailable(format!("cannot record the volumes of {slot}: {error}"));
         self.ledgers.update(slot, change).map_err(failed)
     }
 }
@@ -86,35 +87,36 @@ impl Claim {
     /// Creates the directory `{data}` in the new container, unless its volume has content already.
     pub(in crate::provider::docker) async fn initialize(
         &self,
-        ground: &DockerContext,
+        provider: &DockerContext,
         ctx: &EffectContext,
         container: &str,
     ) -> Result<(), Problem> {
         if self.data.dir().is_none()
-            || !archive::is_empty(ground, container, DATA_MOUNT, ctx.deadline).await?
+            || !archive::is_empty(provider, container, DATA_MOUNT, ctx.deadline).await?
         {
             return Ok(());
         }
-        Ok(archive::create_data_dir(ground, container, self.user.as_deref(), ctx.deadline).await?)
+        Ok(archive::create_data_dir(provider, container, self.user.as_deref(), ctx.deadline)
+            .await?)
     }
 }
 
 /// Chooses the volumes for the container of `request`, and creates those that do not exist.
 pub(in crate::provider::docker) async fn claim(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     request: &NodeRequest,
     image: &str,
 ) -> Result<Claim, Problem> {
-    let config = image_config(ground, ctx, image).await?;
-    let paths = mount_paths(ground, request, &config);
+    let config = image_config(provider, ctx, image).await?;
+    let paths = mount_paths(provider, request, &config);
     if paths.is_empty() {
         return Ok(Claim::default());
     }
-    let slot = Arc::clone(locked(&ground.data.slots).entry(ctx.slot.clone()).or_default());
+    let slot = Arc::clone(locked(&provider.data.slots).entry(ctx.slot.clone()).or_default());
     let slot = slot.lock_owned().await;
-    let holders = holders(ground, ctx).await?;
-    let (set, mut adopted) = ground.data.update(&ctx.slot, |ledger| {
+    let holders = holders(provider, ctx).await?;
+    let (set, mut adopted) = provider.data.update(&ctx.slot, |ledger| {
         let set = ledger.assign(ctx, request.revision, &holders);
         (set, ledger.adopted.get(&set).cloned().unwrap_or_default())
     })?;
@@ -122,38 +124,40 @@ pub(in crate::provider::docker) async fn claim(
     for path in paths {
         let name = adopted.remove(&path);
         let name = name.unwrap_or_else(|| volume_name(ctx.run, &ctx.slot, set, &path));
-        create_volume(ground, ctx, set, &name).await?;
+        create_volume(provider, ctx, set, &name).await?;
         data.volumes.insert(path, name);
     }
-    let user = request.spec.settings().user.or_else(|| ground.options.user.clone()).or(config.user);
+    let user =
+        request.spec.settings().user.or_else(|| provider.options.user.clone()).or(config.user);
     Ok(Claim { data, user, _slot: Some(slot) })
 }
 
 async fn image_config(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     image: &str,
 ) -> Result<ImageConfig, EngineError> {
-    let mut images = ground.data.images.lock().await;
+    let mut images = provider.data.images.lock().await;
     if let Some(known) = images.get(image) {
         return Ok(known.clone());
     }
     let config =
-        images::inspect(&ground.engine, image, ctx.deadline).await?.config.unwrap_or_default();
+        images::inspect(&provider.engine, image, ctx.deadline).await?.config.unwrap_or_default();
     let config = ImageConfig { volumes: config.volumes.unwrap_or_default(), user: config.user };
     images.insert(image.to_owned(), config.clone());
     Ok(config)
 }
 
-/// The paths that get a slot volume. A mount in the provider's options takes precedence over the image's `VOLUME`.
+/// The paths that get a slot volume. A mount in the provider's options takes precedence over the
+/// image's `VOLUME`.
 fn mount_paths(
-    ground: &DockerContext,
+    provider: &DockerContext,
     request: &NodeRequest,
     image: &ImageConfig,
 ) -> BTreeSet<String> {
     let mut paths: BTreeSet<String> = image.volumes.iter().map(|path| normalized(path)).collect();
-    let volumes = ground.options.volumes.iter().map(|volume| &volume.path);
-    for mounted in volumes.chain(ground.options.binds.iter().map(|bind| &bind.path)) {
+    let volumes = provider.options.volumes.iter().map(|volume| &volume.path);
+    for mounted in volumes.chain(provider.options.binds.iter().map(|bind| &bind.path)) {
         paths.remove(&normalized(mounted));
     }
     paths.extend(uses_data(&request.spec.boot).then(|| DATA_MOUNT.to_owned()));
@@ -162,14 +166,14 @@ fn mount_paths(
 
 /// The other nodes of the slot that may write to their volumes.
 pub(super) async fn holders(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
 ) -> Result<Vec<Holder>, Problem> {
     let slot = [(labels::RUN, ctx.run.to_string()), (labels::SLOT, ctx.slot.to_string())];
-    let listed = ground.list(slot, ctx.deadline).await?;
+    let listed = provider.list(slot, ctx.deadline).await?;
     let nodes = listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us());
     let holders = nodes.filter_map(|one| {
-        let Mark { attempt, revision, data, .. } = Mark::read(&one.labels).ok()?;
+        let Identity { attempt, revision, data, .. } = Identity::read(&one.labels).ok()?;
         let set = data
             .map_or(Some(DataSet::FIRST), |data| (!data.volumes.is_empty()).then_some(data.set))?;
         // A later attempt that has ended is left over from a journal that was restored or lost.
@@ -183,9 +187,10 @@ pub(super) async fn holders(
     Ok(holders.collect())
 }
 
-/// Creates a volume unless it exists. It has no attempt label, so no cleanup of an attempt finds it.
+/// Creates a volume unless it exists. It has no attempt label, so no cleanup of an attempt finds
+/// it.
 async fn create_volume(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
     set: DataSet,
     name: &str,
@@ -198,5 +203,5 @@ async fn create_volume(
     let name = Some(name.to_owned());
     let volume = VolumeCreateRequest { name, labels: Some(labels), ..Default::default() };
     let create = |client: Docker| async move { client.create_volume(volume).await };
-    ground.engine.ask(ctx.deadline, create).await.map(drop)
+    provider.engine.call(ctx.deadline, create).await.map(drop)
 }

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::provider::common::ledger::DataSet;
 
-/// Where the volume for `{data}` is mounted. The engine cannot set the owner of a volume's root, so `{data}` is a
-/// directory in it.
+/// Where the volume for `{data}` is mounted. The engine cannot set the owner of a volume's root, so
+/// `{data}` is a directory in it.
 pub(super) const DATA_MOUNT: &str = "/levelhead";
 /// The value of `{data}` in a container.
 const DATA_DIR: &str = "/levelhead/data";

@@ -10,11 +10,11 @@ use crate::{
     provider::{
         common::ledger::DataSet,
         docker::{
-            context::{DockerContext, Listed},
+            context::{DockerContext, ListedContainer},
             error::{EngineError, Problem},
             lease::{
                 container_state::Run,
-                labels::{Mark, Role},
+                labels::{Identity, Role},
             },
         },
     },
@@ -24,26 +24,27 @@ use crate::{
 ///
 /// The anonymous volumes of a container made by release 0.1 are recorded as the slot's own.
 pub(in crate::provider::docker) async fn release(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
-    container: &Listed,
+    container: &ListedContainer,
 ) -> Result<Vec<String>, Problem> {
-    let mark = Mark::read(&container.labels).ok().filter(|mark| mark.role == Role::Node);
-    let Some(mark) = mark else { return Ok(Vec::new()) };
-    let mut volumes = match &mark.data {
+    let identity =
+        Identity::read(&container.labels).ok().filter(|identity| identity.role == Role::Node);
+    let Some(identity) = identity else { return Ok(Vec::new()) };
+    let mut volumes = match &identity.data {
         Some(data) => data.volumes.clone(),
-        None => anonymous_volumes(ground, &container.id, &mark, ctx.deadline).await?,
+        None => anonymous_volumes(provider, &container.id, &identity, ctx.deadline).await?,
     };
     let mut empty = Vec::new();
-    for path in empty_paths(ground, &container.id, &volumes, ctx.deadline).await? {
+    for path in empty_paths(provider, &container.id, &volumes, ctx.deadline).await? {
         empty.extend(volumes.remove(&path));
     }
     for volume in volumes.values() {
         tracing::info!(slot = %ctx.slot, volume, "data is kept");
     }
-    if mark.data.is_none() && !volumes.is_empty() {
-        let holders = holders(ground, ctx).await?;
-        ground.data.update(&ctx.slot, |ledger| {
+    if identity.data.is_none() && !volumes.is_empty() {
+        let holders = holders(provider, ctx).await?;
+        provider.data.update(&ctx.slot, |ledger| {
             if !ledger.adopted.values().any(|known| *known == volumes) {
                 let set = ledger.adopt(&holders, ledger.adopted.contains_key(&DataSet::FIRST));
                 ledger.adopted.insert(set, volumes);
@@ -55,7 +56,7 @@ pub(in crate::provider::docker) async fn release(
 
 /// The mount paths of the volumes that are empty and can no longer be written.
 async fn empty_paths(
-    ground: &DockerContext,
+    provider: &DockerContext,
     container: &str,
     volumes: &BTreeMap<String, String>,
     limit: Instant,
@@ -64,12 +65,12 @@ async fn empty_paths(
     if volumes.is_empty() {
         return Ok(empty);
     }
-    let run = ground.inspect(container, limit).await?.map(|found| found.run);
+    let run = provider.inspect(container, limit).await?.map(|found| found.run);
     if !matches!(run, Some(Run::Never | Run::Ended { .. })) {
         return Ok(empty);
     }
     for path in volumes.keys() {
-        match archive::is_empty(ground, container, path, limit).await {
+        match archive::is_empty(provider, container, path, limit).await {
             Ok(is_empty) => empty.extend(is_empty.then(|| path.clone())),
             Err(error) => tracing::debug!(%error, path, "cannot tell whether a volume is empty"),
         }
@@ -79,12 +80,12 @@ async fn empty_paths(
 
 /// Removes empty volumes. One that stays does no harm.
 pub(in crate::provider::docker) async fn remove_empty(
-    ground: &DockerContext,
+    provider: &DockerContext,
     names: Vec<String>,
     limit: Instant,
 ) {
     for name in names {
-        if let Err(error) = remove_volume(ground, &name, limit).await {
+        if let Err(error) = remove_volume(provider, &name, limit).await {
             tracing::debug!(%error, name, "cannot remove an empty volume");
         }
     }
@@ -92,14 +93,14 @@ pub(in crate::provider::docker) async fn remove_empty(
 
 /// Succeeds if there is no such volume. The engine refuses while a container mounts it.
 pub(super) async fn remove_volume(
-    ground: &DockerContext,
+    provider: &DockerContext,
     name: &str,
     limit: Instant,
 ) -> Result<(), EngineError> {
     let remove = |client: Docker| async move {
         client.remove_volume(name, None::<RemoveVolumeOptions>).await
     };
-    match ground.engine.ask(limit, remove).await {
+    match provider.engine.call(limit, remove).await {
         Err(error) if !error.is_absence() => Err(error),
         Ok(()) | Err(_) => Ok(()),
     }
@@ -107,16 +108,16 @@ pub(super) async fn remove_volume(
 
 /// The volumes that the engine made for the `VOLUME`s of a container's image, by mount path.
 pub(super) async fn anonymous_volumes(
-    ground: &DockerContext,
+    provider: &DockerContext,
     container: &str,
-    mark: &Mark,
+    identity: &Identity,
     limit: Instant,
 ) -> Result<BTreeMap<String, String>, EngineError> {
-    let mounts = match ground.engine.inspect_container(container, limit).await {
+    let mounts = match provider.engine.inspect_container(container, limit).await {
         Err(error) if error.is_absence() => None,
         found => found?.mounts,
     };
-    let declared = mark.mounts.as_deref().unwrap_or_default();
+    let declared = identity.mounts.as_deref().unwrap_or_default();
     let is_anonymous = |name: &String| {
         name.len() == 64 && name.bytes().all(|c| c.is_ascii_hexdigit()) && !declared.contains(name)
     };

@@ -18,7 +18,7 @@ use crate::{
             error::EngineError,
             lease::{
                 labels,
-                labels::{Mark, Role},
+                labels::{Identity, Role},
             },
         },
     },
@@ -27,7 +27,7 @@ use crate::{
 /// The slot volumes of `run` on one engine.
 #[derive(Debug)]
 pub(in crate::provider::docker) struct Store {
-    pub(in crate::provider::docker) ground: DockerContext,
+    pub(in crate::provider::docker) provider: DockerContext,
     pub(in crate::provider::docker) run: Uuid,
 }
 
@@ -41,7 +41,7 @@ impl DataStore for Store {
             found.extend(self.labelled().await.map_err(io::Error::other)?);
             found.extend(self.in_use().await.map_err(io::Error::other)?);
             let describe = |((slot, name), set): ((_, String), Option<DataSet>)| {
-                let current = self.ground.data.ledgers.read(&slot)?.current;
+                let current = self.provider.data.ledgers.read(&slot)?.current;
                 let (in_use, set_aside) = (set.is_none(), set.is_some_and(|set| set != current));
                 let location = format!("volume {name}");
                 Ok(SlotData { in_use, set_aside, ..SlotData::new(slot, name, location) })
@@ -53,12 +53,13 @@ impl DataStore for Store {
     fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             for one in data {
-                let removed = remove_volume(&self.ground, &one.id, DockerContext::soon()).await;
+                let removed =
+                    remove_volume(&self.provider, &one.id, DockerContext::inspect_deadline()).await;
                 removed.map_err(|error| io::Error::other(format!("{}: {error}", one.location)))?;
             }
             let staying: BTreeSet<_> = self.list().await?.into_iter().map(|one| one.slot).collect();
             let mut emptied = data.iter().filter(|one| !staying.contains(&one.slot));
-            emptied.try_for_each(|one| self.ground.data.ledgers.remove(&one.slot))
+            emptied.try_for_each(|one| self.provider.data.ledgers.remove(&one.slot))
         })
     }
 }
@@ -70,7 +71,8 @@ impl Store {
         let list = |client: Docker| async move {
             client.list_volumes(Some(ListVolumesOptions { filters })).await
         };
-        let volumes = self.ground.engine.ask(DockerContext::soon(), list).await?.volumes;
+        let volumes =
+            self.provider.engine.call(DockerContext::inspect_deadline(), list).await?.volumes;
         let found = volumes.into_iter().flatten().filter_map(|volume| {
             let (slot, set) = DataSet::parse(volume.labels.get(labels::DATA)?)?;
             Some(((slot, volume.name), Some(set)))
@@ -80,7 +82,7 @@ impl Store {
 
     /// The anonymous volumes that containers of release 0.1 left. They have no labels.
     async fn adopted(&self) -> io::Result<Found> {
-        let ledgers = &self.ground.data.ledgers;
+        let ledgers = &self.provider.data.ledgers;
         let mut found = Found::new();
         for file in names_in(ledgers.dir())? {
             let slot = file.strip_suffix(".json").and_then(|slot| slot.parse().ok());
@@ -98,7 +100,7 @@ impl Store {
 
     async fn exists(&self, name: &str) -> Result<bool, EngineError> {
         let inspect = |client: Docker| async move { client.inspect_volume(name).await };
-        match self.ground.engine.ask(DockerContext::soon(), inspect).await {
+        match self.provider.engine.call(DockerContext::inspect_deadline(), inspect).await {
             Err(error) if error.is_absence() => Ok(false),
             found => found.map(|_| true),
         }
@@ -106,17 +108,26 @@ impl Store {
 
     /// The volumes that the run's nodes mount.
     async fn in_use(&self) -> Result<Found, EngineError> {
-        let ground = &self.ground;
-        let listed =
-            ground.list([(labels::RUN, self.run.to_string())], DockerContext::soon()).await?;
+        let provider = &self.provider;
+        let listed = provider
+            .list([(labels::RUN, self.run.to_string())], DockerContext::inspect_deadline())
+            .await?;
         let mut found = Found::new();
         for node in listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us()) {
-            let Ok(mark) = Mark::read(&node.labels) else { continue };
-            let volumes = match &mark.data {
+            let Ok(identity) = Identity::read(&node.labels) else { continue };
+            let volumes = match &identity.data {
                 Some(data) => data.volumes.clone(),
-                None => anonymous_volumes(ground, &node.id, &mark, DockerContext::soon()).await?,
+                None => {
+                    anonymous_volumes(
+                        provider,
+                        &node.id,
+                        &identity,
+                        DockerContext::inspect_deadline(),
+                    )
+                    .await?
+                }
             };
-            found.extend(volumes.into_values().map(|name| ((mark.slot.clone(), name), None)));
+            found.extend(volumes.into_values().map(|name| ((identity.slot.clone(), name), None)));
         }
         Ok(found)
     }

@@ -1,8 +1,8 @@
-//! Listings of single attempts, shared by those who ask at the same time.
+//! Batches concurrent listings of single attempts.
 //!
-//! An engine goes through all of its containers for each listing, so a fleet that is looked at node by node would cost
-//! the square of its size. Who asks while a listing is under way waits for the next one, together with everybody else
-//! who does: what one is shown was so after it asked.
+//! An engine scans all its containers for each listing, so inspecting a fleet node by node would
+//! take quadratic time. Callers that arrive during a listing share the next one, so no result is
+//! older than its request.
 
 use std::time::{Duration, Instant};
 
@@ -12,41 +12,41 @@ use reconciler_core::id::Uuid;
 use crate::provider::{
     common::mutex::locked,
     docker::{
-        context::{DockerContext, Listed},
+        context::{DockerContext, ListedContainer},
         error::EngineError,
         lease::labels,
     },
 };
 
-/// An engine is left alone for as long as a listing took it, so that it is busy with them for half of its time at most,
-/// however many ask; and no longer than this: what waits for a listing is to be ended.
-const REST_MAX: Duration = Duration::from_millis(500);
+/// After a listing, the engine gets a pause of the same length, so that listings take at most half
+/// its time. This caps the pause, because stops and destroys wait for listings.
+const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 impl DockerContext {
-    /// Lists what belongs to an attempt: its node, and what ran beside it.
+    /// Lists the containers of an attempt: its node and its helpers.
     ///
     /// # Cancel safety
-    /// Dropping the future costs nobody else anything: the next one of those who wait asks in its place.
+    /// Dropping the future does not affect other callers: the next one makes the request instead.
     pub(crate) async fn of_attempt(
         &self,
         run: Uuid,
         attempt: Uuid,
         limit: Instant,
-    ) -> Result<Vec<Listed>, EngineError> {
-        let batch = self.gathering.join(run, attempt);
+    ) -> Result<Vec<ListedContainer>, EngineError> {
+        let batch = self.list_batcher.join(run, attempt);
         let until = tokio::time::Instant::from_std(limit);
-        let turn = tokio::time::timeout_at(until, self.gathering.turn.lock()).await;
-        let mut turn = turn.map_err(|_late| EngineError::Late)?;
+        let turn = tokio::time::timeout_at(until, self.list_batcher.turn.lock()).await;
+        let mut turn = turn.map_err(|_late| EngineError::TimedOut)?;
         if let Some(found) = batch.found.get() {
             drop(turn);
             return of(attempt, found.as_ref().map_err(Clone::clone)?);
         }
-        // Those who ask meanwhile are served as well.
+        // Callers that arrive during the pause join this batch.
         if let Some(free_at) = *turn {
             tokio::time::sleep_until(free_at.min(until)).await;
         }
-        self.gathering.close(&batch);
-        let begun = tokio::time::Instant::now();
+        self.list_batcher.close(&batch);
+        let started = tokio::time::Instant::now();
         let alone = locked(&batch.attempts).len() == 1;
         let of_run = [(labels::RUN, run.to_string())];
         let found = if alone {
@@ -55,10 +55,10 @@ impl DockerContext {
         } else {
             self.summaries(of_run, limit).await
         };
-        *turn = Some(tokio::time::Instant::now() + begun.elapsed().min(REST_MAX));
-        // That one had too little time says nothing of the others.
+        *turn = Some(tokio::time::Instant::now() + started.elapsed().min(PAUSE_MAX));
+        // One caller's timeout must not fail the others, so it is not shared.
         let found = match found {
-            Err(EngineError::Late) => return Err(EngineError::Late),
+            Err(EngineError::TimedOut) => return Err(EngineError::TimedOut),
             found => batch.found.get_or_init(|| found),
         };
         drop(turn);
@@ -66,22 +66,22 @@ impl DockerContext {
     }
 }
 
-/// What of a listing belongs to an attempt; what others have that cannot be read is their own trouble (C17).
-fn of(attempt: Uuid, found: &[ContainerSummary]) -> Result<Vec<Listed>, EngineError> {
+/// Selects the containers of an attempt. A malformed entry of another attempt is ignored.
+fn of(attempt: Uuid, found: &[ContainerSummary]) -> Result<Vec<ListedContainer>, EngineError> {
     let attempt = attempt.to_string();
     let label = |one: &ContainerSummary, name| one.labels.as_ref()?.get(name).cloned();
-    // An entry without labels is somebody else's if it has a name, and the name does not mention the attempt.
+    // An entry without labels is not ours if it has a name that does not mention the attempt.
     let has_labels = |one: &ContainerSummary| label(one, labels::RUN).is_some();
     let may_be_ours = |one: &ContainerSummary| {
         one.names.as_ref().is_none_or(|names| names.iter().any(|name| name.contains(&attempt)))
     };
     let is_garbage = !found.is_empty() && !found.iter().any(has_labels);
     if is_garbage || found.iter().any(|one| !has_labels(one) && may_be_ours(one)) {
-        let why = "it lists a container without the label that was asked for".to_owned();
-        return Err(EngineError::Broken(why));
+        let why = "the listing contains a container without the requested label".to_owned();
+        return Err(EngineError::BadResponse(why));
     }
     let its = found.iter().filter(|one| label(one, labels::ATTEMPT).as_ref() == Some(&attempt));
-    its.cloned().map(Listed::of).collect()
+    its.cloned().map(ListedContainer::of).collect()
 }
 
 #[cfg(test)]
@@ -90,7 +90,7 @@ mod tests {
 
     use super::*;
 
-    /// C17: one garbled container hides no other one's.
+    /// A malformed entry affects only its own attempt.
     #[test]
     fn each_attempt_gets_its_own() {
         let summary = |id: Option<&str>, attempt: u8| ContainerSummary {
@@ -107,9 +107,12 @@ mod tests {
             Ok::<Vec<String>, EngineError>(found.into_iter().map(|one| one.id).collect())
         };
         assert_eq!(ids(1), Ok(vec!["a".to_owned(), "b".to_owned()]));
-        assert!(matches!(ids(2), Err(EngineError::Broken(_))));
+        assert!(matches!(ids(2), Err(EngineError::BadResponse(_))));
         assert_eq!(ids(3), Ok(Vec::new()));
         let bare = ContainerSummary { labels: None, ..summary(Some("a"), 1) };
-        assert!(of(Uuid::from_bytes([1; 16]), &[bare]).is_err(), "nobody asked for that");
+        assert!(
+            of(Uuid::from_bytes([1; 16]), &[bare]).is_err(),
+            "the entry does not match the filter"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The client for one Docker Engine: lazy connection, API version negotiation, deadlines and error mapping.
+//! The client for one Docker Engine: lazy connection, API version negotiation, deadlines and error
+//! mapping.
 
 use std::{future::Future, sync::Arc, time::Instant};
 
@@ -37,7 +38,7 @@ impl Engine {
     }
 
     /// Runs `call` until `limit`. A request that timed out may still take effect.
-    pub(in crate::provider::docker) async fn ask<T, F>(
+    pub(in crate::provider::docker) async fn call<T, F>(
         &self,
         limit: Instant,
         call: impl FnOnce(Docker) -> F + Send,
@@ -107,12 +108,13 @@ impl Engine {
         let error = match crate::pause::timeout(left, call(session)).await {
             Ok(Ok(response)) => return Ok(response),
             Ok(Err(error)) => EngineError::from(error),
-            Err(_late) => return Err(EngineError::Late),
+            Err(_late) => return Err(EngineError::TimedOut),
         };
         if version::is_rejected(&error) {
-            // The engine was upgraded or downgraded. It did nothing, and the next request negotiates again.
+            // The engine was upgraded or downgraded. It did nothing, and the next request
+            // negotiates again.
             *self.session.lock().await = None;
-            return Err(EngineError::Unreachable(error.words()));
+            return Err(EngineError::Unreachable(error.message()));
         }
         Err(error)
     }
@@ -141,9 +143,9 @@ impl From<Error> for EngineError {
         if ConnectError::is_cause_of(&error) {
             Self::Unreachable(with_causes(&error))
         } else if matches!(error, Error::RequestTimeoutError) {
-            Self::Late
+            Self::TimedOut
         } else {
-            Self::Broken(with_causes(&error))
+            Self::BadResponse(with_causes(&error))
         }
     }
 }

@@ -11,7 +11,8 @@ use crate::provider::docker::error::EngineError;
 /// Decodes each entry of a listing field by field. A field that cannot be read is `None`.
 pub(super) fn listing(response: &Value) -> Result<Vec<ContainerSummary>, EngineError> {
     let entries = response.as_array();
-    let entries = entries.ok_or_else(|| EngineError::Broken("the listing is not a list".into()))?;
+    let entries =
+        entries.ok_or_else(|| EngineError::BadResponse("the listing is not a list".into()))?;
     let summary = |entry: &Value| ContainerSummary {
         id: field(entry, "Id"),
         names: field(entry, "Names"),
@@ -34,8 +35,8 @@ pub(super) fn inspection(mut response: Value) -> Result<ContainerInspectResponse
             members.remove(name);
         }
     }
-    let mut container: ContainerInspectResponse =
-        serde_json::from_value(response).map_err(|error| EngineError::Broken(error.to_string()))?;
+    let mut container: ContainerInspectResponse = serde_json::from_value(response)
+        .map_err(|error| EngineError::BadResponse(error.to_string()))?;
     if let Some(state) = &mut container.state {
         (state.status, state.health) = (status, health);
     }

@@ -1,7 +1,7 @@
-//! Notices the end of workloads: the engine's events wake whoever waits, and a look by id then says what is so.
+//! Detects the exit of workloads from the engine's event stream.
 //!
-//! One stream of events serves all nodes. What an event says is never believed; when the stream breaks off and comes
-//! back, everybody looks.
+//! One stream serves all nodes. An event only wakes the watcher, which then inspects the container.
+//! After the stream reconnects, every watcher inspects.
 
 use std::{
     collections::HashMap,
@@ -26,93 +26,93 @@ use crate::{
     },
 };
 
-/// Pauses between two tries to hear the events: the first, and the longest.
+/// The first and the longest delay before reconnecting.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 
 /// The event for a change of a container's health. Its action continues with the new status.
 const HEALTH_EVENT: &str = "health_status";
 
-/// A wait that is over when it is dropped.
+/// Unregisters a waiter when dropped.
 struct Waiting {
-    ground: Arc<DockerContext>,
+    provider: Arc<DockerContext>,
     id: String,
     waiter: Arc<Waiter>,
 }
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        self.ground.wakes.leave(&self.id, &self.waiter);
+        self.provider.exit_waiters.leave(&self.id, &self.waiter);
     }
 }
 
-/// Waits for the end of what was started in container `id` at `started`. A workload that was adopted from a listing
-/// has no such time: it is the one that the first look shows.
+/// Waits for the exit of the workload that started in container `id` at `started`. A workload that
+/// was adopted from a listing has no start time, and takes it from the first inspection.
 pub(crate) fn watch(
-    ground: &Arc<DockerContext>,
+    provider: &Arc<DockerContext>,
     id: String,
     mut started: Option<String>,
 ) -> impl Future<Output = Exit> + Send + 'static {
-    listen(ground);
-    let waiter = ground.wakes.enter(&id);
-    let waiting = Waiting { ground: Arc::clone(ground), id, waiter };
+    listen(provider);
+    let waiter = provider.exit_waiters.enter(&id);
+    let waiting = Waiting { provider: Arc::clone(provider), id, waiter };
     async move {
-        let Waiting { ground, id, waiter } = &waiting;
-        // The end of what is ended from here is told by whoever ends it.
-        let mut looks = !ground.wakes.is_quiet(id);
+        let Waiting { provider, id, waiter } = &waiting;
+        // If this provider is stopping the container, the stop reports the exit.
+        let mut must_inspect = !provider.exit_waiters.is_muted(id);
         loop {
             let mut woken = std::pin::pin!(waiter.notify.notified());
-            // From here on no wake is lost, so a look that shows it running is not out of date unnoticed.
+            // Register before inspecting, so that an exit right after the inspection is not missed.
             woken.as_mut().enable();
             if waiter.is_gone() {
-                return unseen("its container was removed");
+                return unknown_exit("its container was removed");
             }
-            if looks && let Some(exit) = ended(ground, id, &mut started).await {
+            if must_inspect && let Some(exit) = ended(provider, id, &mut started).await {
                 return exit;
             }
-            looks = true;
+            must_inspect = true;
             woken.await;
         }
     }
 }
 
-/// An end that nobody saw, and why.
-fn unseen(why: &str) -> Exit {
+/// An exit with an unknown status.
+fn unknown_exit(why: &str) -> Exit {
     Exit { status: ExitStatus::Unknown, tail: why.into() }
 }
 
-/// How it ended, if it did; an engine that cannot be asked says nothing.
-async fn ended(ground: &DockerContext, id: &str, started: &mut Option<String>) -> Option<Exit> {
-    let looked = {
-        // Never closed; and without a turn it is looked at all the same.
-        let _turn = ground.wakes.looks.acquire().await;
-        ground.inspect(id, DockerContext::soon()).await
+/// The exit, or `None` if the workload still runs or the engine cannot be reached.
+async fn ended(provider: &DockerContext, id: &str, started: &mut Option<String>) -> Option<Exit> {
+    let inspection = {
+        // The semaphore is never closed, and the inspection could proceed without a permit.
+        let _turn = provider.exit_waiters.inspections.acquire().await;
+        provider.inspect(id, DockerContext::inspect_deadline()).await
     };
-    if let (None, Ok(Some(container))) = (&started, &looked) {
+    if let (None, Ok(Some(container))) = (&started, &inspection) {
         *started = container.run.started().map(str::to_owned);
     }
     let started = started.as_deref().unwrap_or_default();
-    match looked {
+    match inspection {
         Err(error) => {
-            tracing::debug!(%error, container = id, "cannot look whether a node still runs");
+            tracing::debug!(%error, container = id, "cannot check whether a node is still running");
             None
         }
-        Ok(None) => Some(unseen("its container was removed")),
+        Ok(None) => Some(unknown_exit("its container was removed")),
         Ok(Some(container)) => match container.run {
             Run::Running { started: now } if now == started => None,
             Run::Unclear => None,
             Run::Ended { started: last, status, why } if last == started => {
-                let tail = tail(ground, id).await;
+                let tail = tail(provider, id).await;
                 Some(Exit { status, tail: with_why(why, &tail) })
             }
-            // It was started anew by somebody else, so how this run ended was not seen.
+            // The container was restarted from outside, so the exit status of this run is lost.
             Run::Running { .. } | Run::Ended { .. } | Run::Never => {
-                Some(unseen("its container was started anew by somebody else"))
+                Some(unknown_exit("its container was restarted outside Levelhead"))
             }
         },
     }
 }
 
-/// The last lines, behind what the engine says of the end.
+/// Puts the engine's reason for an exit, if any, before the last lines.
 pub(crate) fn with_why(why: Option<String>, tail: &Redacted) -> Redacted {
     match why {
         Some(why) if tail.as_str().is_empty() => Redacted::new(&why),
@@ -121,70 +121,74 @@ pub(crate) fn with_why(why: Option<String>, tail: &Redacted) -> Redacted {
     }
 }
 
-/// Begins to hear the events, unless somebody does already.
-fn listen(ground: &Arc<DockerContext>) {
-    let mut listener = ground.wakes.lock_listener();
+/// Starts the task that follows the events, unless it is running.
+fn listen(provider: &Arc<DockerContext>) {
+    let mut listener = provider.exit_waiters.lock_listener();
     if listener.as_ref().is_none_or(AbortHandle::is_finished) {
-        let weak = Arc::downgrade(ground);
-        *listener = Some(tokio::spawn(hear(weak)).abort_handle());
+        let weak = Arc::downgrade(provider);
+        *listener = Some(tokio::spawn(follow_events(weak)).abort_handle());
     }
 }
 
-async fn hear(ground: Weak<DockerContext>) {
-    let (mut pause, mut told) = (PAUSES.0, String::new());
-    while let Some(ground) = ground.upgrade() {
-        let begun = Instant::now();
-        let heard = hear_once(&ground).await;
-        if begun.elapsed() > PAUSES.1 {
-            // It stood for a while: what comes now is another trouble.
+async fn follow_events(provider: Weak<DockerContext>) {
+    let (mut pause, mut last_error) = (PAUSES.0, String::new());
+    while let Some(provider) = provider.upgrade() {
+        let connected_at = Instant::now();
+        let result = follow_stream(&provider).await;
+        if connected_at.elapsed() > PAUSES.1 {
+            // The stream was healthy for a while, so this is a new failure.
             pause = PAUSES.0;
-            told.clear();
+            last_error.clear();
         }
-        if let Err(error) = heard {
+        if let Err(error) = result {
             let why = error.to_string();
-            if std::mem::replace(&mut told, why.clone()) != why {
-                tracing::warn!(
-                    why,
-                    "the events of a Docker Engine are not heard; they are asked for again"
-                );
+            if std::mem::replace(&mut last_error, why.clone()) != why {
+                tracing::warn!(why, "lost the Docker Engine's event stream; reconnecting");
             }
         }
-        drop(ground);
+        drop(provider);
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSES.1);
     }
 }
 
-/// Hears events until they break off.
-async fn hear_once(ground: &DockerContext) -> Result<(), EngineError> {
+/// Follows the events until the stream ends.
+async fn follow_stream(provider: &DockerContext) -> Result<(), EngineError> {
     let now = |client: bollard::Docker| async move { client.info().await };
-    // By the engine's own clock: what happens from then on is told again, however long the stream takes to begin.
-    let now = ground.engine.ask(DockerContext::soon(), now).await?.system_time.unwrap_or_default();
-    let since = seconds(&now)
-        .ok_or_else(|| EngineError::Broken(format!("its clock says `{now}`, which is no time")))?;
+    // Use the engine's clock. It replays the events since then, however long the stream takes to
+    // open.
+    let now = provider
+        .engine
+        .call(DockerContext::inspect_deadline(), now)
+        .await?
+        .system_time
+        .unwrap_or_default();
+    let since = seconds(&now).ok_or_else(|| {
+        EngineError::BadResponse(format!("the system time `{now}` is not a valid timestamp"))
+    })?;
     let filters: [(&str, &[&str]); 3] =
         [("type", &["container"]), ("event", &["die", HEALTH_EVENT]), ("label", &[labels::RUN])];
     let owned = |values: &[&str]| values.iter().copied().map(str::to_owned).collect();
     let filters = filters.map(|(name, values)| (name.to_owned(), owned(values)));
     let filters = Some(HashMap::from(filters));
     let options = EventsOptions { since: Some(since), until: None, filters };
-    let client = ground.engine.client().await?;
+    let client = provider.engine.client().await?;
     let mut events = std::pin::pin!(client.events(Some(options)));
-    // What happened before that moment is seen by looking.
-    ground.wakes.wake_all();
+    // Inspections cover anything that happened earlier.
+    provider.exit_waiters.wake_all();
     while let Some(event) = events.next().await {
         let event = event.map_err(EngineError::from)?;
         let Some(id) = event.actor.and_then(|actor| actor.id) else { continue };
         if !event.action.is_some_and(|action| action.starts_with(HEALTH_EVENT)) {
-            ground.wakes.told_of(&id);
-        } else if ground.wakes.is_watched(&id) {
-            ground.warnings_stale.notify_one();
+            provider.exit_waiters.handle_event(&id);
+        } else if provider.exit_waiters.is_watched(&id) {
+            provider.warnings_stale.notify_one();
         }
     }
     Ok(())
 }
 
-/// A time as an engine wants to be asked for it: it says it as `2026-01-31T12:00:00.5+01:00`, and reads seconds alone.
+/// Converts a time such as `2026-01-31T12:00:00.5+01:00` to the Unix seconds that `since` takes.
 fn seconds(time: &str) -> Option<String> {
     let time: jiff::Timestamp = time.parse().ok()?;
     Some(format!("{}.{:09}", time.as_second(), time.subsec_nanosecond()))
@@ -195,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_engine_is_asked_for_a_time_in_seconds() {
+    fn converts_engine_time_to_seconds() {
         let rows = [
             ("1970-01-01T00:00:01Z", Some("1.000000000")),
             ("2026-11-30T22:16:29.725188375Z", Some("1796076989.725188375")),
@@ -203,8 +207,8 @@ mod tests {
             ("", None),
             ("yesterday", None),
         ];
-        for (said, wanted) in rows {
-            assert_eq!(seconds(said).as_deref(), wanted, "{said}");
+        for (text, wanted) in rows {
+            assert_eq!(seconds(text).as_deref(), wanted, "{text}");
         }
     }
 }

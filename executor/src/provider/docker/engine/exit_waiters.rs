@@ -1,4 +1,4 @@
-//! Who waits for the end of which container, whose end nobody wants to be told, and the stream of events that wakes.
+//! Tracks the watchers that wait for containers to exit.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,27 +13,26 @@ use tokio::{
     task::AbortHandle,
 };
 
-/// Those who wait and look at the same time, at most: where all are woken at once, an engine is asked by a few after the
-/// other.
-const LOOKS_MAX: usize = 16;
+/// Limits concurrent inspections when all watchers are woken at once.
+const INSPECTIONS_MAX: usize = 16;
 
-/// Who waits for the end of which container.
+/// The watchers of a provider, by container id.
 #[derive(Debug)]
-pub(crate) struct Wakes {
-    /// Whose turn it is to look.
-    pub(crate) looks: Semaphore,
-    all: Mutex<All>,
+pub(crate) struct ExitWaiters {
+    /// The permits to inspect.
+    pub(crate) inspections: Semaphore,
+    all: Mutex<State>,
     listener: Mutex<Option<AbortHandle>>,
 }
 
 #[derive(Debug, Default)]
-struct All {
+struct State {
     waiting: BTreeMap<String, Arc<Waiter>>,
-    /// Containers that are being ended from here, or were: what their events tell is known.
-    quiet: BTreeSet<String>,
+    /// The containers that this provider is stopping or has stopped. Their events are ignored.
+    muted: BTreeSet<String>,
 }
 
-/// What those who wait for one container wait by.
+/// The notification that the watchers of one container share.
 #[derive(Debug, Default)]
 pub(crate) struct Waiter {
     pub(crate) notify: Notify,
@@ -41,50 +40,54 @@ pub(crate) struct Waiter {
 }
 
 impl Waiter {
-    /// True if its container was removed from here.
+    /// True if this provider removed the container.
     pub(crate) fn is_gone(&self) -> bool {
         self.is_gone.load(Ordering::SeqCst)
     }
 }
 
-/// A container whose end is nobody's news while it is being ended; where that fails, whoever waits for it looks.
-pub(crate) struct Hush<'a> {
-    wakes: &'a Wakes,
+/// Ignores a container's events during a stop. If the stop fails, dropping this wakes its watchers.
+pub(crate) struct MuteGuard<'a> {
+    exit_waiters: &'a ExitWaiters,
     id: &'a str,
     is_kept: bool,
 }
 
-impl Hush<'_> {
-    /// It was ended: its end stays nobody's news.
+impl MuteGuard<'_> {
+    /// Keeps ignoring the events, because the stop succeeded.
     pub(crate) fn keep(mut self) {
         self.is_kept = true;
     }
 }
 
-impl Drop for Hush<'_> {
+impl Drop for MuteGuard<'_> {
     fn drop(&mut self) {
         if !self.is_kept {
-            self.wakes.listen_to(self.id);
+            self.exit_waiters.unmute(self.id);
         }
     }
 }
 
-impl Default for Wakes {
+impl Default for ExitWaiters {
     fn default() -> Self {
-        Self { looks: Semaphore::new(LOOKS_MAX), all: Mutex::default(), listener: Mutex::default() }
+        Self {
+            inspections: Semaphore::new(INSPECTIONS_MAX),
+            all: Mutex::default(),
+            listener: Mutex::default(),
+        }
     }
 }
 
-impl Wakes {
-    /// An event tells of `id`: wakes whoever waits for it, unless it is being ended from here.
-    pub(crate) fn told_of(&self, id: &str) {
+impl ExitWaiters {
+    /// Handles an event by waking the watchers of `id`, unless it is muted.
+    pub(crate) fn handle_event(&self, id: &str) {
         let all = self.all();
-        if let Some(waiter) = all.waiting.get(id).filter(|_| !all.quiet.contains(id)) {
+        if let Some(waiter) = all.waiting.get(id).filter(|_| !all.muted.contains(id)) {
             waiter.notify.notify_waiters();
         }
     }
 
-    /// Wakes whoever waits for a container that is not among `running`.
+    /// Wakes the watchers of the containers that are not in `running`.
     pub(crate) fn wake_others(&self, running: &BTreeSet<&str>) {
         for (id, waiter) in &self.all().waiting {
             if !running.contains(id.as_str()) {
@@ -93,73 +96,73 @@ impl Wakes {
         }
     }
 
-    /// Wakes everybody: what happened meanwhile is seen by looking.
+    /// Wakes every watcher, so that each inspects its container.
     pub(crate) fn wake_all(&self) {
         self.wake_others(&BTreeSet::new());
     }
 
-    /// Keeps the events of `id` from waking anybody while it is ended.
-    pub(crate) fn hush<'a>(&'a self, id: &'a str) -> Hush<'a> {
-        self.all().quiet.insert(id.to_owned());
-        Hush { wakes: self, id, is_kept: false }
+    /// Ignores the events of `id` while it is stopped.
+    pub(crate) fn mute<'a>(&'a self, id: &'a str) -> MuteGuard<'a> {
+        self.all().muted.insert(id.to_owned());
+        MuteGuard { exit_waiters: self, id, is_kept: false }
     }
 
-    /// What becomes of `id` is news again.
-    pub(crate) fn listen_to(&self, id: &str) {
+    /// Stops ignoring the events of `id`.
+    pub(crate) fn unmute(&self, id: &str) {
         let mut all = self.all();
-        if all.quiet.remove(id)
+        if all.muted.remove(id)
             && let Some(waiter) = all.waiting.get(id)
         {
             waiter.notify.notify_waiters();
         }
     }
 
-    /// The engine has said that `id` is removed: whoever waits for it need not look.
+    /// Tells the watchers of `id` that it was removed, which saves them an inspection.
     pub(crate) fn removed(&self, id: &str) {
         let mut all = self.all();
-        all.quiet.remove(id);
+        all.muted.remove(id);
         if let Some(waiter) = all.waiting.get(id) {
             waiter.is_gone.store(true, Ordering::SeqCst);
             waiter.notify.notify_waiters();
         }
     }
 
-    /// True if `id` is being ended from here, or was.
-    pub(crate) fn is_quiet(&self, id: &str) -> bool {
-        self.all().quiet.contains(id)
+    /// True if the events of `id` are ignored.
+    pub(crate) fn is_muted(&self, id: &str) -> bool {
+        self.all().muted.contains(id)
     }
 
-    /// True if somebody waits for the end of `id`.
+    /// True if `id` has a watcher.
     pub(crate) fn is_watched(&self, id: &str) -> bool {
         self.all().waiting.contains_key(id)
     }
 
-    /// Ends the stream of events.
+    /// Closes the event stream.
     pub(crate) fn close(&self) {
         if let Some(listener) = self.lock_listener().take() {
             listener.abort();
         }
     }
 
-    /// Begins to wait for `id`.
+    /// Registers a watcher of `id`.
     pub(crate) fn enter(&self, id: &str) -> Arc<Waiter> {
         Arc::clone(self.all().waiting.entry(id.to_owned()).or_default())
     }
 
-    /// Waits for `id` no more.
+    /// Unregisters a watcher of `id`.
     pub(crate) fn leave(&self, id: &str, mine: &Arc<Waiter>) {
         let mut all = self.all();
-        // The map's own and that of the one who leaves: nobody else waits.
+        // Only the map and this watcher hold a reference.
         if Arc::strong_count(mine) <= 2 {
             all.waiting.remove(id);
         }
     }
 
-    fn all(&self) -> MutexGuard<'_, All> {
+    fn all(&self) -> MutexGuard<'_, State> {
         self.all.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The stream of events, where one is heard.
+    /// The task that follows the event stream, if there is one.
     pub(crate) fn lock_listener(&self) -> MutexGuard<'_, Option<AbortHandle>> {
         self.listener.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -169,42 +172,39 @@ impl Wakes {
 mod tests {
     use super::*;
 
-    /// True if `act` wakes one who waits for `id`.
-    fn wakes(wakes: &Wakes, id: &str, act: impl FnOnce(&Wakes)) -> bool {
-        let waiter = wakes.enter(id);
+    /// True if `act` wakes a watcher of `id`.
+    fn is_woken(exit_waiters: &ExitWaiters, id: &str, act: impl FnOnce(&ExitWaiters)) -> bool {
+        let waiter = exit_waiters.enter(id);
         let mut woken = std::pin::pin!(waiter.notify.notified());
         woken.as_mut().enable();
-        act(wakes);
+        act(exit_waiters);
         woken.enable()
     }
 
-    /// What is ended from here wakes nobody by its events, and whoever waits looks where the end failed, where a listing
-    /// lacks it, and where it is started anew.
     #[test]
-    fn what_is_ended_from_here_is_nobody_s_news_unless_it_fails() {
-        let all = Wakes::default();
-        assert!(wakes(&all, "a", |all| all.told_of("a")));
-        assert!(!wakes(&all, "a", |all| all.told_of("b")));
-        let hush = all.hush("a");
-        assert!(!wakes(&all, "a", |all| all.told_of("a")));
-        assert!(wakes(&all, "a", |_| drop(hush)), "the end failed");
-        assert!(wakes(&all, "a", |all| all.told_of("a")));
-        all.hush("a").keep();
-        assert!(all.is_quiet("a") && !wakes(&all, "a", |all| all.told_of("a")));
-        assert!(wakes(&all, "a", Wakes::wake_all), "what is missed is found by listings");
-        assert!(wakes(&all, "a", |all| all.listen_to("a")));
-        assert!(!all.is_quiet("a"));
+    fn a_muted_container_wakes_no_watcher_unless_the_stop_fails() {
+        let all = ExitWaiters::default();
+        assert!(is_woken(&all, "a", |all| all.handle_event("a")));
+        assert!(!is_woken(&all, "a", |all| all.handle_event("b")));
+        let mute = all.mute("a");
+        assert!(!is_woken(&all, "a", |all| all.handle_event("a")));
+        assert!(is_woken(&all, "a", |_| drop(mute)), "the stop failed");
+        assert!(is_woken(&all, "a", |all| all.handle_event("a")));
+        all.mute("a").keep();
+        assert!(all.is_muted("a") && !is_woken(&all, "a", |all| all.handle_event("a")));
+        assert!(is_woken(&all, "a", ExitWaiters::wake_all), "listings catch missed events");
+        assert!(is_woken(&all, "a", |all| all.unmute("a")));
+        assert!(!all.is_muted("a"));
     }
 
-    /// What was removed from here is gone without a look, and nothing of it is kept.
     #[test]
-    fn what_is_removed_from_here_is_gone_without_a_look() {
-        let all = Wakes::default();
+    fn a_removed_container_is_gone_without_an_inspection() {
+        let all = ExitWaiters::default();
         let waiter = all.enter("a");
-        all.hush("a").keep();
+        all.mute("a").keep();
         assert!(!waiter.is_gone());
-        assert!(wakes(&all, "a", |all| all.removed("a")) && waiter.is_gone());
+        assert!(is_woken(&all, "a", |all| all.removed("a")) && waiter.is_gone());
         all.leave("a", &waiter);
-        assert!(!all.is_quiet("a") && all.all().waiting.is_empty());
+        assert!(!all.is_muted("a") && all.all().waiting.is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! Who waits for the same listing; `gather` asks the engine for it.
+//! Groups the callers that share one listing. `batched_list` makes the request.
 
 use std::{
     collections::BTreeSet,
@@ -10,15 +10,15 @@ use reconciler_core::id::Uuid;
 
 use crate::provider::{common::mutex::locked, docker::error::EngineError};
 
-/// Who asks, and whose turn it is.
+/// The open batch, and the lock that serializes listings.
 #[derive(Debug, Default)]
-pub(crate) struct Gathering {
+pub(crate) struct ListBatcher {
     next: Mutex<Option<Arc<Batch>>>,
-    /// Until when the engine is left alone.
+    /// The earliest time for the next listing.
     pub(crate) turn: tokio::sync::Mutex<Option<tokio::time::Instant>>,
 }
 
-/// Those who are served by one listing.
+/// The callers that one listing serves.
 #[derive(Debug)]
 pub(crate) struct Batch {
     run: Uuid,
@@ -26,8 +26,8 @@ pub(crate) struct Batch {
     pub(crate) found: OnceLock<Result<Vec<ContainerSummary>, EngineError>>,
 }
 
-impl Gathering {
-    /// Joins those who wait for the next listing of `run`.
+impl ListBatcher {
+    /// Joins the batch for the next listing of `run`.
     pub(crate) fn join(&self, run: Uuid, attempt: Uuid) -> Arc<Batch> {
         let mut next = locked(&self.next);
         let batch = next.take().filter(|batch| batch.run == run).unwrap_or_else(|| {
@@ -39,7 +39,7 @@ impl Gathering {
         batch
     }
 
-    /// Nobody joins it any more: its listing begins.
+    /// Closes `batch` to new callers, because its listing is starting.
     pub(crate) fn close(&self, batch: &Arc<Batch>) {
         let mut next = locked(&self.next);
         if next.as_ref().is_some_and(|next| Arc::ptr_eq(next, batch)) {
@@ -52,21 +52,23 @@ impl Gathering {
 mod tests {
     use super::*;
 
-    /// Who asks before a listing begins shares it, and who asks afterwards does not.
     #[test]
-    fn who_asks_later_waits_for_the_next_listing() {
+    fn a_late_caller_waits_for_the_next_listing() {
         let [run, other, one, two] = [1, 2, 3, 4].map(|n| Uuid::from_bytes([n; 16]));
-        let gathering = Gathering::default();
-        let first = gathering.join(run, one);
-        assert!(Arc::ptr_eq(&first, &gathering.join(run, two)));
+        let list_batcher = ListBatcher::default();
+        let first = list_batcher.join(run, one);
+        assert!(Arc::ptr_eq(&first, &list_batcher.join(run, two)));
         assert_eq!(*locked(&first.attempts), BTreeSet::from([one, two]));
-        gathering.close(&first);
-        let second = gathering.join(run, one);
+        list_batcher.close(&first);
+        let second = list_batcher.join(run, one);
         assert!(!Arc::ptr_eq(&first, &second));
-        gathering.close(&first);
-        assert!(Arc::ptr_eq(&second, &gathering.join(run, two)), "another's end is not its own");
+        list_batcher.close(&first);
         assert!(
-            !Arc::ptr_eq(&second, &gathering.join(other, one)),
+            Arc::ptr_eq(&second, &list_batcher.join(run, two)),
+            "closing an old batch has no effect"
+        );
+        assert!(
+            !Arc::ptr_eq(&second, &list_batcher.join(other, one)),
             "another run is another listing"
         );
     }

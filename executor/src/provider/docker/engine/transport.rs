@@ -1,7 +1,7 @@
 //! HTTP to an engine over a Unix socket, TCP or TLS, with one connection per request.
 //!
-//! It replaces the transports of bollard, which drop the API version from the path and trust the system's root
-//! certificates in addition to the configured authority.
+//! It replaces the transports of bollard, which drop the API version from the path and trust the
+//! system's root certificates in addition to the configured authority.
 
 use std::{fs, io, path::Path, sync::Arc};
 
@@ -99,7 +99,8 @@ impl Transport {
         request.headers_mut().insert(HOST, authority);
         let stream = self.connect().await.map_err(|why| io::Error::other(ConnectError(why)))?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        // The task ends when the response is read or dropped. Its errors reach the caller through the response.
+        // The task ends when the response is read or dropped. Its errors reach the caller through
+        // the response.
         tokio::spawn(connection.with_upgrades());
         Ok(sender.send_request(request).await?)
     }
@@ -127,7 +128,8 @@ impl Transport {
     }
 }
 
-/// Trusts `files.ca` alone, as the `docker` command does. Reading the files for each connection picks up renewals.
+/// Trusts `files.ca` alone, as the `docker` command does. Reading the files for each connection
+/// picks up renewals.
 fn tls_config(files: &TlsFiles) -> Result<ClientConfig, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates(&files.ca)?);

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::provider::docker::error::EngineError;
 
-/// The version of Docker Engine 20.10. Pinning it keeps newer engines from changing the format of their responses.
+/// The version of Docker Engine 20.10. Pinning it keeps newer engines from changing the format of
+/// their responses.
 const PREFERRED: ApiVersion = ApiVersion(1, 41);
 
 /// A major and a minor version.
@@ -14,7 +15,8 @@ const PREFERRED: ApiVersion = ApiVersion(1, 41);
 pub(crate) struct ApiVersion(u32, u32);
 
 impl ApiVersion {
-    /// The supported version that is nearest to the preferred one, given the response to `GET /version`.
+    /// The supported version that is nearest to the preferred one, given the response to `GET
+    /// /version`.
     pub(super) fn negotiate(server: &Value) -> Self {
         let read = |field: &str| {
             let (major, minor) = server.get(field)?.as_str()?.split_once('.')?;

@@ -1,4 +1,5 @@
-//! The address of an engine: reading it from the options, and choosing among the settings that can name it.
+//! The address of an engine: reading it from the options, and choosing among the settings that can
+//! name it.
 
 use std::{
     fmt,
@@ -16,7 +17,7 @@ use crate::{
 /// The socket of the local engine.
 const SOCKET: &str = "unix:///var/run/docker.sock";
 
-/// The files that prove who both ends are.
+/// The PEM files for mutual TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TlsFiles {
     pub(in crate::provider::docker) ca: PathBuf,
@@ -24,20 +25,20 @@ pub(crate) struct TlsFiles {
     pub(in crate::provider::docker) key: PathBuf,
 }
 
-/// An engine as it is reached.
+/// The address and transport of an engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Host {
-    /// By a socket of this machine.
+    /// A Unix socket.
     Unix(String),
-    /// By TCP without any protection, which is allowed within this machine alone.
+    /// Unencrypted TCP, which is allowed only on the loopback address.
     Plain(String),
-    /// By TCP with TLS.
+    /// TCP with TLS.
     Tls(String, TlsFiles),
 }
 
 /// Reads the option `host`.
 pub(in crate::provider::docker) fn read(reader: &mut OptionReader<'_>) -> Option<String> {
-    let hint = "such as \"unix:///var/run/docker.sock\" or \"tcp://build-1:2376\"";
+    let hint = "for example, \"unix:///var/run/docker.sock\" or \"tcp://build-1:2376\"";
     let host = reader.text("host", hint)?;
     if let Err(message) = address(&host) {
         reader.report("host", message, hint);
@@ -51,10 +52,10 @@ pub(in crate::provider::docker) fn read_tls(reader: &mut OptionReader<'_>) -> Op
     if members.is_empty() {
         return None;
     }
-    let hint = "tls has `ca`, `cert` and `key`, each a path of a PEM file";
+    let hint = "set `ca`, `cert` and `key` in `tls`, each to the path of a PEM file";
     for (name, (key, _)) in &members {
         if !["ca", "cert", "key"].contains(name) {
-            reader.report(key, "there is no such option", hint);
+            reader.report(key, "unknown option", hint);
         }
     }
     let file = |name: &str| {
@@ -65,11 +66,11 @@ pub(in crate::provider::docker) fn read_tls(reader: &mut OptionReader<'_>) -> Op
     if let (Some(ca), Some(cert), Some(key)) = (ca, cert, key) {
         return Some(TlsFiles { ca, cert, key });
     }
-    reader.report("tls", "it lacks a file", hint);
+    reader.report("tls", "`ca`, `cert` or `key` is missing", hint);
     None
 }
 
-/// What an address names.
+/// A parsed engine address.
 enum Address<'a> {
     Unix,
     Tcp(&'a str),
@@ -84,29 +85,32 @@ fn address(text: &str) -> Result<Address<'_>, String> {
     }
     match text.strip_prefix("tcp://").or_else(|| text.strip_prefix("https://")) {
         Some(rest) if rest.contains(':') && !rest.contains('/') => Ok(Address::Tcp(rest)),
-        Some(_) => Err("it lacks a port, or has a path".to_owned()),
-        None => Err("only unix:// and tcp:// are understood".to_owned()),
+        Some(_) => Err("the address must have a port and no path".to_owned()),
+        None => Err("only unix:// and tcp:// are supported".to_owned()),
     }
 }
 
 /// The engine of a provider, and the setting that chose it.
 pub(in crate::provider::docker) fn resolve(
     options: &Options,
-    place: &ProviderEnv,
+    provider_env: &ProviderEnv,
     env: &CliEnv,
 ) -> Result<(Host, String), String> {
     let local = |source| Endpoint { address: SOCKET.to_owned(), tls: None, source };
     let endpoint = match (named(options, env), env.context_name()) {
         (Some(endpoint), _) => endpoint,
         (None, None) => local("the default".to_owned()),
-        // Following the context now would abandon the containers that were made on the local engine.
-        (None, Some(name)) if fence_file::predates_contexts(&place.state_dir) => local(format!(
-            "the default; this run was started by a version that ignored docker contexts, so `{}` is not used",
-            name.escape_debug()
-        )),
+        // Following the context now would abandon the containers that were made on the local
+        // engine.
+        (None, Some(name)) if fence_file::predates_contexts(&provider_env.state_dir) => {
+            local(format!(
+                "the default; this run was started by a version that ignored docker contexts, so `{}` is not used",
+                name.escape_debug()
+            ))
+        }
         (None, Some(name)) => env.context(&name)?,
     };
-    Ok((Host::of(&endpoint, options.tls.as_ref(), &place.base_dir)?, endpoint.source))
+    Ok((Host::of(&endpoint, options.tls.as_ref(), &provider_env.base_dir)?, endpoint.source))
 }
 
 /// The engine that the option `host` or `DOCKER_HOST` names, if it is valid.
@@ -155,12 +159,12 @@ impl Host {
         self.authority().is_some_and(|authority| !is_loopback(authority))
     }
 
-    /// True if ports of the engine's machine are ports of this one.
+    /// True if the engine's host ports are ports of this machine.
     pub(in crate::provider::docker) const fn is_here(&self) -> bool {
         matches!(self, Self::Unix(_))
     }
 
-    /// By which name what is published on `publish` is reached from here.
+    /// The host name at which this machine reaches ports that are published on `publish`.
     pub(in crate::provider::docker) fn reached_at(&self, publish: IpAddr) -> String {
         match self {
             Self::Plain(_) | Self::Tls(..) => {
@@ -201,13 +205,13 @@ mod tests {
             crate::provider::docker::config::options::read(&crate::plugin::ProviderOptions::new());
         (options.host, options.tls) = (host.map(String::from), tls.then_some(files));
         let (state_dir, base_dir) = ("/state".into(), "/base".into());
-        let place = ProviderEnv { state_dir, base_dir, secrets: crate::secret::Secrets::default() };
-        resolve(&options, &place, &CliEnv::with_host(env)).map(|(host, _)| host)
+        let provider_env =
+            ProviderEnv { state_dir, base_dir, secrets: crate::secret::Secrets::default() };
+        resolve(&options, &provider_env, &CliEnv::with_host(env)).map(|(host, _)| host)
     }
 
-    /// R97: the option goes before the environment, and that before the socket of this machine.
     #[test]
-    fn the_nearest_word_names_the_engine() {
+    fn the_option_overrides_the_environment_and_the_default() {
         let unix = |path: &str| Ok(Host::Unix(path.to_owned()));
         assert_eq!(chosen(None, None, false), unix("unix:///var/run/docker.sock"));
         assert_eq!(chosen(None, Some("unix:///run/a"), false), unix("unix:///run/a"));
@@ -218,7 +222,7 @@ mod tests {
         assert_eq!(chosen(Some("tcp://far:2376"), None, true), Ok(tls));
     }
 
-    /// An engine gives whoever reaches it the whole machine.
+    /// Access to an engine gives control of its whole machine.
     #[test]
     fn plain_tcp_is_for_this_machine_alone() {
         assert!(chosen(Some("tcp://127.0.0.1:2375"), None, false).is_ok());
@@ -235,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_published_is_reached_by_the_name_of_its_machine() {
+    fn published_ports_are_reached_at_the_engine_host() {
         let any = "0.0.0.0".parse().unwrap();
         let local = chosen(None, None, false).unwrap();
         assert_eq!(local.reached_at(any), "127.0.0.1");

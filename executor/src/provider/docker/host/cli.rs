@@ -1,4 +1,5 @@
-//! The engine that the `docker` command would use: environment variables first, then the current context.
+//! The engine that the `docker` command would use: environment variables first, then the current
+//! context.
 
 use std::{
     fs, io,

@@ -1,4 +1,5 @@
-//! Chooses the engine of a provider: the option `host`, `DOCKER_HOST`, the current docker context, or the local socket.
+//! Chooses the engine of a provider: the option `host`, `DOCKER_HOST`, the current docker context,
+//! or the local socket.
 
 mod address;
 mod cli;

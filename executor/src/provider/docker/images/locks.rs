@@ -1,7 +1,8 @@
-//! Which image a revision runs: looked up by its name for a plan, and the same content while it is in use (D16).
+//! Locks each revision to an image id.
 //!
-//! A tag can come to mean another image. What was confirmed is therefore remembered, so that a replacement a week later
-//! runs that too; where nothing is, the next node looks it up.
+//! A tag can be moved to another image. The id that a plan confirmed is therefore stored, so that a
+//! replacement a week later runs the same image. If a revision has no lock, its next node resolves
+//! the name.
 
 use std::{
     collections::BTreeMap,
@@ -30,27 +31,27 @@ use crate::{
     },
 };
 
-/// How long a plan waits for an engine to say what an image is.
-const LOOK: Duration = Duration::from_secs(10);
-/// The name of the file in the provider's place.
+/// The time that a plan waits for the engine to resolve an image.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The lock file in the provider's state directory.
 const FILE: &str = "images.json";
-/// Revisions whose images are remembered; with another one, that which was locked first is forgotten.
+/// The number of locks to keep. Beyond it, the oldest is dropped.
 const LOCKS_MAX: usize = 512;
 
-/// What a revision's image was when it was locked.
+/// The image that a revision is locked to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Lock {
-    /// Its name.
+    /// The image name.
     image: String,
-    /// Its content.
+    /// The image id.
     id: String,
-    /// The how-manieth lock it is.
+    /// The sequence number of the lock.
     nth: u64,
 }
 
 type Locks = BTreeMap<String, Lock>;
 
-/// The images of the revisions that were made so far.
+/// The image locks of a provider.
 #[derive(Debug)]
 pub(in crate::provider::docker) struct Images {
     dir: PathBuf,
@@ -58,14 +59,14 @@ pub(in crate::provider::docker) struct Images {
     /// The option `platform`.
     platform: Option<String>,
     locks: Mutex<Option<Locks>>,
-    /// By revision: whose turn it is to find its image. A pull that takes long keeps no other revision waiting (P4).
-    turns: Mutex<BTreeMap<String, Arc<Turn<()>>>>,
+    /// One mutex per revision that is being resolved, so that a slow pull delays no other revision.
+    resolving: Mutex<BTreeMap<String, Arc<Turn<()>>>>,
 }
 
 impl Images {
     pub(in crate::provider::docker) fn new(dir: PathBuf, options: &Options) -> Self {
         let (pull, platform) = (options.pull, options.platform.clone());
-        Self { dir, pull, platform, locks: Mutex::default(), turns: Mutex::default() }
+        Self { dir, pull, platform, locks: Mutex::default(), resolving: Mutex::default() }
     }
 
     /// The name and the id of each locked image, by revision.
@@ -77,16 +78,16 @@ impl Images {
         Ok(self.all(&mut locks)?.iter().map(entry).collect())
     }
 
-    /// Does what a plan wants of an image.
-    pub(in crate::provider::docker) async fn answer(
+    /// Handles an image request.
+    pub(in crate::provider::docker) async fn handle(
         &self,
         engine: &Engine,
-        ask: &ImageRequest,
+        request: &ImageRequest,
     ) -> Result<Option<String>, Problem> {
-        let (revision, image) = (ask.revision.to_string(), ask.image.as_str());
-        match &ask.want {
-            ImageWant::Locked => self.look(engine, image, self.known(&revision, image)?).await,
-            ImageWant::Present => self.look(engine, image, None).await,
+        let (revision, image) = (request.revision.to_string(), request.image.as_str());
+        match &request.want {
+            ImageWant::Locked => self.resolve(engine, image, self.known(&revision, image)?).await,
+            ImageWant::Present => self.resolve(engine, image, None).await,
             ImageWant::Lock(id) => {
                 if self.known(&revision, image)?.as_ref() != Some(id) {
                     self.unlock(&revision)?;
@@ -95,25 +96,25 @@ impl Images {
             }
             ImageWant::Fetch => {
                 self.unlock(&revision)?;
-                let limit = Instant::now() + ask.timeout;
-                self.locked(engine, ask.revision, image, limit).await.map(Some)
+                let limit = Instant::now() + request.timeout;
+                self.locked(engine, request.revision, image, limit).await.map(Some)
             }
             ImageWant::Unlock => self.unlock(&revision).map(|()| None),
         }
     }
 
-    /// The id of what is locked, or else of `image`, at the engine; `None` if it is yet to be pulled.
-    async fn look(
+    /// The id of the locked image, or else of `image`. `None` if it has yet to be pulled.
+    async fn resolve(
         &self,
         engine: &Engine,
         image: &str,
         lock: Option<String>,
     ) -> Result<Option<String>, Problem> {
-        let limit = Instant::now() + LOOK;
+        let limit = Instant::now() + RESOLVE_TIMEOUT;
         match inspect(engine, lock.as_deref().unwrap_or(image), limit).await {
             Err(error) if error.is_absence() => match (lock, self.pull) {
                 (Some(id), _) => Err(Problem::Invalid(format!(
-                    "the engine has lost {id}, which {image} is locked to. Load it again, or change the group (a label is enough) to run what {image} names now"
+                    "{image} is locked to {id}, which is no longer on the engine. Load it again, or change the group (a label is enough) to use the current {image}"
                 ))),
                 (None, Pull::Never) => Err(missing(image)),
                 (None, Pull::Missing) => Ok(None),
@@ -133,12 +134,12 @@ impl Images {
         let mut locks = locked(&self.locks);
         let known = self.all(&mut locks)?;
         if known.remove(revision).is_some() {
-            write(&self.dir, known).map_err(|error| self.broken(&error))?;
+            write(&self.dir, known).map_err(|error| self.file_error(&error))?;
         }
         Ok(())
     }
 
-    /// The id of the image that nodes of `revision` run; `image` is its name.
+    /// The id of the image that `revision` runs. Resolves and locks the name `image` if needed.
     pub(in crate::provider::docker) async fn locked(
         &self,
         engine: &Engine,
@@ -150,20 +151,20 @@ impl Images {
         if let Some(id) = self.known(&revision, image)? {
             return Ok(id);
         }
-        let turn = Arc::clone(locked(&self.turns).entry(revision.clone()).or_default());
+        let turn = Arc::clone(locked(&self.resolving).entry(revision.clone()).or_default());
         let until = tokio::time::Instant::from_std(limit);
         let mine = tokio::time::timeout_at(until, turn.lock()).await;
-        let _mine = mine.map_err(|_late| EngineError::Late)?;
+        let _mine = mine.map_err(|_late| EngineError::TimedOut)?;
         if let Some(id) = self.known(&revision, image)? {
             return Ok(id);
         }
-        let found = self.found(engine, image, limit).await;
-        // Whoever waits for the turn has it already.
-        locked(&self.turns).remove(&revision);
+        let found = self.resolve_or_pull(engine, image, limit).await;
+        // Tasks that are waiting for the mutex already hold a reference to it.
+        locked(&self.resolving).remove(&revision);
         self.lock(&revision, image, found?)
     }
 
-    /// The id that an image of a revision was locked to, if it was.
+    /// The id that `revision` is locked to, if any.
     fn known(&self, revision: &str, image: &str) -> Result<Option<String>, Problem> {
         let mut locks = locked(&self.locks);
         let known = self.all(&mut locks)?;
@@ -171,7 +172,7 @@ impl Images {
         Ok(lock.map(|lock| lock.id.clone()))
     }
 
-    /// Locks the image of a revision to `id`, and keeps that; one that was locked meanwhile stays what it is.
+    /// Locks `revision` to `id` and saves the locks. An existing lock wins.
     fn lock(&self, revision: &str, image: &str, id: String) -> Result<String, Problem> {
         let mut locks = locked(&self.locks);
         let known = self.all(&mut locks)?;
@@ -183,19 +184,24 @@ impl Images {
         while known.len() > LOCKS_MAX {
             known.retain(|_, lock| lock.nth > nth.saturating_sub(LOCKS_MAX as u64));
         }
-        write(&self.dir, known).map_err(|error| self.broken(&error))?;
+        write(&self.dir, known).map_err(|error| self.file_error(&error))?;
         Ok(id)
     }
 
-    /// All that is locked, read when it is first needed.
+    /// All locks, read from disk on first use.
     fn all<'a>(&self, locks: &'a mut Option<Locks>) -> Result<&'a mut Locks, Problem> {
         match locks {
             Some(known) => Ok(known),
-            None => Ok(locks.insert(read(&self.dir).map_err(|error| self.broken(&error))?)),
+            None => Ok(locks.insert(read(&self.dir).map_err(|error| self.file_error(&error))?)),
         }
     }
 
-    async fn found(&self, engine: &Engine, image: &str, limit: Instant) -> Result<String, Problem> {
+    async fn resolve_or_pull(
+        &self,
+        engine: &Engine,
+        image: &str,
+        limit: Instant,
+    ) -> Result<String, Problem> {
         let found = match inspect(engine, image, limit).await {
             Err(error) if error.is_absence() && self.pull == Pull::Missing => {
                 pull::pull(engine, image, self.platform.as_deref(), limit).await?;
@@ -205,10 +211,11 @@ impl Images {
             found => found?,
         };
         self.check_platform(image, &found, engine.platform(limit).await?)?;
-        found.id.ok_or_else(|| EngineError::Broken(format!("image {image} has no id")).into())
+        found.id.ok_or_else(|| EngineError::BadResponse(format!("image {image} has no id")).into())
     }
 
-    /// Refuses an image that the engine runs neither natively nor, by the option `platform`, in an emulator.
+    /// Refuses an image that the engine runs neither natively nor, by the option `platform`, in an
+    /// emulator.
     fn check_platform(
         &self,
         image: &str,
@@ -227,10 +234,10 @@ impl Images {
         )))
     }
 
-    fn broken(&self, error: &io::Error) -> Problem {
+    fn file_error(&self, error: &io::Error) -> Problem {
         let path = self.dir.join(FILE);
         Problem::Invalid(format!(
-            "cannot keep which images are in use in {}: {error}",
+            "cannot read or write the image locks in {}: {error}",
             path.display()
         ))
     }
@@ -248,7 +255,7 @@ pub(in crate::provider::docker) async fn inspect(
     image: &str,
     limit: Instant,
 ) -> Result<ImageInspect, EngineError> {
-    engine.ask(limit, |client| async move { client.inspect_image(image).await }).await
+    engine.call(limit, |client| async move { client.inspect_image(image).await }).await
 }
 
 fn read(dir: &Path) -> io::Result<Locks> {
@@ -269,11 +276,10 @@ mod tests {
 
     use super::*;
 
-    /// D16: what was locked is read back as it was, from a file that its user alone may read.
     #[test]
     fn locks_survive_the_driver() {
         let home = tempfile::tempdir().unwrap();
-        let dir = home.path().join("place");
+        let dir = home.path().join("state");
         assert_eq!(read(&dir).unwrap(), Locks::new());
         let lock = Lock { image: "web:1".into(), id: "sha256:ab".into(), nth: 0 };
         let locks = Locks::from([("r1".to_owned(), lock)]);

@@ -1,7 +1,8 @@
 //! Keeps locked images alive with tags of Levelhead's own.
 //!
-//! With the containerd image store, a rebuild under the same tag deletes the old image unless it has another name.
-//! Each revision in use therefore has the tag `levelhead-locked/RUN/PROVIDER:REVISION`.
+//! With the containerd image store, a rebuild under the same tag deletes the old image unless it
+//! has another name. Each revision in use therefore has the tag
+//! `levelhead-locked/RUN/PROVIDER:REVISION`.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -40,27 +41,28 @@ impl Pins {
         *locked(&self.in_use) = Some((run, in_use));
     }
 
-    /// Adds and removes tags until they match the revisions in use. The next call retries what failed.
-    pub(in crate::provider::docker) async fn update(&self, ground: &DockerContext) {
-        if let Err(problem) = self.try_update(ground).await {
+    /// Adds and removes tags until they match the revisions in use. The next call retries what
+    /// failed.
+    pub(in crate::provider::docker) async fn update(&self, provider: &DockerContext) {
+        if let Err(problem) = self.try_update(provider).await {
             tracing::debug!(%problem, "cannot update the tags of locked images");
         }
     }
 
-    async fn try_update(&self, ground: &DockerContext) -> Result<(), Problem> {
+    async fn try_update(&self, provider: &DockerContext) -> Result<(), Problem> {
         let mut applied = self.applied.lock().await;
         let Some((run, in_use)) = locked(&self.in_use).clone() else { return Ok(()) };
-        let Some(wanted) = tags(ground, &in_use)? else { return Ok(()) };
+        let Some(wanted) = tags(provider, &in_use)? else { return Ok(()) };
         if applied.as_ref() == Some(&wanted) {
             return Ok(());
         }
         *applied = None;
-        let repo = format!("levelhead-locked/{run}/{}", ground.name);
-        let (engine, limit) = (&ground.engine, DockerContext::soon());
+        let repo = format!("levelhead-locked/{run}/{}", provider.name);
+        let (engine, limit) = (&provider.engine, DockerContext::inspect_deadline());
         for (tag, id) in &wanted {
             let options = TagImageOptions { repo: Some(repo.clone()), tag: Some(tag.clone()) };
             let add = |client: Docker| async move { client.tag_image(id, Some(options)).await };
-            match engine.ask(limit, add).await {
+            match engine.call(limit, add).await {
                 Err(error) if !error.is_absence() => return Err(error.into()),
                 Ok(()) | Err(_) => {}
             }
@@ -73,13 +75,14 @@ impl Pins {
 
 /// The wanted tags; `None` if the provider has never locked an image, and so has no tags either.
 fn tags(
-    ground: &DockerContext,
+    provider: &DockerContext,
     in_use: &BTreeSet<RevisionDigest>,
 ) -> Result<Option<Tags>, Problem> {
-    let locks = ground.images.snapshot()?;
+    let locks = provider.images.snapshot()?;
     let pin = |revision: &RevisionDigest| {
         let (name, id) = locks.get(&revision.to_string())?;
-        // An image that is named by its id may have no other tag, and removing ours would then delete it.
+        // An image that is named by its id may have no other tag, and removing ours would then
+        // delete it.
         let [name_hex, id_hex] = [name, id].map(|text| text.trim_start_matches("sha256:"));
         let is_named_by_id = name_hex.len() >= ID_PREFIX_MIN && id_hex.starts_with(name_hex);
         (!is_named_by_id).then(|| (revision.short(), id.clone()))
@@ -97,7 +100,7 @@ async fn remove_others(
     let filters = Some(HashMap::from([("reference".to_owned(), vec![repo.to_owned()])]));
     let options = ListImagesOptions { filters, ..ListImagesOptions::default() };
     let list = |client: Docker| async move { client.list_images(Some(options)).await };
-    let names = engine.ask(limit, list).await?.into_iter().flat_map(|image| image.repo_tags);
+    let names = engine.call(limit, list).await?.into_iter().flat_map(|image| image.repo_tags);
     // Podman puts a registry in front of the repository.
     let is_unwanted = |name: &String| {
         let parts = name.rsplit_once(':');
@@ -108,7 +111,7 @@ async fn remove_others(
         let options = Some(RemoveImageOptions { noprune: true, ..RemoveImageOptions::default() });
         let remove =
             |client: Docker| async move { client.remove_image(&name, options, None).await };
-        match engine.ask(limit, remove).await {
+        match engine.call(limit, remove).await {
             Err(error) if !error.is_absence() => result = Err(error.into()),
             Ok(_) | Err(_) => {}
         }

@@ -10,7 +10,8 @@ pub(in crate::provider::docker) struct Platform {
 }
 
 impl Platform {
-    /// Returns `None` if either part is missing. Kernel names such as `x86_64` become their OCI names.
+    /// Returns `None` if either part is missing. Kernel names such as `x86_64` become their OCI
+    /// names.
     pub(in crate::provider::docker) fn new(os: Option<&str>, arch: Option<&str>) -> Option<Self> {
         let (os, arch) = (os?.to_ascii_lowercase(), arch?.to_ascii_lowercase());
         let arch = match arch.as_str() {

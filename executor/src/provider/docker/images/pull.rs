@@ -11,7 +11,8 @@ use crate::provider::docker::{
     error::{EngineError, Problem},
 };
 
-// Engines report most registry errors as status 500 or inside the progress stream, so only the text identifies them.
+// Engines report most registry errors as status 500 or inside the progress stream, so only the text
+// identifies them.
 
 /// The registry wants credentials.
 const NEEDS_LOGIN: [&str; 6] = [
@@ -66,28 +67,29 @@ pub(super) async fn pull(
         }
         Ok(())
     };
-    engine.ask(limit, pull).await.map_err(|error| classify(image, error))
+    engine.call(limit, pull).await.map_err(|error| classify(image, error))
 }
 
 /// No container exists yet, so even a broken response leaves nothing in doubt.
 fn classify(image: &str, error: EngineError) -> Problem {
-    let cause = error.words();
+    let cause = error.message();
     let text = format!("image {image} cannot be pulled: {}", without_key_syntax(&cause));
     let cause = cause.to_ascii_lowercase();
     let mentions = |causes: &[&str]| causes.iter().any(|known| cause.contains(known));
     match error {
-        EngineError::Late | EngineError::Unreachable(_) => Problem::Engine(error),
+        EngineError::TimedOut | EngineError::Unreachable(_) => Problem::Engine(error),
         EngineError::Refused { .. } if mentions(&NEEDS_LOGIN) => Problem::Invalid(format!(
             "{text}. Levelhead does not log in to registries; if the image is private, run `docker pull {image}` first"
         )),
-        EngineError::Refused { status: 408 | 429, .. } => Problem::Away(text),
+        EngineError::Refused { status: 408 | 429, .. } => Problem::Unavailable(text),
         EngineError::Refused { status: 400..500, .. } => Problem::Invalid(text),
         EngineError::Refused { .. } if mentions(&PERMANENT) => Problem::Invalid(text),
-        EngineError::Refused { .. } | EngineError::Broken(_) => Problem::Away(text),
+        EngineError::Refused { .. } | EngineError::BadResponse(_) => Problem::Unavailable(text),
     }
 }
 
-/// Rewrites `unauthorized: authentication required` with a comma, or redaction would take it for a key and its value.
+/// Rewrites `unauthorized: authentication required` with a comma, or redaction would take it for a
+/// key and its value.
 ///
 /// A pull sends no credentials, so the word after such a colon is never a secret.
 fn without_key_syntax(cause: &str) -> String {

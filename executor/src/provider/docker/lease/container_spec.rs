@@ -1,4 +1,4 @@
-//! What the containers of one attempt are made from.
+//! The inputs for creating the containers of one attempt.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use reconciler_core::{effect::NodeRequest, id::Fence};
 use super::ports::PortPair;
 use crate::provider::docker::{context::DockerContext, data::NodeData};
 
-/// Everything that the containers of one attempt are made from.
-pub(crate) struct Blueprint<'a> {
-    pub(crate) ground: &'a DockerContext,
+/// The settings that a node's container and its helper containers share.
+pub(crate) struct ContainerSpec<'a> {
+    pub(crate) provider: &'a DockerContext,
     pub(crate) request: &'a NodeRequest,
     pub(crate) fence: Fence,
     pub(crate) ports: &'a BTreeMap<String, PortPair>,
-    /// The slot's volumes; `None` beside a node made by release 0.1.
+    /// The slot's volumes. `None` for the helpers of a node that release 0.1 created.
     pub(crate) data: Option<&'a NodeData>,
     /// The id of the image.
     pub(crate) image: &'a str,

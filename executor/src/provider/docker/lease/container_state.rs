@@ -1,4 +1,4 @@
-//! What the engine says of one container, in the words of the seam.
+//! Translates the engine's container state into a workload state.
 
 use bollard::models::{
     ContainerInspectResponse, ContainerState, ContainerStateStatusEnum as Status,
@@ -8,25 +8,30 @@ use reconciler_core::{
     observed::ProviderMetadata,
 };
 
-/// The fact of a handle that tells one run of a container from the next.
+/// The metadata key for the start time, which tells one run of a container from the next.
 const STARTED: &str = "started";
-/// What an engine writes where nothing has happened yet.
+/// The timestamp that the engine reports for an event that has not happened.
 const NEVER: &str = "0001-01-01T00:00:00Z";
-/// Beyond this, an exit status says by which signal a process was ended.
+/// An exit code above this encodes the signal that killed the process.
 const SIGNAL_BASE: i64 = 128;
-/// The last signal there is.
+/// The highest signal number.
 const SIGNAL_MAX: i64 = 64;
 
-/// How far what runs in a container has come.
+/// The state of a container's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Run {
-    /// Nothing was started.
+    /// It was never started.
     Never,
-    /// It runs since then.
-    Running { started: String },
-    /// It ended.
-    Ended { started: String, status: ExitStatus, why: Option<String> },
-    /// The engine is about to start it anew, or says nothing that is understood.
+    Running {
+        started: String,
+    },
+    /// It has exited. `why` is the engine's reason, if it gives one.
+    Ended {
+        started: String,
+        status: ExitStatus,
+        why: Option<String>,
+    },
+    /// The engine is restarting it, or reports an unknown state.
     Unclear,
 }
 
@@ -48,14 +53,14 @@ impl Run {
             (Some(Status::EXITED | Status::DEAD | Status::REMOVING), Some(started)) => {
                 Self::Ended { started, status: exit_status(state), why: why(state) }
             }
-            // A start that failed leaves a container that looks as if it had never been started.
+            // A failed start leaves the container in the `created` state.
             (Some(Status::CREATED), Some(_)) => Self::Never,
             (Some(Status::RUNNING | Status::PAUSED | Status::STOPPING), None)
             | (Some(Status::RESTARTING | Status::EMPTY) | None, _) => Self::Unclear,
         }
     }
 
-    /// When it was started last.
+    /// The time of the last start.
     pub(crate) fn started(&self) -> Option<&str> {
         match self {
             Self::Running { started } | Self::Ended { started, .. } => Some(started),
@@ -64,12 +69,12 @@ impl Run {
     }
 }
 
-/// The handle of what was started then.
+/// The metadata of the workload that started at `started`.
 pub(crate) fn handle(started: &str) -> ProviderMetadata {
     ProviderMetadata::new(HandleFacts::from([(STARTED.to_owned(), started.to_owned())]))
 }
 
-/// When the workload of a handle was started.
+/// The inverse of [`handle`].
 pub(crate) fn started_of(handle: &ProviderMetadata) -> Option<&str> {
     handle.get(STARTED)
 }
@@ -84,7 +89,7 @@ fn exit_status(state: &ContainerState) -> ExitStatus {
     }
 }
 
-/// What the engine adds to an exit status.
+/// The engine's reason for an exit.
 fn why(state: &ContainerState) -> Option<String> {
     if state.oom_killed == Some(true) {
         return Some("it ran out of memory".to_owned());
@@ -105,9 +110,8 @@ mod tests {
         })
     }
 
-    /// D6, C5: what runs, what ended and how, and what cannot be said.
     #[test]
-    fn states_of_the_engine_are_told_in_the_words_of_the_seam() {
+    fn translates_engine_states() {
         let running = Run::Running { started: "t1".to_owned() };
         assert_eq!(run(Status::RUNNING, "t1", 0), running);
         assert_eq!(run(Status::PAUSED, "t1", 0), running);

@@ -1,9 +1,9 @@
-//! What the engine is asked to make: the container of a node, and those of what runs beside it.
+//! Builds the create requests for a node's container and its helper containers.
 //!
-//! A container gets the environment that its spec declares, its identity (`LEVELHEAD_RUN`, `_SLOT`, `_ATTEMPT`,
-//! `_ORDINAL`), `PORT` if it has exactly one, and nothing of the driver's own. The spec's command replaces the image's
-//! `ENTRYPOINT` and `CMD`, or only `CMD` with the option `entrypoint`. Without a command, both are used. No shell is
-//! involved.
+//! A container gets the environment that its spec declares, its identity (`LEVELHEAD_RUN`, `_SLOT`,
+//! `_ATTEMPT`, `_ORDINAL`), `PORT` if it has exactly one port, and nothing from the driver's
+//! environment. The spec's command replaces the image's `ENTRYPOINT` and `CMD`, or only `CMD` with
+//! the option `entrypoint`. Without a command, both are used. No shell is involved.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -17,7 +17,7 @@ use reconciler_core::{
 };
 
 use super::{
-    container_spec::Blueprint,
+    container_spec::ContainerSpec,
     labels,
     labels::{Labels, Role},
     mounts,
@@ -31,35 +31,35 @@ use crate::{
     secret::Missing,
 };
 
-/// The longest name that a machine may have.
+/// The length limit of a host name.
 const HOSTNAME_MAX: usize = 63;
-/// Networks that the engine makes itself; they know no names of their members.
-const NAMELESS: [&str; 4] = ["bridge", "default", "host", "none"];
+/// The engine's built-in networks, which do not support aliases.
+const BUILT_IN_NETWORKS: [&str; 4] = ["bridge", "default", "host", "none"];
 
 /// Makes the engine's init process (tini) forward signals to the command's process group.
 const SIGNAL_GROUP: &str = "TINI_KILL_PROCESS_GROUP=1";
 
-/// What runs beside a node.
+/// The command of a helper container.
 #[derive(Clone, Debug)]
-pub(crate) struct Beside<'a> {
+pub(crate) struct HelperCommand<'a> {
     pub(crate) argv: &'a [String],
     pub(crate) hook: Option<(HookPoint, IdempotencyKey)>,
-    /// The container whose network it shares: that of the node, where the node runs.
+    /// The node's container, if it is running. The helper shares its network and PID namespaces.
     pub(crate) node: Option<&'a str>,
 }
 
-impl Blueprint<'_> {
-    /// The container of the node, made by the request `key`.
+impl ContainerSpec<'_> {
+    /// The node's container, labelled with the request's `key`.
     pub(crate) fn node(&self, key: IdempotencyKey) -> Result<ContainerCreateBody, Problem> {
         let mut labels = self.labels(Role::Node)?;
         labels.insert(labels::KEY.to_owned(), key.to_string());
         let mut body = self.base(&self.request.spec.boot.command, labels, None)?;
         self.apply_settings(&mut body);
         if self.request.spec.join == JoinMode::Agent {
-            agent::by_agent(self, &mut body)?;
+            agent::wrap_in_agent(self, &mut body)?;
         }
         let slot = self.request.slot.to_string();
-        let networks = &self.ground.options.networks;
+        let networks = &self.provider.options.networks;
         let network = networks.first().map(String::as_str);
         if network != Some("host") {
             body.hostname = (slot.len() <= HOSTNAME_MAX).then_some(slot);
@@ -89,8 +89,8 @@ impl Blueprint<'_> {
         }
     }
 
-    /// A container beside the node, for one verify command or hook.
-    pub(crate) fn beside(&self, what: &Beside<'_>) -> Result<ContainerCreateBody, Problem> {
+    /// A helper container for one verify command or hook.
+    pub(crate) fn helper(&self, what: &HelperCommand<'_>) -> Result<ContainerCreateBody, Problem> {
         let role = if what.hook.is_some() { Role::Hook } else { Role::Verify };
         let mut labels = self.labels(role)?;
         if let Some((point, key)) = what.hook {
@@ -98,7 +98,7 @@ impl Blueprint<'_> {
             labels.insert(labels::KEY.to_owned(), key.to_string());
         }
         let mut body = self.base(what.argv, labels, what.hook.map(|(point, _)| point))?;
-        let own = self.ground.options.networks.first();
+        let own = self.provider.options.networks.first();
         if let Some(host) = &mut body.host_config {
             let alone = own.is_some_and(|name| matches!(name.as_str(), "host" | "none"));
             let shared = what.node.map(|id| format!("container:{id}"));
@@ -109,36 +109,37 @@ impl Blueprint<'_> {
     }
 
     fn labels(&self, role: Role) -> Result<Labels, Problem> {
-        let (request, options) = (self.request, &self.ground.options);
+        let (request, options) = (self.request, &self.provider.options);
         let mut labels: Labels = options.labels.clone().into_iter().collect();
         labels.extend(
             request.spec.declared_labels().map(|(key, value)| (key.clone(), value.clone())),
         );
-        self.ground.fence.raise(&self.ground.place.state_dir, self.fence)?;
-        labels.extend(labels::of_attempt(request, &self.ground.name, self.fence));
-        let ports = serde_json::to_string(self.ports)
-            .map_err(|error| Problem::Invalid(format!("its ports cannot be written: {error}")))?;
+        self.provider.fence.raise(&self.provider.env.state_dir, self.fence)?;
+        labels.extend(labels::of_attempt(request, &self.provider.name, self.fence));
+        let ports = serde_json::to_string(self.ports).map_err(|error| {
+            Problem::Invalid(format!("cannot serialize the node's ports: {error}"))
+        })?;
         labels.insert(labels::ROLE.to_owned(), role.as_str().to_owned());
         labels
             .insert(labels::IMAGE.to_owned(), request.spec.shape.image.clone().unwrap_or_default());
         labels.insert(labels::PORTS.to_owned(), ports);
         let data = self.data.and_then(|data| serde_json::to_string(data).ok());
         labels.extend(data.map(|data| (labels::DATA.to_owned(), data)));
-        labels.insert(labels::MOUNTS.to_owned(), mounts::told(options).join("\n"));
+        labels.insert(labels::MOUNTS.to_owned(), mounts::describe(options).join("\n"));
         if options.volumes.iter().any(|volume| !volume.keep) {
             labels.insert(labels::VOLUMES.to_owned(), "own".to_owned());
         }
         Ok(labels)
     }
 
-    /// What all containers of the attempt have in common.
+    /// The settings that all containers of the attempt share.
     fn base(
         &self,
         argv: &[String],
         labels: Labels,
         hook: Option<HookPoint>,
     ) -> Result<ContainerCreateBody, Problem> {
-        let (request, options) = (self.request, &self.ground.options);
+        let (request, options) = (self.request, &self.provider.options);
         let inside = self.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
         let boot = &request.spec.boot;
         let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
@@ -148,14 +149,14 @@ impl Blueprint<'_> {
         if argv.first().map_or(!is_node, String::is_empty) {
             return Err(Problem::Invalid("the command is empty".to_owned()));
         }
-        // The image's entrypoint belongs to the workload, and to nothing that runs beside it.
+        // The image's entrypoint applies to the workload, but not to helpers.
         let keep = options.entrypoint && is_node;
         let (entrypoint, cmd) = match argv.split_first() {
             Some((program, rest)) if !keep => (Some(vec![program.clone()]), Some(rest.to_vec())),
             Some(_) => (None, Some(argv)),
             None => (None, None),
         };
-        let volumes = labels::of_attempt(request, &self.ground.name, self.fence);
+        let volumes = labels::of_attempt(request, &self.provider.name, self.fence);
         Ok(ContainerCreateBody {
             image: Some(self.image.to_owned()),
             entrypoint,
@@ -165,7 +166,8 @@ impl Blueprint<'_> {
             user: request.spec.settings().user.or_else(|| options.user.clone()),
             labels: Some(labels),
             host_config: Some(HostConfig {
-                // Levelhead is the supervisor: an engine that restarts by itself would work against it.
+                // Levelhead supervises the node, and a restart by the engine would conflict with
+                // that.
                 restart_policy: Some(RestartPolicy {
                     name: Some(RestartPolicyNameEnum::NO),
                     maximum_retry_count: None,
@@ -173,7 +175,7 @@ impl Blueprint<'_> {
                 init: options.init.then_some(true),
                 readonly_rootfs: Some(options.read_only),
                 mounts: Some(mounts::mounts(options, request.attempt.uuid, &volumes, self.data)),
-                log_config: self.ground.log_limit.config(),
+                log_config: self.provider.log_limit.config(),
                 ..resources(&request.spec.shape, options.gpu_driver.as_deref())
             }),
             ..ContainerCreateBody::default()
@@ -195,11 +197,13 @@ impl Blueprint<'_> {
         }
         for (name, value) in &boot.env {
             if name.is_empty() || name.contains('=') {
-                return Err(Problem::Invalid(format!("`{name}` is no name of a variable")));
+                return Err(Problem::Invalid(format!(
+                    "`{name}` is not a valid environment variable name"
+                )));
             }
             env.insert(name.clone(), values.fill(value)?);
         }
-        let secrets = self.ground.place.secrets.resolve(boot);
+        let secrets = self.provider.env.secrets.resolve(boot);
         let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::told(&missing)))?;
         env.extend(secrets.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())));
         let identity = [
@@ -218,7 +222,7 @@ impl Blueprint<'_> {
         let inside = |pair: &PortPair| format!("{}/tcp", pair.inside);
         body.exposed_ports = Some(self.ports.values().map(inside).collect());
         let binding = |pair: &PortPair| PortBinding {
-            host_ip: Some(self.ground.options.publish.to_string()),
+            host_ip: Some(self.provider.options.publish.to_string()),
             host_port: Some(pair.outside.to_string()),
         };
         let bindings = self.ports.values().map(|pair| (inside(pair), Some(vec![binding(pair)])));
@@ -227,17 +231,17 @@ impl Blueprint<'_> {
         }
     }
 
-    /// How the node is known on a network: by its slot and, with the others of its group, by that.
+    /// The node's aliases on a network: its slot name and its group name.
     pub(crate) fn member_of(&self, network: &str) -> EndpointSettings {
         let slot = &self.request.slot;
         let names = vec![slot.to_string(), slot.group.to_string()];
-        let aliases = (!NAMELESS.contains(&network)).then_some(names);
+        let aliases = (!BUILT_IN_NETWORKS.contains(&network)).then_some(names);
         EndpointSettings { aliases, ..EndpointSettings::default() }
     }
 }
 
 fn resources(shape: &DesiredNodeShape, gpu_driver: Option<&str>) -> HostConfig {
-    /// Billionths of a processor in a thousandth.
+    /// Nano-CPUs per milli-CPU.
     const NANOS: i64 = 1_000_000;
     const MIB: i64 = 1024 * 1024;
     let gpus = |count: u32| {

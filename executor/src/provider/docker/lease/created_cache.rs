@@ -1,6 +1,8 @@
-//! Containers that this very provider made, with nothing beside them: no listing is needed to know whose they are.
+//! Caches the containers that this process created and that have no helpers, which saves a listing
+//! to prove ownership.
 //!
-//! Id and labels of a container never change. How it fares is not kept here, and to forget one only costs a question.
+//! The id and labels of a container never change, and its state is not cached. Dropping an entry
+//! only costs a request.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,46 +11,47 @@ use std::{
 
 use super::labels::Labels;
 
-/// What a container was made as.
+/// The name and labels that a container was created with.
 #[derive(Clone, Debug)]
-pub(crate) struct Made {
+pub(crate) struct CreatedContainer {
     pub(crate) name: String,
     pub(crate) labels: Labels,
-    /// True until a start is asked for.
+    /// True until the first start request.
     is_fresh: bool,
 }
 
-/// The containers by their ids.
+/// The cached containers, by id.
 #[derive(Debug, Default)]
-pub(crate) struct Lone(Mutex<BTreeMap<String, Made>>);
+pub(crate) struct CreatedCache(Mutex<BTreeMap<String, CreatedContainer>>);
 
-impl Lone {
+impl CreatedCache {
     pub(crate) fn note(&self, id: &str, name: String, labels: Labels) {
-        self.all().insert(id.to_owned(), Made { name, labels, is_fresh: true });
+        self.all().insert(id.to_owned(), CreatedContainer { name, labels, is_fresh: true });
     }
 
-    pub(crate) fn get(&self, id: &str) -> Option<Made> {
+    pub(crate) fn get(&self, id: &str) -> Option<CreatedContainer> {
         self.all().get(id).cloned()
     }
 
-    /// The container, for its first start alone.
-    pub(crate) fn take_fresh(&self, id: &str) -> Option<Made> {
+    /// Returns the container only on the first call, for its first start.
+    pub(crate) fn take_fresh(&self, id: &str) -> Option<CreatedContainer> {
         let mut all = self.all();
         let made = all.get_mut(id)?;
         std::mem::take(&mut made.is_fresh).then(|| made.clone())
     }
 
-    /// It is gone, or something is made beside it.
+    /// Drops a container that is gone or is getting a helper.
     pub(crate) fn forget(&self, id: &str) {
         self.all().remove(id);
     }
 
-    /// Forgets what a listing lacks: nobody gives back what somebody else removed.
-    pub(crate) fn keep(&self, listed: &BTreeSet<&str>) {
+    /// Drops the containers that a listing lacks, since one that was removed from outside is never
+    /// destroyed.
+    pub(crate) fn retain(&self, listed: &BTreeSet<&str>) {
         self.all().retain(|id, _| listed.contains(id.as_str()));
     }
 
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Made>> {
+    fn all(&self) -> MutexGuard<'_, BTreeMap<String, CreatedContainer>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

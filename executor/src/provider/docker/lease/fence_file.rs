@@ -1,4 +1,4 @@
-//! Files in the provider's place, and among them the highest fence that stands on a container.
+//! Records the highest fence that any container is labelled with.
 
 use std::{path::Path, sync::Mutex};
 
@@ -15,20 +15,22 @@ use crate::{
     },
 };
 
-/// Marks a state directory whose first container was made by a version that follows docker contexts.
+/// Marks a state directory whose first container was created by a version that follows docker
+/// contexts.
 const CONTEXTS_MARKER: &str = "follows-docker-context";
 
-/// True if the containers of the provider in `dir` were first made by a version that ignored docker contexts.
+/// True if the first container of the provider in `dir` was created by a version that ignored
+/// docker contexts.
 pub(crate) fn predates_contexts(dir: &Path) -> bool {
     dir.join(FENCE_FILE).exists() && !dir.join(CONTEXTS_MARKER).exists()
 }
 
-/// The highest fence that is known to be on disk: a journal that is put back has to begin above it (C16).
+/// The highest fence that is known to be on disk. A restored journal must start above it.
 #[derive(Debug, Default)]
-pub(crate) struct KeptFence(Mutex<Fence>);
+pub(crate) struct RecordedFence(Mutex<Fence>);
 
-impl KeptFence {
-    /// Keeps `fence` in `dir`, before it is written on a container.
+impl RecordedFence {
+    /// Records `fence` in `dir`. Call this before a container is labelled with it.
     pub(crate) fn raise(&self, dir: &Path, fence: Fence) -> Result<(), Problem> {
         let mut recorded = locked(&self.0);
         if fence <= *recorded {
@@ -38,10 +40,10 @@ impl KeptFence {
         if !file.read().is_ok_and(|seen| seen >= fence) {
             if !dir.join(FENCE_FILE).exists() {
                 write_atomically(dir, CONTEXTS_MARKER, b"").map_err(|error| {
-                    Problem::Away(format!("cannot write to {}: {error}", dir.display()))
+                    Problem::Unavailable(format!("cannot write to {}: {error}", dir.display()))
                 })?;
             }
-            file.replace(fence).map_err(|error| Problem::Away(error.to_string()))?;
+            file.replace(fence).map_err(|error| Problem::Unavailable(error.to_string()))?;
         }
         *recorded = fence;
         Ok(())

@@ -1,7 +1,8 @@
-//! Names and labels: what says of a container whose it is (C12, D11).
+//! The names and labels that identify a container.
 //!
-//! Labels say which attempt a container is of. An image that is committed from it hands them on to containers of
-//! anybody's, so it takes the journaled id or the name that is derived here to prove that it is ours (C4).
+//! Labels name the attempt, but an image that is committed from a container passes them on to
+//! unrelated containers. Ownership is therefore proven only by the journaled id or the derived
+//! name.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -20,31 +21,29 @@ pub(crate) const ATTEMPT: &str = "levelhead.attempt";
 pub(crate) const ORDINAL: &str = "levelhead.ordinal";
 pub(crate) const FENCE: &str = "levelhead.fence";
 pub(crate) const ROLE: &str = "levelhead.role";
-/// The key of the request that made it.
+/// The idempotency key of the request that created the container.
 pub(crate) const KEY: &str = "levelhead.key";
 pub(crate) const REVISION: &str = "levelhead.revision";
-/// The image by the name that the operator gave it.
+/// The image name, as configured.
 pub(crate) const IMAGE: &str = "levelhead.image";
 pub(crate) const PORTS: &str = "levelhead.ports";
-/// The mounts that were declared when it was made, a line each.
+/// The mounts that were declared at creation, one per line.
 pub(crate) const MOUNTS: &str = "levelhead.mounts";
-/// Stands on a node that has volumes of its own, which go with it.
+/// Set on a node with volumes that are removed with it.
 pub(crate) const VOLUMES: &str = "levelhead.volumes";
-/// On a container, the slot volumes that it mounts. On a slot volume, the data set that it is part of.
+/// On a container, the slot volumes that it mounts. On a slot volume, the data set that it is part
+/// of.
 pub(crate) const DATA: &str = "levelhead.data";
-/// Which hook, on the container of one.
+/// The hook point, on the container of a hook.
 pub(crate) const HOOK: &str = "levelhead.hook";
 
 pub(crate) type Labels = HashMap<String, String>;
 
-/// What a container is there for.
+/// The purpose of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It is the node.
     Node,
-    /// It ran, or runs, a verify command.
     Verify,
-    /// It ran, or runs, a hook.
     Hook,
 }
 
@@ -60,9 +59,9 @@ impl Role {
     }
 }
 
-/// Whose a container is, by its labels.
+/// The identity of a container, read from its labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Mark {
+pub(crate) struct Identity {
     pub(crate) run: Uuid,
     pub(crate) provider: String,
     pub(crate) slot: LogicalNodeId,
@@ -77,35 +76,37 @@ pub(crate) struct Mark {
     pub(crate) data: Option<NodeData>,
 }
 
-impl Mark {
-    /// Reads the labels of a container; says which of them makes no sense.
+impl Identity {
+    /// Parses the labels of a container. The error names the label that is missing or invalid.
     pub(crate) fn read(labels: &Labels) -> Result<Self, String> {
         let text =
-            |name: &str| labels.get(name).ok_or_else(|| format!("it lacks the label {name}"));
-        let odd = |name: &str| format!("its label {name} makes no sense");
+            |name: &str| labels.get(name).ok_or_else(|| format!("the label {name} is missing"));
+        let invalid = |name: &str| format!("the label {name} is invalid");
         let role = text(ROLE)?;
-        let ordinal: u64 = text(ORDINAL)?.parse().map_err(|_odd| odd(ORDINAL))?;
-        let fence: u64 = text(FENCE)?.parse().map_err(|_odd| odd(FENCE))?;
+        let ordinal: u64 = text(ORDINAL)?.parse().map_err(|_invalid| invalid(ORDINAL))?;
+        let fence: u64 = text(FENCE)?.parse().map_err(|_invalid| invalid(FENCE))?;
         let ports = labels.get(PORTS).map_or(Ok(BTreeMap::new()), |text| {
-            serde_json::from_str(text).map_err(|_odd| odd(PORTS))
+            serde_json::from_str(text).map_err(|_invalid| invalid(PORTS))
         })?;
-        let key = labels.get(KEY).map(|text| text.parse().map_err(|_odd| odd(KEY)));
-        let revision = labels.get(REVISION).map(|text| text.parse().map_err(|_odd| odd(REVISION)));
-        let data =
-            labels.get(DATA).map(|text| serde_json::from_str(text).map_err(|_odd| odd(DATA)));
+        let key = labels.get(KEY).map(|text| text.parse().map_err(|_invalid| invalid(KEY)));
+        let revision =
+            labels.get(REVISION).map(|text| text.parse().map_err(|_invalid| invalid(REVISION)));
+        let data = labels
+            .get(DATA)
+            .map(|text| serde_json::from_str(text).map_err(|_invalid| invalid(DATA)));
         Ok(Self {
-            run: text(RUN)?.parse().map_err(|_odd| odd(RUN))?,
+            run: text(RUN)?.parse().map_err(|_invalid| invalid(RUN))?,
             provider: text(PROVIDER)?.clone(),
-            slot: text(SLOT)?.parse().map_err(|_odd| odd(SLOT))?,
+            slot: text(SLOT)?.parse().map_err(|_invalid| invalid(SLOT))?,
             attempt: AttemptId {
                 ordinal: AttemptOrdinal::new(ordinal),
-                uuid: text(ATTEMPT)?.parse().map_err(|_odd| odd(ATTEMPT))?,
+                uuid: text(ATTEMPT)?.parse().map_err(|_invalid| invalid(ATTEMPT))?,
             },
             fence: Fence::new(fence),
             role: Role::ALL
                 .into_iter()
                 .find(|known| known.as_str() == role)
-                .ok_or_else(|| odd(ROLE))?,
+                .ok_or_else(|| invalid(ROLE))?,
             key: key.transpose()?,
             revision: revision.transpose()?,
             ports,
@@ -114,7 +115,7 @@ impl Mark {
         })
     }
 
-    /// True if a container with this mark is given `name` here.
+    /// True if `name` is a name that this provider would give the container.
     pub(crate) fn derives(&self, name: &str) -> bool {
         let rest = name.strip_prefix(&node_name(&self.slot, self.attempt.uuid));
         rest.is_some_and(|rest| match self.role {
@@ -124,13 +125,13 @@ impl Mark {
         })
     }
 
-    /// True if it is of this attempt.
+    /// True if the container belongs to this attempt.
     pub(crate) fn is_of(&self, run: Uuid, slot: &LogicalNodeId, attempt: Uuid) -> bool {
         self.run == run && self.slot == *slot && self.attempt.uuid == attempt
     }
 }
 
-/// The labels of everything that is made for one attempt: containers and volumes.
+/// The labels of all containers and volumes of an attempt.
 pub(crate) fn of_attempt(request: &NodeRequest, provider: &str, fence: Fence) -> Labels {
     let pairs = [
         (RUN, request.run.to_string()),
@@ -144,23 +145,24 @@ pub(crate) fn of_attempt(request: &NodeRequest, provider: &str, fence: Fence) ->
     pairs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// The filter that finds what carries these labels.
+/// The engine filter that matches these labels.
 pub(crate) fn filter<const N: usize>(labels: [(&str, String); N]) -> HashMap<String, Vec<String>> {
     let labels = labels.map(|(name, value)| format!("{name}={value}"));
     HashMap::from([("label".to_owned(), labels.to_vec())])
 }
 
-/// The name of an attempt's container: it derives from the attempt, so that a second creation collides.
+/// The name of an attempt's container. It is deterministic, so a second create conflicts.
 pub(crate) fn node_name(slot: &LogicalNodeId, attempt: Uuid) -> String {
     format!("levelhead-{slot}-{attempt}")
 }
 
-/// The name of the container of one request of a hook.
+/// The name of the container for one hook request.
 pub(crate) fn hook_name(slot: &LogicalNodeId, attempt: Uuid, key: IdempotencyKey) -> String {
     format!("levelhead-{slot}-{attempt}-hook-{}", key.short())
 }
 
-/// A name for the container of a verify command, by the time: one that an earlier try left is not in its way.
+/// A name for the container of a verify command. It includes the time, so it cannot conflict with
+/// an earlier try.
 pub(crate) fn verify_name(slot: &LogicalNodeId, attempt: Uuid) -> String {
     let time = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     format!("{}-verify-{:x}", node_name(slot, attempt), time.as_micros())
@@ -184,22 +186,21 @@ mod tests {
         pairs.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
-    /// C12: identity is run, slot and attempt, and what is garbled is told, never guessed (C17).
     #[test]
-    fn what_a_container_says_of_itself_is_read_whole_or_not_at_all() {
-        let mark = Mark::read(&labels()).unwrap();
-        assert!(mark.is_of(mark.run, &"web-3".parse().unwrap(), mark.attempt.uuid));
-        assert!(!mark.is_of(mark.run, &"web-4".parse().unwrap(), mark.attempt.uuid));
-        assert_eq!((mark.fence.get(), mark.ports["http"].outside), (9, 20_001));
+    fn a_missing_or_invalid_label_is_an_error() {
+        let identity = Identity::read(&labels()).unwrap();
+        assert!(identity.is_of(identity.run, &"web-3".parse().unwrap(), identity.attempt.uuid));
+        assert!(!identity.is_of(identity.run, &"web-4".parse().unwrap(), identity.attempt.uuid));
+        assert_eq!((identity.fence.get(), identity.ports["http"].outside), (9, 20_001));
         for name in [RUN, PROVIDER, SLOT, ATTEMPT, ORDINAL, FENCE, ROLE] {
             let mut lacking = labels();
             lacking.remove(name);
-            assert!(Mark::read(&lacking).unwrap_err().contains(name), "{name}");
+            assert!(Identity::read(&lacking).unwrap_err().contains(name), "{name}");
         }
         for name in [RUN, SLOT, ATTEMPT, ORDINAL, FENCE, ROLE, PORTS, KEY, REVISION] {
-            let mut odd = labels();
-            odd.insert(name.to_owned(), "?!".to_owned());
-            assert!(Mark::read(&odd).unwrap_err().contains(name), "{name}");
+            let mut invalid = labels();
+            invalid.insert(name.to_owned(), "?!".to_owned());
+            assert!(Identity::read(&invalid).unwrap_err().contains(name), "{name}");
         }
     }
 }

@@ -1,5 +1,4 @@
-//! What of outside stands in a node's file system: volumes that live with the lease or beyond it, and directories of
-//! the engine's machine.
+//! The volume and bind mounts of a node.
 
 use std::collections::HashMap;
 
@@ -11,7 +10,7 @@ use crate::provider::docker::{
     data::NodeData,
 };
 
-/// The engine's name of a volume of one attempt.
+/// The engine's name for a volume of one attempt.
 pub(crate) fn volume_name(volume: &Volume, attempt: Uuid) -> String {
     if volume.keep {
         return volume.name.clone();
@@ -19,7 +18,7 @@ pub(crate) fn volume_name(volume: &Volume, attempt: Uuid) -> String {
     format!("levelhead-{attempt}-{}", volume.name)
 }
 
-/// What stands in the nodes of an attempt; `labels` mark the volumes that go with it.
+/// The mounts of an attempt's containers. `labels` go on the volumes that are removed with it.
 pub(crate) fn mounts(
     options: &Options,
     attempt: Uuid,
@@ -47,8 +46,8 @@ pub(crate) fn mounts(
     volumes.chain(binds).chain(data.into_iter().flat_map(NodeData::mounts)).collect()
 }
 
-/// What is declared, a line each: source, path, and what is special about it.
-pub(crate) fn told(options: &Options) -> Vec<String> {
+/// Describes the declared mounts, one per entry: source, path and flags.
+pub(crate) fn describe(options: &Options) -> Vec<String> {
     let line = |source: &str, path: &str, read_only: bool, keep: bool| {
         let (mode, kept) = (if read_only { ":ro" } else { "" }, if keep { ":keep" } else { "" });
         format!("{}:{}{mode}{kept}", source.escape_debug(), path.escape_debug())

@@ -1,8 +1,8 @@
-//! Which ports a node listens on, within its container and at the engine's machine.
+//! Assigns container and host ports to nodes.
 //!
-//! A port at the machine has to be known before the container is made, because commands name it. So it is derived from
-//! the attempt, past those that other nodes of the engine have; one that somebody else has taken meanwhile makes the
-//! start fail, and the next attempt has another one.
+//! Commands may name a host port, so it must be known before the container is created. It is
+//! derived from the attempt, skipping the ports of the engine's other nodes. If something else
+//! takes it meanwhile, the start fails and the next attempt gets another port.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,34 +15,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::provider::docker::{config::options::Options, error::Problem};
 
-/// Ports that are tried before the machine counts as full.
+/// The number of ports to try before giving up.
 const TRIES_MAX: u32 = 512;
 
 /// One port of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PortPair {
-    /// Within the container.
+    /// The container port.
     pub(crate) inside: u16,
-    /// At the engine's machine.
+    /// The host port.
     pub(crate) outside: u16,
 }
 
-/// The ports of an engine that are given out; `None` until they were read from it.
+/// The host ports in use. `None` until they have been read from the engine.
 #[derive(Debug, Default)]
 pub(crate) struct Ports(Mutex<Option<BTreeSet<u16>>>);
 
 impl Ports {
-    /// True if it is not known yet what the engine has given out.
+    /// True until the engine's ports have been read.
     pub(crate) fn are_unread(&self) -> bool {
         self.lock().is_none()
     }
 
-    /// Takes notice of what containers of the engine have.
+    /// Records ports that containers already use.
     pub(crate) fn note(&self, taken: impl IntoIterator<Item = u16>) {
         self.lock().get_or_insert_default().extend(taken);
     }
 
-    /// Gives one port for each name; `here` if the engine's machine is this one, where it can be tried.
+    /// Reserves one port for each name. `here` is true if the engine is on this machine, where
+    /// ports can be tested.
     pub(crate) fn reserve(
         &self,
         names: &[String],
@@ -53,7 +54,7 @@ impl Ports {
         let mut taken = self.lock();
         let taken = taken.get_or_insert_default();
         let mut given = BTreeMap::new();
-        let mut draws = Draws::new(attempt, options.port_range);
+        let mut candidates = Candidates::new(attempt, options.port_range);
         for name in names {
             let rule = options.ports.get(name).copied();
             let outside = if let Some(fixed) = rule.and_then(|rule| rule.outside) {
@@ -62,9 +63,9 @@ impl Ports {
                 let free = |port: &u16| {
                     !taken.contains(port) && (!here || is_free(options.publish, *port))
                 };
-                draws.by_ref().find(free).ok_or_else(|| {
+                candidates.by_ref().find(free).ok_or_else(|| {
                     let (first, last) = options.port_range;
-                    Problem::Full(format!("no port from {first} to {last} was found free"))
+                    Problem::NoCapacity(format!("no free port in the range {first}-{last}; widen the provider's `port_range`"))
                 })?
             };
             taken.insert(outside);
@@ -74,7 +75,7 @@ impl Ports {
         Ok(given)
     }
 
-    /// Gives back the ports of a container that is gone.
+    /// Frees the ports of a container that is gone.
     pub(crate) fn free(&self, ports: &BTreeMap<String, PortPair>) {
         if let Some(taken) = self.lock().as_mut() {
             for pair in ports.values() {
@@ -92,15 +93,15 @@ fn is_free(address: IpAddr, port: u16) -> bool {
     TcpListener::bind((address, port)).is_ok()
 }
 
-/// Ports of a range in an order of their own for each attempt.
-struct Draws {
+/// Yields the ports of a range, starting at an offset derived from the attempt.
+struct Candidates {
     seed: u64,
     first: u16,
     count: u64,
     tries: u32,
 }
 
-impl Draws {
+impl Candidates {
     fn new(attempt: Uuid, (first, last): (u16, u16)) -> Self {
         let fold = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
         let seed = attempt.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, fold);
@@ -108,7 +109,7 @@ impl Draws {
     }
 }
 
-impl Iterator for Draws {
+impl Iterator for Candidates {
     type Item = u16;
 
     fn next(&mut self) -> Option<u16> {
@@ -141,7 +142,7 @@ mod tests {
         options
     }
 
-    /// C2: the same attempt draws the same ports, so that a repeat asks for the same container.
+    /// The same attempt gets the same ports, so a repeated request creates the same container.
     #[test]
     fn ports_derive_from_the_attempt_and_are_given_once() {
         let options = options("20000-20003");

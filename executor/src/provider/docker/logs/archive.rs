@@ -17,7 +17,7 @@ use crate::{
     output::Archive,
     plugin::EffectContext,
     provider::docker::{
-        context::{DockerContext, Listed},
+        context::{DockerContext, ListedContainer},
         lease::{labels, labels::Role},
     },
     secret::Secrets,
@@ -25,7 +25,8 @@ use crate::{
 
 /// The longest time that reading may delay the removal.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
-/// The engine needs more than 64 bytes for a line and keeps two files, so it has fewer lines than the limit over this.
+/// The engine needs more than 64 bytes for a line and keeps two files, so it has fewer lines than
+/// the limit over this.
 const BYTES_PER_LINE: u64 = 32;
 
 /// The end of one container's output.
@@ -35,11 +36,12 @@ struct Tail {
     is_cut: bool,
 }
 
-/// Archives the output of the node and the hooks among `containers`. A failure is logged and does not stop the removal.
+/// Archives the output of the node and the hooks among `containers`. A failure is logged and does
+/// not stop the removal.
 pub(in crate::provider::docker) async fn archive(
-    ground: &DockerContext,
+    provider: &DockerContext,
     ctx: &EffectContext,
-    containers: &[Listed],
+    containers: &[ListedContainer],
 ) {
     let now = Instant::now();
     let limit = now + READ_TIMEOUT.min(ctx.deadline.saturating_duration_since(now) / 2);
@@ -47,7 +49,7 @@ pub(in crate::provider::docker) async fn archive(
     // The node is the last of the containers, and its output matters most.
     for container in containers.iter().rev() {
         let Some(name) = file_name(container) else { continue };
-        let tail = read(ground, container, limit).await;
+        let tail = read(provider, container, limit).await;
         if !tail.bytes.is_empty() {
             files.push((name, tail));
         }
@@ -55,8 +57,8 @@ pub(in crate::provider::docker) async fn archive(
     if files.is_empty() {
         return;
     }
-    let archive = Archive::new(&ground.place.state_dir, &ctx.slot);
-    let (ordinal, secrets) = (ctx.attempt.ordinal, ground.place.secrets.clone());
+    let archive = Archive::new(&provider.env.state_dir, &ctx.slot);
+    let (ordinal, secrets) = (ctx.attempt.ordinal, provider.env.secrets.clone());
     let written = tokio::task::spawn_blocking(move || {
         let fill = |dir: &Path| {
             files.into_iter().try_for_each(|(name, tail)| write(&dir.join(name), tail, &secrets))
@@ -69,13 +71,13 @@ pub(in crate::provider::docker) async fn archive(
 }
 
 /// Deletes the archived output of a slot that no longer exists.
-pub(in crate::provider::docker) fn forget(ground: &DockerContext, slot: &LogicalNodeId) {
-    if let Err(error) = Archive::new(&ground.place.state_dir, slot).remove() {
+pub(in crate::provider::docker) fn forget(provider: &DockerContext, slot: &LogicalNodeId) {
+    if let Err(error) = Archive::new(&provider.env.state_dir, slot).remove() {
         tracing::warn!(%error, %slot, "cannot remove the output of previous attempts");
     }
 }
 
-fn file_name(container: &Listed) -> Option<String> {
+fn file_name(container: &ListedContainer) -> Option<String> {
     if container.is(Role::Node) {
         return Some("output.log".to_owned());
     }
@@ -85,8 +87,8 @@ fn file_name(container: &Listed) -> Option<String> {
 }
 
 /// Reads the last `log_max_bytes` of both streams, in the order in which they were written.
-async fn read(ground: &DockerContext, container: &Listed, limit: Instant) -> Tail {
-    let max = ground.log_limit.bytes();
+async fn read(provider: &DockerContext, container: &ListedContainer, limit: Instant) -> Tail {
+    let max = provider.log_limit.bytes();
     let tail = (max / BYTES_PER_LINE).min(i32::MAX.unsigned_abs().into()).to_string();
     let options = LogsOptions { stdout: true, stderr: true, tail, ..LogsOptions::default() };
     let max = usize::try_from(max).unwrap_or(usize::MAX);
@@ -102,7 +104,7 @@ async fn read(ground: &DockerContext, container: &Listed, limit: Instant) -> Tai
         }
         Ok(())
     };
-    match ground.engine.ask(limit, read).await {
+    match provider.engine.call(limit, read).await {
         Err(error) if !error.is_absence() => {
             tracing::warn!(%error, container = container.name, "cannot read all output of a container");
         }
@@ -116,7 +118,8 @@ fn write(path: &Path, mut tail: Tail, secrets: &Secrets) -> io::Result<()> {
     let mut cleaner = secrets.cleaner();
     let mut bytes: &[u8] = tail.bytes.make_contiguous();
     if tail.is_cut {
-        // The first line is incomplete, and may have lost the key that marks a secret. One long line is kept.
+        // The first line is incomplete, and may have lost the key that marks a secret. One long
+        // line is kept.
         let end = bytes.trim_ascii_end().iter().position(|byte| *byte == b'\n');
         bytes = bytes.get(end.map_or(0, |end| end + 1)..).unwrap_or_default();
         cleaner.cut();

@@ -1,4 +1,5 @@
-//! Limits the size of a container's log. The engine enforces the limit, so it holds while no driver runs.
+//! Limits the size of a container's log. The engine enforces the limit, so it holds while no driver
+//! runs.
 
 use std::{collections::HashMap, sync::OnceLock, time::Instant};
 
@@ -27,12 +28,13 @@ impl LogLimit {
         self.declared.unwrap_or(LOG_BYTES_DEFAULT)
     }
 
-    /// Asks the engine for its logging driver, if that is needed and unknown. A failure is retried by the next call.
+    /// Asks the engine for its logging driver, if that is needed and unknown. A failure is retried
+    /// by the next call.
     pub(in crate::provider::docker) async fn detect_driver(&self, engine: &Engine, limit: Instant) {
         if self.declared.is_some() || self.uses_json_file.get().is_some() {
             return;
         }
-        match engine.ask(limit, |client| async move { client.info().await }).await {
+        match engine.call(limit, |client| async move { client.info().await }).await {
             Ok(info) => {
                 self.uses_json_file
                     .get_or_init(|| info.logging_driver.as_deref() == Some(JSON_FILE));
@@ -41,7 +43,8 @@ impl LogLimit {
         }
     }
 
-    /// The log settings of a new container. Without `log_max_bytes`, another logging driver is left as it is.
+    /// The log settings of a new container. Without `log_max_bytes`, another logging driver is left
+    /// as it is.
     pub(in crate::provider::docker) fn config(&self) -> Option<HostConfigLogConfig> {
         let options = [("max-size", self.bytes().to_string()), ("max-file", "2".to_owned())];
         let config = Some(HashMap::from(options.map(|(name, value)| (name.to_owned(), value))));

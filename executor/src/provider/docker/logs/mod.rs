@@ -1,4 +1,5 @@
-//! The output of containers: its size limit, reading it from the engine, and keeping it after removal.
+//! The output of containers: its size limit, reading it from the engine, and keeping it after
+//! removal.
 
 mod archive;
 mod limit;

@@ -1,4 +1,4 @@
-//! The last lines of what ran in a container, as they may be kept and shown.
+//! Reads the last lines of a container's output, redacted.
 
 use std::time::{Duration, Instant};
 
@@ -11,15 +11,15 @@ use crate::{
     secret::redact::log_tail::{TAIL_LINES, clean},
 };
 
-/// How much of the end of an output is read.
+/// The number of bytes to keep from the end of the output.
 const TAIL_READ: usize = 64 * 1024;
-/// How much is held at once of lines without end.
+/// The size limit of the buffer, for very long lines.
 const READ_MAX: usize = 1024 * 1024;
-/// How long that may take: the end of a workload is not to wait for its last words.
+/// A short timeout, so that reading the output does not delay the report of an exit.
 const TAIL_TIME: Duration = Duration::from_secs(5);
 
-/// The last lines of a container; nothing where they cannot be had.
-pub(crate) async fn tail(ground: &DockerContext, id: &str) -> Redacted {
+/// The last lines of a container. Empty if they cannot be read.
+pub(crate) async fn tail(provider: &DockerContext, id: &str) -> Redacted {
     let options = LogsOptions {
         stdout: true,
         stderr: true,
@@ -28,26 +28,26 @@ pub(crate) async fn tail(ground: &DockerContext, id: &str) -> Redacted {
     };
     let name = id.to_owned();
     let read = |client: bollard::Docker| async move {
-        let (mut bytes, mut torn) = (Vec::new(), false);
+        let (mut bytes, mut truncated) = (Vec::new(), false);
         let mut pieces = std::pin::pin!(client.logs(&name, Some(options)));
         while let Some(piece) = pieces.next().await {
             bytes.extend_from_slice(&piece?.into_bytes());
             if bytes.len() > READ_MAX {
                 let surplus = bytes.len() - TAIL_READ;
                 bytes.drain(..surplus);
-                torn = true;
+                truncated = true;
             }
         }
-        Ok((bytes, torn))
+        Ok((bytes, truncated))
     };
-    match ground.engine.ask(Instant::now() + TAIL_TIME, read).await {
-        Ok((bytes, torn)) => {
-            let text = ground.place.secrets.cleaned(&String::from_utf8_lossy(&bytes));
+    match provider.engine.call(Instant::now() + TAIL_TIME, read).await {
+        Ok((bytes, truncated)) => {
+            let text = provider.env.secrets.cleaned(&String::from_utf8_lossy(&bytes));
             let mut cut = text.len().saturating_sub(TAIL_READ);
             while !text.is_char_boundary(cut) {
                 cut += 1;
             }
-            clean(text.get(cut..).unwrap_or_default(), !torn && cut == 0)
+            clean(text.get(cut..).unwrap_or_default(), !truncated && cut == 0)
         }
         Err(error) => {
             tracing::debug!(%error, container = id, "cannot read the last lines of a container");

@@ -10,13 +10,13 @@ use rustix::process::Signal;
 use super::launch::Launch;
 use crate::{
     provider::process::{
-        context::{Lane, ProcessContext},
+        context::{AttemptLock, ProcessContext},
         error::Problem,
         lease::files::{LeaseDir, Process},
         logs::files,
         os::{
             exit_status::{KILL_TIMEOUT, deadline_in, send, wait},
-            identity::{Standing, standing},
+            identity::{Liveness, liveness},
         },
         shim::Spawned,
         tree::{Role, Tree},
@@ -26,12 +26,12 @@ use crate::{
 
 /// A command on a lease.
 pub(crate) struct Run<'a> {
-    pub(crate) ground: &'a ProcessContext,
+    pub(crate) provider: &'a ProcessContext,
     pub(crate) dir: &'a LeaseDir,
     pub(crate) attempt: Uuid,
     pub(crate) role: Role,
-    /// The lane through which a cancel kills the command.
-    pub(crate) lane: Option<&'a Lane>,
+    /// The lock through which a cancel kills the command.
+    pub(crate) attempt_lock: Option<&'a AttemptLock>,
     pub(crate) deadline: Instant,
 }
 
@@ -41,7 +41,8 @@ impl Run<'_> {
         self.run(launch, false, |_| Ok(()))
     }
 
-    /// Runs a hook; `None` if it timed out. If `started` fails, the hook is killed and fails with the same error.
+    /// Runs a hook; `None` if it timed out. If `started` fails, the hook is killed and fails with
+    /// the same error.
     pub(crate) fn hook(
         &self,
         launch: Launch,
@@ -56,9 +57,10 @@ impl Run<'_> {
         is_hook: bool,
         started: impl FnOnce(&Process) -> Result<(), Problem>,
     ) -> Result<Option<ExitStatus>, Problem> {
-        let mut tree = Tree::new(&self.ground.census, self.dir, self.attempt, Some(self.role));
+        let mut tree =
+            Tree::new(&self.provider.process_table, self.dir, self.attempt, Some(self.role));
         let spawned =
-            self.ground.shim.start_command((self.dir, self.attempt), self.role, launch, is_hook);
+            self.provider.shim.start_command((self.dir, self.attempt), self.role, launch, is_hook);
         let outcome = match spawned {
             Ok(spawned) => {
                 spawned.process.pid().into_iter().for_each(|pid| tree.add_session(pid, true));
@@ -67,7 +69,7 @@ impl Run<'_> {
             Err(lost @ Problem::ShimLost(_)) => Err(lost),
             Err(problem) => return Err(problem),
         };
-        self.lane.inspect(|lane| lane.note_command(None));
+        self.attempt_lock.inspect(|attempt_lock| attempt_lock.note_command(None));
         if !matches!(outcome, Ok((_, Some(false)))) {
             tree.stop(Instant::now(), None)?;
         }
@@ -76,11 +78,11 @@ impl Run<'_> {
 
     /// Returns the exit status, unless the command timed out, and whether it left processes behind.
     fn wait(&self, mut spawned: Spawned) -> Result<(Option<ExitStatus>, Option<bool>), Problem> {
-        let running = match standing(&spawned.process, self.attempt)? {
-            Standing::Running(fd) => spawned.process.pid().map(|pid| (pid, Arc::new(fd))),
-            Standing::Gone => None,
+        let running = match liveness(&spawned.process, self.attempt)? {
+            Liveness::Running(fd) => spawned.process.pid().map(|pid| (pid, Arc::new(fd))),
+            Liveness::Gone => None,
         };
-        self.lane.inspect(|lane| lane.note_command(running.clone()));
+        self.attempt_lock.inspect(|attempt_lock| attempt_lock.note_command(running.clone()));
         match (spawned.wait(self.deadline), running) {
             (Ok(Some(ended)), _) => Ok((Some(ended.status), ended.leftovers)),
             (Ok(None), Some((pid, fd))) if !wait(&fd, Instant::now())? => {
@@ -93,7 +95,8 @@ impl Run<'_> {
                 let ended = spawned.wait(deadline_in(KILL_TIMEOUT))?;
                 Ok(ended.map_or((None, None), |ended| (Some(ended.status), ended.leftovers)))
             }
-            // The shim was killed. The command may still finish its work, although its status is lost.
+            // The shim was killed. The command may still finish its work, although its status is
+            // lost.
             (Err(lost), running) => {
                 running.map(|(_, fd)| wait(&fd, self.deadline)).transpose()?;
                 Err(lost)
@@ -102,7 +105,8 @@ impl Run<'_> {
     }
 }
 
-/// What is wrong with a command that ended so, its last lines included; nothing if it succeeded.
+/// The failure of a command that ended with `ended`, including its last lines. `None` if it
+/// succeeded.
 pub(crate) fn failure(
     what: &str,
     ended: Option<&ExitStatus>,
@@ -112,9 +116,9 @@ pub(crate) fn failure(
     let how = match ended {
         Some(ExitStatus::Code(0)) => return None,
         Some(ExitStatus::Code(code)) => format!("exited with {code}"),
-        Some(ExitStatus::Signal(signal)) => format!("was ended by signal {signal}"),
-        Some(ExitStatus::Unknown) => "ended in an unknown way".to_owned(),
-        None => "took too long".to_owned(),
+        Some(ExitStatus::Signal(signal)) => format!("was killed by signal {signal}"),
+        Some(ExitStatus::Unknown) => "exited with an unknown status".to_owned(),
+        None => "timed out".to_owned(),
     };
     let text = format!("{what} {how}: {}", files::tail_of(log, secrets));
     Some(Problem::Workload(text.trim_end_matches([':', ' ']).to_owned()))

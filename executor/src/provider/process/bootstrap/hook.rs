@@ -1,8 +1,8 @@
-//! Hooks: run once for each key, and recognised afterwards.
+//! Runs each hook once per idempotency key, and reports its state afterwards.
 //!
-//! A hook is recorded in the lease before it runs, and its process as soon as there is one. The shim records its exit
-//! status, so a driver that takes over finds a hook that never started, one that runs, or one that has ended. The status
-//! is unknown only if the shim was killed.
+//! A hook is recorded in the lease before it runs, and its process as soon as there is one. The
+//! shim records its exit status, so a driver that takes over can tell whether it never started, is
+//! running or has exited. The status is unknown only if the shim was killed.
 
 use std::time::Duration;
 
@@ -18,65 +18,66 @@ use super::{
 use crate::{
     plugin::EffectContext,
     provider::process::{
-        context::{Lane, ProcessContext},
+        context::{AttemptLock, ProcessContext},
         error::Problem,
-        lease::files::{Begun, Ended, LeaseDir, Owner, Process, exists},
+        lease::files::{Ended, HookRecord, LeaseDir, Owner, Process, exists},
         logs::files::tail_of,
         os::{
             exit_status::{KILL_TIMEOUT, deadline_in},
-            identity::{Standing, standing},
+            identity::{Liveness, liveness},
         },
         tree::{Role, Tree},
     },
 };
 
-/// Runs the hook of `ctx` to its end, unless it completed before.
+/// Runs the hook of `ctx` to completion, unless it has already succeeded.
 pub(crate) fn run(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     ctx: &EffectContext,
     run: &HookRun,
 ) -> Result<(), EffectFailure> {
     let definite = |problem: Problem| problem.definite();
-    ground.admit(ctx.fence).map_err(definite)?;
-    let lane = ground.lane(ctx.attempt.uuid);
-    let _busy = lane.enter();
-    let (dir, owner) = ground.owned(ctx).map_err(definite)?;
+    provider.admit(ctx.fence).map_err(definite)?;
+    let attempt_lock = provider.attempt_lock(ctx.attempt.uuid);
+    let _busy = attempt_lock.enter();
+    let (dir, owner) = provider.owned(ctx).map_err(definite)?;
     let Some(owner) = owner else {
         return Err(Problem::NoLease(dir.path().to_owned()).definite());
     };
-    match seen(ground, &dir, &owner).map_err(definite)? {
+    match last_hook(provider, &dir, &owner).map_err(definite)? {
         HookSight::Begun { key, state } if key == ctx.key => match state {
             HookState::Ended { status: ExitStatus::Code(0), .. } => return Ok(()),
             HookState::Running | HookState::Ended { status: ExitStatus::Unknown, .. } => {
-                let text = format!("the {} hook was begun before", run.point.as_str());
+                let text = format!("the {} hook was already started", run.point.as_str());
                 return Err(Problem::Workload(text).ambiguous());
             }
-            // It failed, and is asked for once more.
+            // The hook failed, and this is a retry.
             HookState::Ended { .. } => {}
         },
         HookSight::Begun { .. } | HookSight::Nothing | HookSight::Untold => {}
     }
-    Attempt { ground, ctx, run, dir: &dir, owner: &owner, lane: &lane }.perform()
+    HookExecution { provider, ctx, run, dir: &dir, owner: &owner, attempt_lock: &attempt_lock }
+        .perform()
 }
 
-/// One try of a hook.
-struct Attempt<'a> {
-    ground: &'a ProcessContext,
+/// One run of a hook.
+struct HookExecution<'a> {
+    provider: &'a ProcessContext,
     ctx: &'a EffectContext,
     run: &'a HookRun,
     dir: &'a LeaseDir,
     owner: &'a Owner,
-    lane: &'a Lane,
+    attempt_lock: &'a AttemptLock,
 }
 
-impl Attempt<'_> {
+impl HookExecution<'_> {
     fn perform(&self) -> Result<(), EffectFailure> {
         let definite = |problem: Problem| problem.definite();
         let (point, hook) = (self.run.point, &self.run.hook);
         let spec = &self.run.request.spec;
-        let (inherited, place) = (&self.ground.inherited, &self.ground.place);
-        // Whatever fails up to here has begun nothing.
-        let launch = Preparation::new(inherited, place, self.dir, self.owner, spec)
+        let (inherited, env) = (&self.provider.inherited, &self.provider.env);
+        // A failure here has started nothing.
+        let launch = Preparation::new(inherited, env, self.dir, self.owner, spec)
             .and_then(|preparation| preparation.hook(&hook.argv, point))
             .map_err(definite)?;
         self.dir.forget_hook_log(point).map_err(definite)?;
@@ -84,15 +85,21 @@ impl Attempt<'_> {
         self.record(None, None).map_err(definite)?;
         let own = deadline_in(Duration::from_millis(hook.timeout.get()));
         let deadline = own.min(self.ctx.deadline.checked_sub(KILL_TIMEOUT).unwrap_or(own));
-        let (ground, dir, attempt) = (self.ground, self.dir, self.owner.attempt);
-        let run =
-            Run { ground, dir, attempt, role: Role::Command, lane: Some(self.lane), deadline };
+        let (provider, dir, attempt) = (self.provider, self.dir, self.owner.attempt);
+        let run = Run {
+            provider,
+            dir,
+            attempt,
+            role: Role::Command,
+            attempt_lock: Some(self.attempt_lock),
+            deadline,
+        };
         let mut process = None;
         let ended = run.hook(launch, |started| {
             process = Some(started.clone());
             self.record(Some(started), None)
         });
-        let cancelled = self.lane.is_cancelled();
+        let cancelled = self.attempt_lock.is_cancelled();
         match ended {
             Ok(ended) => {
                 let status = ended.clone().unwrap_or(ExitStatus::Signal(libc::SIGKILL));
@@ -100,7 +107,7 @@ impl Attempt<'_> {
                 drop(self.dir.forget_hook_exit());
                 let what = format!("the {} hook", point.as_str());
                 let log = self.dir.hook_log(point);
-                match failure(&what, ended.as_ref(), &log, &place.secrets) {
+                match failure(&what, ended.as_ref(), &log, &env.secrets) {
                     Some(_) if cancelled => {
                         Err(Problem::Workload(format!("{what} was cancelled")).definite())
                     }
@@ -108,7 +115,7 @@ impl Attempt<'_> {
                     None => Ok(()),
                 }
             }
-            // A spawn that fails has executed nothing: as if it had never been begun.
+            // A failed spawn executed nothing, so the hook counts as never started.
             Err(problem) if process.is_none() && !matches!(problem, Problem::ShimLost(_)) => {
                 let undone = self.dir.forget_hook_log(point);
                 undone.map_err(|p| p.ambiguous())?;
@@ -123,7 +130,7 @@ impl Attempt<'_> {
         process: Option<&Process>,
         status: Option<&ExitStatus>,
     ) -> Result<(), Problem> {
-        self.dir.record_hook(&Begun {
+        self.dir.record_hook(&HookRecord {
             key: self.ctx.key,
             point: self.run.point,
             process: process.cloned(),
@@ -132,45 +139,48 @@ impl Attempt<'_> {
     }
 }
 
-/// What can be said of the hook that was begun last on a lease.
-pub(crate) fn seen(
-    ground: &ProcessContext,
+/// The state of the hook that was started last on a lease.
+pub(crate) fn last_hook(
+    provider: &ProcessContext,
     dir: &LeaseDir,
     owner: &Owner,
 ) -> Result<HookSight, Problem> {
-    let Some(begun) = dir.hook()? else { return Ok(HookSight::Nothing) };
+    let Some(record) = dir.hook()? else { return Ok(HookSight::Nothing) };
     let ended = |status| {
-        let tail = tail_of(&dir.hook_log(begun.point), &ground.place.secrets);
-        HookSight::Begun { key: begun.key, state: HookState::Ended { status, tail } }
+        let tail = tail_of(&dir.hook_log(record.point), &provider.env.secrets);
+        HookSight::Begun { key: record.key, state: HookState::Ended { status, tail } }
     };
-    if let Some(status) = &begun.status {
+    if let Some(status) = &record.status {
         return Ok(ended(status.clone()));
     }
-    let is_running = if let Some(process) = &begun.process {
-        matches!(standing(process, owner.attempt)?, Standing::Running(_))
+    let is_running = if let Some(process) = &record.process {
+        matches!(liveness(process, owner.attempt)?, Liveness::Running(_))
     } else {
         // The driver died before it recorded the process.
-        ground.shim.sync(dir)?;
-        !Tree::new(&ground.census, dir, owner.attempt, Some(Role::Command)).members()?.is_empty()
+        provider.shim.sync(dir)?;
+        !Tree::new(&provider.process_table, dir, owner.attempt, Some(Role::Command))
+            .members()?
+            .is_empty()
     };
     if is_running {
-        return Ok(HookSight::Begun { key: begun.key, state: HookState::Running });
+        return Ok(HookSight::Begun { key: record.key, state: HookState::Running });
     }
-    ground.shim.sync(dir)?;
+    provider.shim.sync(dir)?;
     let is_ours =
-        |exit: &Ended| begun.process.as_ref().is_none_or(|process| *process == exit.process);
+        |exit: &Ended| record.process.as_ref().is_none_or(|process| *process == exit.process);
     Ok(match dir.hook_exit().filter(is_ours) {
         Some(exit) => ended(exit.status),
-        None if begun.process.is_some() || was_spawned(dir, begun.point)? => {
-            // The driver that runs the hook may have taken the status since the record was read.
-            let taken = dir.hook()?.filter(|now| now.key == begun.key).and_then(|now| now.status);
+        None if record.process.is_some() || was_spawned(dir, record.point)? => {
+            // The driver that runs the hook may have moved the status into the record since it was
+            // read.
+            let taken = dir.hook()?.filter(|now| now.key == record.key).and_then(|now| now.status);
             ended(taken.unwrap_or(ExitStatus::Unknown))
         }
         None => HookSight::Nothing,
     })
 }
 
-/// Whether a hook that was marked came as far as its process: that is what makes its output file.
+/// True if a recorded hook got as far as its process, which creates the log file.
 fn was_spawned(dir: &LeaseDir, point: HookPoint) -> Result<bool, Problem> {
     exists(&dir.hook_log(point))
 }

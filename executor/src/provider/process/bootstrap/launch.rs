@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::provider::process::os::user::Credentials;
 
-/// Everything that a new process is made of. Its environment may hold secrets, so it is never shown.
+/// Everything needed to start a process. The environment may hold secrets, so this is never
+/// printed.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Launch {
     /// The path of the program.
@@ -27,7 +28,8 @@ pub(crate) struct Launch {
     pub(crate) user: Option<Credentials>,
 }
 
-/// The limits that a node inherits, in their order in the protocol. `Locks` holds the node's tag instead.
+/// The limits that a node inherits, in their order in the protocol. `Locks` holds the node's tag
+/// instead.
 const RESOURCES: [Resource; 15] = [
     Resource::Nofile,
     Resource::Cpu,
@@ -48,7 +50,8 @@ const RESOURCES: [Resource; 15] = [
 
 /// The resource limits and umask with which the driver was started.
 ///
-/// They are sent with each process, because the shim may have been started by an earlier driver with other values.
+/// They are sent with each process, because the shim may have been started by an earlier driver
+/// with other values.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Limits {
     /// Soft and hard limit; `None` is unlimited.
@@ -57,7 +60,8 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// Reads them. `open_files` is the driver's limit before it raised it: `select` fails with high descriptors.
+    /// Reads them. `open_files` is the driver's limit before it raised it: `select` fails with high
+    /// descriptors.
     pub(crate) fn read(open_files: Option<Rlimit>) -> Self {
         let read = |resource| {
             let original = open_files.filter(|_| resource == Resource::Nofile);

@@ -1,9 +1,12 @@
-//! Turns a boot spec into something that can be executed: arguments, environment, program, directory.
+//! Turns a boot spec into a program, arguments, an environment and a working directory.
 //!
-//! A node gets a small clean environment, whatever the driver's own is: a few inherited names, its user, its identity
-//! (`LEVELHEAD_RUN`, `_SLOT`, `_ATTEMPT`, `_ORDINAL`), `PORT` if it has exactly one, and what its spec sets. The
-//! spec and its secrets may replace all but the identity, by which the node is recognised later. No shell is involved.
-//! A node that joins by an agent is run by this program as its agent, which is told how it is let in.
+//! A node gets a small, clean environment: a few inherited variables, its user, its identity
+//! (`LEVELHEAD_RUN`, `_SLOT`, `_ATTEMPT`, `_ORDINAL`), `PORT` if it has exactly one port, and the
+//! variables of its spec. The spec and its secrets may override all but the identity, which is used
+//! to recognise the node later. No shell is involved.
+//!
+//! A node that joins through an agent runs under this program's `agent` command, which gets its
+//! join settings from the environment.
 
 use std::{
     collections::BTreeMap,
@@ -42,16 +45,16 @@ use crate::{
     secret::Missing,
 };
 
-/// Names that a node inherits from the driver.
+/// The variables that a node inherits from the driver.
 const INHERITED: [&str; 5] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"];
 /// The variables that hold the name of the node's user.
 const USER_VARS: [&str; 2] = ["USER", "LOGNAME"];
-/// Where programs are searched if nobody says so.
+/// The search path if the driver has no `PATH`.
 const PATH_DEFAULT: &str = "/usr/local/bin:/usr/bin:/bin";
 
 type Env = BTreeMap<String, Vec<u8>>;
 
-/// What every node of this driver inherits; read once.
+/// The environment that every node inherits, read once.
 #[derive(Clone, Debug)]
 pub(crate) struct Inherited(Env);
 
@@ -71,13 +74,13 @@ impl Inherited {
     }
 }
 
-/// Makes launches for one attempt. Its environment holds secrets, so it is never shown.
+/// Builds the launches of one attempt. The environment holds secrets, so this is never printed.
 pub(crate) struct Preparation<'a> {
     values: Values<'a>,
     env: Env,
     workdir: PathBuf,
     program_dirs: Vec<PathBuf>,
-    place: &'a ProviderEnv,
+    provider_env: &'a ProviderEnv,
     user: Option<Credentials>,
     owner: &'a Owner,
 }
@@ -85,14 +88,14 @@ pub(crate) struct Preparation<'a> {
 impl<'a> Preparation<'a> {
     pub(crate) fn new(
         inherited: &Inherited,
-        place: &'a ProviderEnv,
+        provider_env: &'a ProviderEnv,
         dir: &'a LeaseDir,
         owner: &'a Owner,
         spec: &NodeSpec,
     ) -> Result<Self, Problem> {
         let boot = &spec.boot;
         let user = spec.settings().user.as_deref().map(User::resolve).transpose()?;
-        let data = data::prepare(&place.state_dir, dir, owner, spec)?;
+        let data = data::prepare(&provider_env.state_dir, dir, owner, spec)?;
         let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);
         let values = values.with_data(data.to_str());
         let mut env = inherited.0.clone();
@@ -107,11 +110,13 @@ impl<'a> Preparation<'a> {
         }
         for (name, value) in &boot.env {
             if name.is_empty() || name.contains('=') {
-                return Err(Problem::Invalid(format!("`{name}` is no name of a variable")));
+                return Err(Problem::Invalid(format!(
+                    "`{name}` is not a valid environment variable name"
+                )));
             }
             env.insert(name.clone(), values.fill(value)?.into_bytes());
         }
-        let secrets = place.secrets.resolve(boot);
+        let secrets = provider_env.secrets.resolve(boot);
         let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::told(&missing)))?;
         env.extend(secrets.iter().map(|(name, value)| (name.clone(), value.expose().into())));
         let identity = [
@@ -125,13 +130,13 @@ impl<'a> Preparation<'a> {
         env.insert(LEASE_VAR.to_owned(), dir.mark());
         env.extend(identity.map(|(name, value)| (name.to_owned(), value.into_bytes())));
         env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
-        let (workdir, program_dirs) = directories(&place.base_dir, &data, boot, &values)?;
+        let (workdir, program_dirs) = directories(&provider_env.base_dir, &data, boot, &values)?;
         let user = user.and_then(|user| user.credentials);
         user.iter().try_for_each(|user| user.take_over(&data, &workdir))?;
-        Ok(Self { values, env, workdir, program_dirs, place, user, owner })
+        Ok(Self { values, env, workdir, program_dirs, provider_env, user, owner })
     }
 
-    /// The workload itself, by its agent if it joins by one.
+    /// The launch of the workload, wrapped in the agent if the node joins through one.
     pub(crate) fn workload(&self, spec: &NodeSpec, fence: Fence) -> Result<Launch, Problem> {
         let logs = STREAMS.map(str::to_owned).to_vec();
         match spec.join {
@@ -140,39 +145,40 @@ impl<'a> Preparation<'a> {
                 Ok(Launch { open_stdin: spec.settings().open_stdin, ..launch })
             }
             JoinMode::Agent => {
-                let grants = self.place.secrets.grants().ok_or(Problem::NoAgents)?;
+                let grants = self.provider_env.secrets.grants().ok_or(Problem::NoAgents)?;
                 let owner = self.owner;
-                let mut told =
+                let mut agent_env =
                     grants.env(&owner.slot, owner.attempt, fence, (&spec.boot, &owner.ports));
                 let dirs = serde_json::to_string(&self.program_dirs).ok();
-                told.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
-                told.extend(crate::agent_api::workload_env::settings_env(spec));
-                let told: Vec<_> =
-                    told.iter().map(|(name, value)| (*name, value.as_str())).collect();
-                let (program, argv) = self.found(&spec.boot.command)?;
+                agent_env.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
+                agent_env.extend(crate::agent_api::workload_env::settings_env(spec));
+                let agent_env: Vec<_> =
+                    agent_env.iter().map(|(name, value)| (*name, value.as_str())).collect();
+                let (program, argv) = self.resolve(&spec.boot.command)?;
                 let agent =
                     crate::program::local_path().map_err(Problem::io("find", "this program"))?;
                 let program = program.to_string_lossy().into_owned();
                 let wrapped =
                     [agent.to_string_lossy().into_owned(), "agent".into(), "--".into(), program];
                 let wrapped: Vec<_> = wrapped.into_iter().chain(argv.into_iter().skip(1)).collect();
-                self.made(&agent, &wrapped, logs, &told)
+                self.build(&agent, &wrapped, logs, &agent_env)
             }
         }
     }
 
-    /// A command that must succeed first.
+    /// The launch of a verify command.
     pub(crate) fn verify(&self, argv: &[String]) -> Result<Launch, Problem> {
         self.launch(argv, vec!["verify.log".to_owned()], &[(VERIFY_VAR, "1")])
     }
 
-    /// A hook; marked like a verify command, so that it is never taken for a workload.
+    /// The launch of a hook. It is marked like a verify command, so that it is never mistaken for a
+    /// workload.
     pub(crate) fn hook(&self, argv: &[String], point: HookPoint) -> Result<Launch, Problem> {
-        let marks = [(VERIFY_VAR, "1"), (HOOK_VAR, point.as_str())];
-        self.launch(argv, vec![hook_log_name(point)], &marks)
+        let markers = [(VERIFY_VAR, "1"), (HOOK_VAR, point.as_str())];
+        self.launch(argv, vec![hook_log_name(point)], &markers)
     }
 
-    /// A question to the workload, which writes to `log`; marked as what it is.
+    /// The launch of a probe that writes to `log`.
     pub(crate) fn probe(&self, argv: &[String], log: String) -> Result<Launch, Problem> {
         self.launch(argv, vec![log], &[(VERIFY_VAR, PROBES)])
     }
@@ -181,14 +187,14 @@ impl<'a> Preparation<'a> {
         &self,
         argv: &[String],
         logs: Vec<String>,
-        marks: &[(&str, &str)],
+        markers: &[(&str, &str)],
     ) -> Result<Launch, Problem> {
-        let (program, argv) = self.found(argv)?;
-        self.made(&program, &argv, logs, marks)
+        let (program, argv) = self.resolve(argv)?;
+        self.build(&program, &argv, logs, markers)
     }
 
-    /// The program and the arguments of a command, with every placeholder filled.
-    fn found(&self, argv: &[String]) -> Result<(PathBuf, Vec<String>), Problem> {
+    /// Fills the placeholders of a command and finds its program.
+    fn resolve(&self, argv: &[String]) -> Result<(PathBuf, Vec<String>), Problem> {
         let argv: Vec<String> =
             argv.iter().map(|text| self.values.fill(text)).collect::<Result<_, _>>()?;
         let Some(name) = argv.first().filter(|name| !name.is_empty()) else {
@@ -197,17 +203,17 @@ impl<'a> Preparation<'a> {
         Ok((self.find(name)?, argv))
     }
 
-    fn made(
+    fn build(
         &self,
         program: &Path,
         argv: &[String],
         logs: Vec<String>,
-        marks: &[(&str, &str)],
+        markers: &[(&str, &str)],
     ) -> Result<Launch, Problem> {
-        let marks = marks.iter().map(|(name, value)| (*name, value.as_bytes()));
+        let markers = markers.iter().map(|(name, value)| (*name, value.as_bytes()));
         let env = self.env.iter().map(|(name, value)| (name.as_str(), value.as_slice()));
         let env = env
-            .chain(marks)
+            .chain(markers)
             .map(|(name, value)| c_string(&[name.as_bytes(), b"=", value].concat(), "a variable"));
         Ok(Launch {
             program: c_string(program.as_os_str().as_bytes(), "the program")?,
@@ -247,7 +253,7 @@ fn directories(
     } else if workdir.is_dir() {
         program_dirs.push(workdir.clone());
     } else {
-        let text = format!("the workdir {} is no directory", workdir.display());
+        let text = format!("the workdir {} is not a directory", workdir.display());
         return Err(Problem::Workload(text));
     }
     Ok((workdir, program_dirs))
@@ -255,5 +261,5 @@ fn directories(
 
 fn c_string(bytes: &[u8], what: &str) -> Result<CString, Problem> {
     CString::new(bytes)
-        .map_err(|_nul| Problem::Invalid(format!("{what} contains a character of value zero")))
+        .map_err(|_nul| Problem::Invalid(format!("{what} contains a null character")))
 }

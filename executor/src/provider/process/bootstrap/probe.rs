@@ -1,8 +1,8 @@
-//! Asks a workload by a command of its own: a child with the node's environment, directory and ports, which is ended
-//! with all that it started when its time is up.
+//! Runs command probes with the node's environment, directory and ports.
 //!
-//! It is marked, so that nobody takes it for a workload, and the shim kills it if the driver dies. Probes that a
-//! driver of release 0.1 left running are killed before the first new one starts.
+//! A probe that times out is killed with everything that it started. It is marked so that it is not
+//! mistaken for a workload, and the shim kills it if the driver dies. Probes that a driver of
+//! release 0.1 left running are killed before the first new one starts.
 
 use std::fs;
 
@@ -25,51 +25,52 @@ use crate::{
     },
 };
 
-/// Runs the command of `ask` to its end.
-pub(crate) fn ask(ground: &ProcessContext, ask: &ProbeCall) -> ProbeAnswer {
-    match asked(ground, ask) {
+/// Runs one probe to completion.
+pub(crate) fn run(provider: &ProcessContext, call: &ProbeCall) -> ProbeAnswer {
+    match execute(provider, call) {
         Ok(None) => ProbeAnswer::Passed,
-        // That its program is not there, or fails, is the node's own doing.
+        // A missing or failing program is the node's fault.
         Ok(Some(problem @ Problem::Workload(_))) | Err(problem @ Problem::Workload(_)) => {
-            ProbeAnswer::Failed(problem.told())
+            ProbeAnswer::Failed(problem.message())
         }
-        Ok(Some(problem)) | Err(problem) => ProbeAnswer::Unknown(problem.told()),
+        Ok(Some(problem)) | Err(problem) => ProbeAnswer::Unknown(problem.message()),
     }
 }
 
-/// What is wrong with the answer; nothing if it passed.
-fn asked(ground: &ProcessContext, ask: &ProbeCall) -> Result<Option<Problem>, Problem> {
-    let request = &ask.request;
-    let dir = ground.dir(&request.slot, request.attempt);
+/// Returns the reason why the probe failed, or `None` if it passed.
+fn execute(provider: &ProcessContext, call: &ProbeCall) -> Result<Option<Problem>, Problem> {
+    let request = &call.request;
+    let dir = provider.dir(&request.slot, request.attempt);
     let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
     let Some(owner) = owner else { return Err(Problem::NoLease(dir.path().to_owned())) };
     let spec = &request.spec;
-    let name = format!("probe-{}.log", ask.kind.as_str());
+    let name = format!("probe-{}.log", call.kind.as_str());
     let log = dir.file(&name);
-    end_older(ground)?;
-    let preparation = Preparation::new(&ground.inherited, &ground.place, &dir, &owner, spec)?;
-    let launch = preparation.probe(&ask.argv, name)?;
-    // Its last words are those of this time.
+    kill_old_probes(provider)?;
+    let preparation = Preparation::new(&provider.inherited, &provider.env, &dir, &owner, spec)?;
+    let launch = preparation.probe(&call.argv, name)?;
+    // Remove the old log, so that the last lines come from this run only.
     drop(fs::remove_file(crate::output::older(&log)));
     if let Err(error) = fs::remove_file(&log)
         && error.kind() != std::io::ErrorKind::NotFound
     {
         return Err(Problem::io("remove", &log)(error));
     }
-    let kind = (0..).zip(ProbeKind::ALL).find(|(_, kind)| *kind == ask.kind);
+    let kind = (0..).zip(ProbeKind::ALL).find(|(_, kind)| *kind == call.kind);
     let role = kind.map_or(Role::ANY_PROBE, |(number, _)| Role::Probe(number));
-    let deadline = deadline_in(ask.timeout);
-    let run = Run { ground, dir: &dir, attempt: owner.attempt, role, lane: None, deadline };
+    let deadline = deadline_in(call.timeout);
+    let run =
+        Run { provider, dir: &dir, attempt: owner.attempt, role, attempt_lock: None, deadline };
     let ended = run.command(launch)?;
-    Ok(failure("the command", ended.as_ref(), &log, &ground.place.secrets))
+    Ok(failure("the command", ended.as_ref(), &log, &provider.env.secrets))
 }
 
-/// Ends the probes that an earlier driver left, once: no probe of ours begins before that is over.
-fn end_older(ground: &ProcessContext) -> Result<(), Problem> {
-    let mut alone = locked(&ground.asks_alone);
-    if !*alone {
-        kill_probes_in(&ground.census, &ground.place.state_dir)?;
-        *alone = true;
+/// Kills the probes that an earlier driver left, once. No new probe starts until that is done.
+fn kill_old_probes(provider: &ProcessContext) -> Result<(), Problem> {
+    let mut done = locked(&provider.old_probes_killed);
+    if !*done {
+        kill_probes_in(&provider.process_table, &provider.env.state_dir)?;
+        *done = true;
     }
     Ok(())
 }

@@ -1,8 +1,8 @@
-//! The bootstrap session: verify commands first, then the workload.
+//! The bootstrap session: runs the verify commands, then starts the workload.
 //!
-//! A mark stands in the lease from before the first verify command until the workload is recorded, so that a
-//! driver that dies in between leaves the question open instead of a wrong answer. Who comes later looks for the
-//! attempt's marks among all processes, once, and adopts or clears away what it finds.
+//! The lease holds a `starting` marker from before the first verify command until the workload is
+//! recorded. If the driver dies in between, the next one sees the marker, searches all processes
+//! for those of the attempt, and adopts or kills what it finds.
 
 use std::{
     sync::Arc,
@@ -27,18 +27,18 @@ use super::{
 use crate::{
     plugin::{EffectContext, SessionObservation, SessionSink, StartRequest},
     provider::process::{
-        context::{Lane, ProcessContext},
+        context::{AttemptLock, ProcessContext},
         error::Problem,
         lease::files::{LeaseDir, Owner, Process, Started, StopSettings, exists},
         os::{
             exit_status::deadline_in,
-            identity::{Standing, hold, identify, standing},
+            identity::{Liveness, hold, identify, liveness},
         },
         tree::{Role, Tree},
     },
 };
 
-/// Why a session did not come up, and how far it came.
+/// The reason why a session failed, and the stage that it reached.
 struct Failed {
     stage: SessionStage,
     problem: Problem,
@@ -50,7 +50,8 @@ impl From<Problem> for Failed {
     }
 }
 
-/// Gives each report of a session its number. Each wakes the driver, so those that follow each other at once go together.
+/// Numbers the progress reports of a session. Each report wakes the driver, so instant stages are
+/// sent together.
 struct Reports<'a> {
     sink: &'a SessionSink,
     seq: u64,
@@ -58,13 +59,13 @@ struct Reports<'a> {
 }
 
 impl Reports<'_> {
-    /// Notes a stage that takes no time.
+    /// Queues a stage that takes no time.
     fn pass(&mut self, stage: SessionStage) {
         self.passed.push(stage);
     }
 
-    /// Tells of the stages that were passed, and of this one.
-    fn say(&mut self, stage: SessionStage, line: Option<Redacted>) {
+    /// Sends the queued stages, followed by this one.
+    fn send(&mut self, stage: SessionStage, line: Option<Redacted>) {
         for (stage, line) in self.passed.drain(..).map(|it| (it, None)).chain([(stage, line)]) {
             self.seq = self.seq.saturating_add(1);
             (self.sink)(SessionObservation { seq: self.seq, stage, line });
@@ -72,43 +73,42 @@ impl Reports<'_> {
     }
 }
 
-/// One session under way.
 struct Session<'a> {
-    ground: &'a ProcessContext,
+    provider: &'a ProcessContext,
     ctx: &'a EffectContext,
     start: &'a StartRequest,
     dir: &'a LeaseDir,
     owner: &'a Owner,
-    lane: &'a Lane,
+    attempt_lock: &'a AttemptLock,
     reports: Reports<'a>,
 }
 
-/// Starts the workload of `ctx`, or adopts the one that runs already.
+/// Starts the workload of `ctx`, or adopts the one that is already running.
 pub(crate) fn start(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     ctx: &EffectContext,
     start: &StartRequest,
     sink: &SessionSink,
 ) -> Result<ProviderMetadata, EffectFailure> {
     let definite = |problem: Problem| problem.definite();
-    ground.admit(ctx.fence).map_err(definite)?;
-    let lane = ground.lane(ctx.attempt.uuid);
-    let _busy = lane.enter();
-    let (dir, owner) = ground.owned(ctx).map_err(definite)?;
+    provider.admit(ctx.fence).map_err(definite)?;
+    let attempt_lock = provider.attempt_lock(ctx.attempt.uuid);
+    let _busy = attempt_lock.enter();
+    let (dir, owner) = provider.owned(ctx).map_err(definite)?;
     let Some(owner) = owner else {
         return Err(Problem::NoLease(dir.path().to_owned()).definite());
     };
     let reports = Reports { sink, seq: 0, passed: Vec::new() };
-    let (dir, owner, lane) = (&dir, &owner, &*lane);
-    let mut session = Session { ground, ctx, start, dir, owner, lane, reports };
+    let (dir, owner, attempt_lock) = (&dir, &owner, &*attempt_lock);
+    let mut session = Session { provider, ctx, start, dir, owner, attempt_lock, reports };
     session.reports.pass(SessionStage::Created);
-    match session.adopt_or_bring_up() {
+    match session.adopt_or_start() {
         Ok(workload) => {
-            session.reports.say(SessionStage::WaitingForSwactorJoin, None);
+            session.reports.send(SessionStage::WaitingForSwactorJoin, None);
             Ok(workload)
         }
         Err(Failed { stage, problem }) => {
-            session.reports.say(stage, Some(problem.told()));
+            session.reports.send(stage, Some(problem.message()));
             let is_lost =
                 stage == SessionStage::StartFailed && matches!(problem, Problem::ShimLost(_));
             Err(if is_lost { problem.ambiguous() } else { problem.definite() })
@@ -116,53 +116,56 @@ pub(crate) fn start(
     }
 }
 
-/// Checks that the workload of a session that is to be closed still runs.
-pub(crate) fn complete(ground: &ProcessContext, ctx: &EffectContext) -> Result<(), EffectFailure> {
+/// Closes a session, which only requires checking that its workload still runs.
+pub(crate) fn complete(
+    provider: &ProcessContext,
+    ctx: &EffectContext,
+) -> Result<(), EffectFailure> {
     let definite = |problem: Problem| problem.definite();
-    ground.admit(ctx.fence).map_err(definite)?;
-    if ground.running(ctx.attempt.uuid).is_none() {
-        let (dir, Some(owner)) = ground.owned(ctx).map_err(definite)? else { return Ok(()) };
-        if !runs(ground, &dir, owner.attempt).map_err(definite)? {
-            let text = "the workload ended before its session was closed";
+    provider.admit(ctx.fence).map_err(definite)?;
+    if provider.running(ctx.attempt.uuid).is_none() {
+        let (dir, Some(owner)) = provider.owned(ctx).map_err(definite)? else { return Ok(()) };
+        if !runs(provider, &dir, owner.attempt).map_err(definite)? {
+            let text = "the workload exited during startup";
             return Err(Problem::Workload(text.to_owned()).definite());
         }
     }
     Ok(())
 }
 
-/// True if the workload of a lease runs.
-fn runs(ground: &ProcessContext, dir: &LeaseDir, attempt: Uuid) -> Result<bool, Problem> {
-    let process = if ground.is_starting(dir)? {
-        // The driver that started it died before it wrote so down; a look found it, and it was believed.
-        find_unrecorded(ground, dir, attempt)?
+fn runs(provider: &ProcessContext, dir: &LeaseDir, attempt: Uuid) -> Result<bool, Problem> {
+    let process = if provider.is_starting(dir)? {
+        // The driver that started it died before recording it, and an inspection found it.
+        find_unrecorded(provider, dir, attempt)?
     } else {
         dir.started()?.map(|started| started.process)
     };
     let Some(process) = process else { return Ok(false) };
-    Ok(matches!(standing(&process, attempt)?, Standing::Running(_)))
+    Ok(matches!(liveness(&process, attempt)?, Liveness::Running(_)))
 }
 
 impl Session<'_> {
-    fn adopt_or_bring_up(&mut self) -> Result<ProviderMetadata, Failed> {
+    fn adopt_or_start(&mut self) -> Result<ProviderMetadata, Failed> {
         if let Some(started) = self.adopt()? {
             return Ok(started.handle());
         }
         if self.dir.started()?.is_some() {
-            // What an earlier workload on this lease left behind must not run beside the new one.
-            stop_all(self.ground, self.dir, self.owner, LEFTOVER_GRACE)?;
+            // Processes left by an earlier workload on this lease must not run beside the new one.
+            stop_all(self.provider, self.dir, self.owner, LEFTOVER_GRACE)?;
         }
         self.reports.pass(SessionStage::StdoutStreaming);
         let spec = &self.start.request.spec;
-        let (inherited, place) = (&self.ground.inherited, &self.ground.place);
-        let preparation = Preparation::new(inherited, place, self.dir, self.owner, spec)?;
-        // Prepared before anything runs, so that a missing program costs no verify command.
+        let (inherited, env) = (&self.provider.inherited, &self.provider.env);
+        let preparation = Preparation::new(inherited, env, self.dir, self.owner, spec)?;
+        // Prepare this first, so that a missing program fails before any verify command runs.
         let launch = preparation.workload(&self.start.request.spec, self.ctx.fence)?;
         self.dir.mark_starting()?;
         let result = self.verify(&preparation).and_then(|()| {
             self.reports.pass(SessionStage::SwactorStarting);
             self.launch(launch)
         });
-        // If the shim was lost the workload may be running, and the mark makes the next inspection search for it.
+        // If the shim was lost the workload may be running, and the marker makes the next
+        // inspection search for it.
         let is_in_doubt = |failed: &Failed| {
             failed.stage == SessionStage::StartFailed
                 && matches!(failed.problem, Problem::ShimLost(_))
@@ -173,23 +176,23 @@ impl Session<'_> {
         result
     }
 
-    /// What an earlier request for this attempt started, if it did.
+    /// The workload that an earlier request for this attempt started, if any.
     fn adopt(&self) -> Result<Option<Started>, Problem> {
-        if self.ground.is_starting(self.dir)? {
-            return self.adopt_from_gap();
+        if self.provider.is_starting(self.dir)? {
+            return self.adopt_interrupted();
         }
         let Some(started) = self.dir.started()? else { return Ok(None) };
-        let runs = matches!(standing(&started.process, self.owner.attempt)?, Standing::Running(_));
-        // A repeat of the request whose workload ended already gets that end, never a second workload.
-        // A newer driver looks before it repeats, so from it the key of a later session is one that a lost journal
-        // had used as well.
+        let runs = matches!(liveness(&started.process, self.owner.attempt)?, Liveness::Running(_));
+        // A repeated request whose workload has exited gets that workload, never a second one. A
+        // newer driver inspects before it repeats a request. If it sends the key of a later
+        // session, a lost journal must have used the same key, and the request is new.
         let reused = started.fence != self.ctx.fence && self.start.session.get() > 1;
         Ok((runs || (started.key == self.ctx.key && !reused)).then_some(started))
     }
 
-    fn adopt_from_gap(&self) -> Result<Option<Started>, Problem> {
-        kill_commands(self.ground, self.dir, self.owner.attempt)?;
-        if let Some(process) = find_unrecorded(self.ground, self.dir, self.owner.attempt)? {
+    fn adopt_interrupted(&self) -> Result<Option<Started>, Problem> {
+        kill_commands(self.provider, self.dir, self.owner.attempt)?;
+        if let Some(process) = find_unrecorded(self.provider, self.dir, self.owner.attempt)? {
             let shim = self.dir.unconfirmed().and_then(|started| started.shim);
             let started = Started { shim, ..self.started(process) };
             self.dir.mark_starting()?;
@@ -198,7 +201,8 @@ impl Session<'_> {
             return Ok(Some(started));
         }
         if was_spawned(self.dir)? {
-            let text = "an earlier start was broken off, and how its workload ended was not seen";
+            let text =
+                "an earlier start was interrupted, and the exit status of its workload is unknown";
             return Err(Problem::Workload(text.to_owned()));
         }
         Ok(None)
@@ -210,19 +214,19 @@ impl Session<'_> {
         for (index, command) in commands.iter().enumerate() {
             let n = index.saturating_add(1);
             let what = format!("verify command {n} of {}", commands.len());
-            self.reports.say(SessionStage::BootChecking, Some(Redacted::from(what.as_str())));
+            self.reports.send(SessionStage::BootChecking, Some(Redacted::from(what.as_str())));
             let failed = |problem| Failed { stage: SessionStage::BootCheckFailed, problem };
             let launch = preparation.verify(&command.argv).map_err(failed)?;
             let own = deadline_in(Duration::from_millis(command.timeout.get()));
-            let (ground, dir, attempt) = (self.ground, self.dir, self.owner.attempt);
-            let (lane, deadline) = (Some(self.lane), own.min(end));
-            let run = Run { ground, dir, attempt, role: Role::Command, lane, deadline };
+            let (provider, dir, attempt) = (self.provider, self.dir, self.owner.attempt);
+            let (attempt_lock, deadline) = (Some(self.attempt_lock), own.min(end));
+            let run = Run { provider, dir, attempt, role: Role::Command, attempt_lock, deadline };
             let ended = run.command(launch).map_err(failed)?;
-            if self.lane.is_cancelled() {
+            if self.attempt_lock.is_cancelled() {
                 let problem = Problem::Workload("the session was cancelled".to_owned());
                 return Err(Failed { stage: SessionStage::Cancelled, problem });
             }
-            let (log, secrets) = (self.dir.file("verify.log"), &self.ground.place.secrets);
+            let (log, secrets) = (self.dir.file("verify.log"), &self.provider.env.secrets);
             if let Some(problem) = failure(&what, ended.as_ref(), &log, secrets) {
                 return Err(failed(problem));
             }
@@ -236,15 +240,15 @@ impl Session<'_> {
         let Ok(serde_json::Value::Object(fields)) = serde_json::to_value(&started) else {
             return Err(Problem::Crashed.into());
         };
-        self.lane.note_start();
+        self.attempt_lock.note_start();
         started.process =
-            self.ground.shim.start_workload((self.dir, self.owner), launch, fields)?;
+            self.provider.shim.start_workload((self.dir, self.owner), launch, fields)?;
         let workload = started.handle();
         // A watch opens the descriptor again if this fails.
         if let Some(Ok(Some(fd))) =
             started.process.pid().map(|pid| hold(pid, started.process.start))
         {
-            self.ground.note_watched(self.owner.attempt, &workload, &Arc::new(fd));
+            self.provider.note_watched(self.owner.attempt, &workload, &Arc::new(fd));
         }
         Ok(workload)
     }
@@ -263,18 +267,19 @@ impl Session<'_> {
     }
 }
 
-/// The workload of a start that was broken off before it was recorded.
+/// Finds the workload of a start that was interrupted before it was recorded.
 pub(crate) fn find_unrecorded(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     attempt: Uuid,
 ) -> Result<Option<Process>, Problem> {
-    let members = Tree::new(&ground.census, dir, attempt, Some(Role::Workload)).members()?;
+    let members =
+        Tree::new(&provider.process_table, dir, attempt, Some(Role::Workload)).members()?;
     let leader = members.iter().find(|it| it.pid.as_raw_nonzero().get() == it.stat.session);
     leader.map(|member| identify(member.pid)).transpose()
 }
 
-/// Whether a start that was broken off came as far as its workload: that is what makes its output files.
+/// True if an interrupted start got as far as its workload, which creates the log files.
 pub(crate) fn was_spawned(dir: &LeaseDir) -> Result<bool, Problem> {
     exists(&dir.file("stdout.log"))
 }

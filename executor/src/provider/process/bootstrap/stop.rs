@@ -1,7 +1,8 @@
 //! Stops a node: the stop signal first, then SIGKILL after the grace period.
 //!
-//! The stop signal goes to the main process or to its process group. Whatever is left of the tree when the main process
-//! has exited gets SIGTERM and the rest of the grace period. No process is signalled unless it is proven to be ours.
+//! The stop signal goes to the main process or to its process group. Whatever is left of the tree
+//! when the main process has exited gets SIGTERM and the rest of the grace period. No process is
+//! signalled unless it is proven to be ours.
 
 use std::{
     os::fd::OwnedFd,
@@ -20,10 +21,10 @@ use crate::{
     provider::process::{
         context::ProcessContext,
         error::Problem,
-        lease::files::{Begun, LeaseDir, Owner, Process, Started, StopSettings},
+        lease::files::{HookRecord, LeaseDir, Owner, Process, Started, StopSettings},
         os::{
             exit_status::{KILL_TIMEOUT, deadline_in, recorded, send, send_to_group, wait},
-            identity::{Standing, standing},
+            identity::{Liveness, liveness},
         },
         tree::{Role, Tree},
     },
@@ -31,37 +32,37 @@ use crate::{
 
 /// The part of an effect's time that is kept for SIGKILL and the report.
 const MARGIN: Duration = Duration::from_secs(1);
-/// The grace period for processes that are left when a lease is destroyed or reused, such as the workers of a crashed
-/// server. It is short because the replacement waits for it.
+/// The grace period for processes that are left when a lease is destroyed or reused, such as the
+/// workers of a crashed server. It is short because the replacement waits for it.
 pub(crate) const LEFTOVER_GRACE: Duration = Duration::from_secs(1);
 
 /// Stops the workload of `ctx`; succeeds if there is none.
 pub(crate) fn cancel(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     ctx: &EffectContext,
     known: Option<&Process>,
     grace: Duration,
 ) -> Result<Stopped, EffectFailure> {
-    cancel_any(ground, ctx, known, grace).map_err(|problem| problem.ambiguous())
+    cancel_any(provider, ctx, known, grace).map_err(|problem| problem.ambiguous())
 }
 
 fn cancel_any(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     ctx: &EffectContext,
     known: Option<&Process>,
     grace: Duration,
 ) -> Result<Stopped, Problem> {
-    ground.admit(ctx.fence)?;
-    let lane = ground.lane(ctx.attempt.uuid);
-    let _busy = lane.overtake();
+    provider.admit(ctx.fence)?;
+    let attempt_lock = provider.attempt_lock(ctx.attempt.uuid);
+    let _busy = attempt_lock.preempt();
     let left = ctx.deadline.saturating_duration_since(Instant::now());
     let grace = grace.min(left.saturating_sub(MARGIN));
-    let (dir, owner) = ground.owned(ctx)?;
+    let (dir, owner) = provider.owned(ctx)?;
     match (owner, known) {
-        (Some(owner), _) => stop_all(ground, &dir, &owner, grace),
+        (Some(owner), _) => stop_all(provider, &dir, &owner, grace),
         // Its directory is gone, but it may still run.
         (None, Some(process)) => {
-            Stop::new(ground, &dir, ctx.attempt.uuid, grace).workload(process, None)
+            Stop::new(provider, &dir, ctx.attempt.uuid, grace).workload(process, None)
         }
         (None, None) => Ok(Stopped::Gracefully),
     }
@@ -69,14 +70,14 @@ fn cancel_any(
 
 /// Stops every process that was started on a lease, and returns when all are gone.
 pub(crate) fn stop_all(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     owner: &Owner,
     grace: Duration,
 ) -> Result<Stopped, Problem> {
-    kill_abandoned_hook(ground, dir, owner.attempt)?;
-    let stop = Stop::new(ground, dir, owner.attempt, grace);
-    if ground.is_starting(dir)? {
+    kill_abandoned_hook(provider, dir, owner.attempt)?;
+    let stop = Stop::new(provider, dir, owner.attempt, grace);
+    if provider.is_starting(dir)? {
         let stopped = stop.tree.stop(stop.deadline, None)?;
         return dir.unmark_starting().map(|()| stopped);
     }
@@ -89,30 +90,31 @@ pub(crate) fn stop_all(
 
 /// Kills a hook that an earlier driver started, and whatever it left behind.
 pub(crate) fn kill_abandoned_hook(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     attempt: Uuid,
 ) -> Result<(), Problem> {
     match dir.hook()? {
-        Some(Begun { status: None, .. }) => kill_commands(ground, dir, attempt),
-        Some(Begun { status: Some(_), .. }) | None => Ok(()),
+        Some(HookRecord { status: None, .. }) => kill_commands(provider, dir, attempt),
+        Some(HookRecord { status: Some(_), .. }) | None => Ok(()),
     }
 }
 
 /// Kills every verify command and hook of a lease.
 pub(crate) fn kill_commands(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     attempt: Uuid,
 ) -> Result<(), Problem> {
-    ground.shim.sync(dir)?;
-    Tree::new(&ground.census, dir, attempt, Some(Role::Command)).stop(Instant::now(), None)?;
-    ground.shim.sync(dir)
+    provider.shim.sync(dir)?;
+    Tree::new(&provider.process_table, dir, attempt, Some(Role::Command))
+        .stop(Instant::now(), None)?;
+    provider.shim.sync(dir)
 }
 
 /// One stop in progress.
 struct Stop<'a> {
-    ground: &'a ProcessContext,
+    provider: &'a ProcessContext,
     dir: &'a LeaseDir,
     attempt: Uuid,
     deadline: Instant,
@@ -120,9 +122,14 @@ struct Stop<'a> {
 }
 
 impl<'a> Stop<'a> {
-    fn new(ground: &'a ProcessContext, dir: &'a LeaseDir, attempt: Uuid, grace: Duration) -> Self {
-        let tree = Tree::new(&ground.census, dir, attempt, None);
-        Self { ground, dir, attempt, deadline: deadline_in(grace), tree }
+    fn new(
+        provider: &'a ProcessContext,
+        dir: &'a LeaseDir,
+        attempt: Uuid,
+        grace: Duration,
+    ) -> Self {
+        let tree = Tree::new(&provider.process_table, dir, attempt, None);
+        Self { provider, dir, attempt, deadline: deadline_in(grace), tree }
     }
 
     fn workload(
@@ -132,16 +139,17 @@ impl<'a> Stop<'a> {
     ) -> Result<Stopped, Problem> {
         let Some(pid) = process.pid() else { return self.tree.stop(self.deadline, None) };
         let (mut killed, mut was_running) = (false, false);
-        if let Standing::Running(fd) = standing(process, self.attempt)? {
+        if let Liveness::Running(fd) = liveness(process, self.attempt)? {
             was_running = true;
             killed =
                 !self.signal_and_wait(pid, &fd, started.map(|it| it.stop).unwrap_or_default())?;
         }
-        let is_recent = was_running || self.ground.lane(self.attempt).has_just_exited();
+        let is_recent = was_running || self.provider.attempt_lock(self.attempt).has_just_exited();
         self.tree.add_session(pid, is_recent);
         // A shim that does not answer must not keep a node from being stopped.
-        let ended = recorded(&self.ground.shim, self.dir, process).ok().flatten();
-        // An agent kills its workload shortly before the grace period ends, and then exits in the same way.
+        let ended = recorded(&self.provider.shim, self.dir, process).ok().flatten();
+        // An agent kills its workload shortly before the grace period ends, and then exits in the
+        // same way.
         let by_sigkill =
             ended.as_ref().is_some_and(|it| it.status == ExitStatus::Signal(libc::SIGKILL));
         killed |= was_running && by_sigkill && started.is_some_and(|it| it.agent);

@@ -1,7 +1,7 @@
-//! Notices the end of a workload at once, also of one that an earlier driver started.
+//! Detects the exit of a workload at once, even if an earlier driver started it.
 //!
-//! The kernel makes a pidfd readable when its process ends. It refers to one process for ever, so a process that
-//! gets the same id later is never mistaken for it.
+//! A pidfd becomes readable when its process exits. It always refers to the same process, so a
+//! reused process id cannot be mistaken for the workload.
 
 use std::{
     future::Future,
@@ -25,83 +25,83 @@ use crate::{
         lease::files::Process,
         os::{
             exit_status::{exit_of, wait},
-            identity::{Standing, standing},
+            identity::{Liveness, liveness},
         },
         sys::watchable,
     },
 };
 
-/// How long one wait on a thread lasts, where the reactor takes no more descriptors.
+/// The length of one blocking wait, used if the reactor cannot take the descriptor.
 const SLICE: Duration = Duration::from_hours(1);
 
-/// Waits for the end of `workload`; `None` if it cannot be watched, so that only looks tell.
+/// Returns a future for the exit of `workload`, or `None` if it cannot be watched.
 pub(crate) fn watch(
-    ground: &Arc<ProcessContext>,
+    provider: &Arc<ProcessContext>,
     lease: &LeaseFacts,
     workload: &ProviderMetadata,
 ) -> Option<impl Future<Output = Exit> + Send + 'static> {
     let process = Process::from_handle(workload)?;
     let attempt: Uuid = lease.handle.get("attempt")?.parse().ok()?;
-    let dir = ground.leased(lease.id.as_str())?;
-    let fd = match descriptor(ground, attempt, workload, &process) {
+    let dir = provider.leased(lease.id.as_str())?;
+    let fd = match descriptor(provider, attempt, workload, &process) {
         Ok(fd) => fd,
         Err(problem) => {
-            tracing::warn!(problem = %problem.told(), lease = %lease.id, "cannot watch a node");
+            tracing::warn!(problem = %problem.message(), lease = %lease.id, "cannot watch a node");
             return None;
         }
     };
-    let (lane, errands) = (ground.lane(attempt), ground.errands.clone());
-    let (secrets, shim) = (ground.place.secrets.clone(), Arc::clone(&ground.shim));
+    let (attempt_lock, exit_pool) = (provider.attempt_lock(attempt), provider.exit_pool.clone());
+    let (secrets, shim) = (provider.env.secrets.clone(), Arc::clone(&provider.shim));
     shim.monitor();
     Some(async move {
         let was_running = fd.is_some();
         if let Some(fd) = fd {
-            until_end(fd).await;
+            until_exit(fd).await;
         }
-        let (sender, answer) = oneshot::channel();
-        errands.run(move || {
+        let (sender, result) = oneshot::channel();
+        exit_pool.run(move || {
             // A shim that is only slow or stopped still has the status, which is worth waiting for.
             let (exit, is_clean) = loop {
                 match exit_of(&shim, &dir, &process, &secrets) {
                     Ok(exit) => break exit,
                     Err(_) if sender.is_closed() => return,
                     Err(problem) => {
-                        tracing::warn!(problem = %problem.told(), "waiting for an exit status");
+                        tracing::warn!(problem = %problem.message(), "waiting for an exit status");
                     }
                 }
             };
             if was_running {
-                lane.note_exit(is_clean);
+                attempt_lock.note_exit(is_clean);
             }
             drop(sender.send(exit));
         });
-        answer.await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot tell how a node ended");
+        result.await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot determine the exit status of a node");
             Exit { status: ExitStatus::Unknown, tail: "".into() }
         })
     })
 }
 
-/// A descriptor that is proven to refer to the `process` of `workload`; `None` if that is gone.
+/// A pidfd that is proven to refer to `process`, or `None` if the process is gone.
 fn descriptor(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     attempt: Uuid,
     workload: &ProviderMetadata,
     process: &Process,
 ) -> Result<Option<Arc<OwnedFd>>, Problem> {
-    if let Some(known) = ground.watched(attempt, workload) {
+    if let Some(known) = provider.watched(attempt, workload) {
         return Ok(Some(known));
     }
-    let Standing::Running(fd) = standing(process, attempt)? else {
+    let Liveness::Running(fd) = liveness(process, attempt)? else {
         return Ok(None);
     };
     let fd = Arc::new(fd);
-    ground.note_watched(attempt, workload, &fd);
+    provider.note_watched(attempt, workload, &fd);
     Ok(Some(fd))
 }
 
 /// Waits until the process exits.
-async fn until_end(fd: Arc<OwnedFd>) {
+async fn until_exit(fd: Arc<OwnedFd>) {
     let fd = match watchable(fd) {
         Ok(watched) => {
             if watched.readable().await.is_ok() {

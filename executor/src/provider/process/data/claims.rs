@@ -63,17 +63,17 @@ impl Claims {
     }
 }
 
-/// Chooses the data set of a new lease, and has `create` make the lease with it.
+/// Chooses the data set of a new lease, and calls `create` with it.
 pub(in crate::provider::process) fn claim<T>(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     ctx: &EffectContext,
     revision: RevisionDigest,
     create: impl FnOnce(DataSet) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
-    let ordinals = ground.data.of_slot(&ground.place.state_dir, &ctx.slot)?;
+    let ordinals = provider.data.of_slot(&provider.env.state_dir, &ctx.slot)?;
     let mut ordinals = locked(&ordinals);
-    let holders = holders(ground, &ctx.slot, ctx.attempt.ordinal, &mut ordinals)?;
-    let ledgers = &ground.data.ledgers;
+    let holders = holders(provider, &ctx.slot, ctx.attempt.ordinal, &mut ordinals)?;
+    let ledgers = &provider.data.ledgers;
     let set = ledgers.update(&ctx.slot, |ledger| ledger.assign(ctx, revision, &holders));
     let set = set.map_err(Problem::io("choose a data directory in", ledgers.dir()))?;
     ordinals.insert(ctx.attempt.ordinal);
@@ -84,11 +84,11 @@ pub(in crate::provider::process) fn claim<T>(
 ///
 /// Returns true if the lease directory itself became the slot's data directory, and so is gone.
 pub(in crate::provider::process) fn release(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     owner: &Owner,
 ) -> Result<bool, Problem> {
-    let ledgers = &ground.data.ledgers;
+    let ledgers = &provider.data.ledgers;
     let path = |set: DataSet| ledgers.dir().join(set.name(&owner.slot));
     if let Some(set) = owner.data {
         let path = path(set);
@@ -101,9 +101,9 @@ pub(in crate::provider::process) fn release(
     if !legacy::has_data(dir.path()).map_err(Problem::io("list", dir.path()))? {
         return Ok(false);
     }
-    let ordinals = ground.data.of_slot(&ground.place.state_dir, &owner.slot)?;
+    let ordinals = provider.data.of_slot(&provider.env.state_dir, &owner.slot)?;
     let mut ordinals = locked(&ordinals);
-    let holders = holders(ground, &owner.slot, owner.ordinal, &mut ordinals)?;
+    let holders = holders(provider, &owner.slot, owner.ordinal, &mut ordinals)?;
     let has_data = path(DataSet::FIRST).symlink_metadata().is_ok();
     ledgers
         .update(&owner.slot, |ledger| ledger.adopt(&holders, has_data))
@@ -112,19 +112,20 @@ pub(in crate::provider::process) fn release(
     Ok(true)
 }
 
-/// The other leases of a slot that may write to their data. Drops those that are gone from `ordinals`.
+/// The other leases of a slot that may write to their data. Drops those that are gone from
+/// `ordinals`.
 fn holders(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     slot: &LogicalNodeId,
     own: AttemptOrdinal,
     ordinals: &mut BTreeSet<AttemptOrdinal>,
 ) -> Result<Vec<Holder>, Problem> {
     let mut holders = Vec::new();
     for ordinal in ordinals.clone().into_iter().filter(|ordinal| *ordinal != own) {
-        let dir = LeaseDir::new(ground.place.state_dir.join(lease_name(slot, ordinal)));
+        let dir = LeaseDir::new(provider.env.state_dir.join(lease_name(slot, ordinal)));
         match dir.owner()? {
             // A later attempt that has ended is left over from a journal that was restored or lost.
-            Some(other) if ordinal > own && has_exited(ground, &other) => {}
+            Some(other) if ordinal > own && has_exited(provider, &other) => {}
             Some(Owner { attempt, revision, data, .. }) => {
                 holders.push(Holder { attempt, revision, set: data.unwrap_or(DataSet::FIRST) });
             }
@@ -134,8 +135,8 @@ fn holders(
     Ok(holders)
 }
 
-fn has_exited(ground: &ProcessContext, owner: &Owner) -> bool {
+fn has_exited(provider: &ProcessContext, owner: &Owner) -> bool {
     let attempt = AttemptId { ordinal: owner.ordinal, uuid: owner.attempt };
-    let look = inspect::inspect(ground, owner.run, &owner.slot, attempt, true);
-    matches!(look, Inspection::Present { workload: WorkloadState::Exited { .. }, .. })
+    let inspection = inspect::inspect(provider, owner.run, &owner.slot, attempt, true);
+    matches!(inspection, Inspection::Present { workload: WorkloadState::Exited { .. }, .. })
 }

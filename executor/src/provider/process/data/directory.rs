@@ -1,7 +1,8 @@
 //! Creates and removes data directories.
 //!
-//! Only its owner can enter the state directory, and often its parents too. The data of a node that runs as another
-//! user is therefore stored under [`SHARED`], and `data/<slot>` is a symbolic link to it.
+//! Only its owner can enter the state directory, and often its parents too. The data of a node that
+//! runs as another user is therefore stored under [`SHARED`], and `data/<slot>` is a symbolic link
+//! to it.
 
 use std::{
     fs::{self, DirBuilder, Permissions},
@@ -23,7 +24,8 @@ use crate::provider::process::{
 /// The data of nodes that run as another user than the driver.
 const SHARED: &str = "/var/lib/levelhead-data";
 
-/// Returns the absolute path of a lease's data directory, which is created with mode 0700 if it is missing.
+/// Returns the absolute path of a lease's data directory, which is created with mode 0700 if it is
+/// missing.
 pub(in crate::provider::process) fn prepare(
     state_dir: &Path,
     dir: &LeaseDir,
@@ -34,14 +36,15 @@ pub(in crate::provider::process) fn prepare(
     let name = set.name(&owner.slot);
     let path = state_dir.join("data").join(&name);
     if path.is_symlink() {
-        // A missing target may be a disk that is not mounted. Starting with empty data would hide that.
+        // A missing target may be a disk that is not mounted. Starting with empty data would hide
+        // that.
         return fs::canonicalize(&path).map_err(Problem::io("follow the link", path));
     }
     if !runs_as_other_user(spec) {
         return create(&path).map(|()| path.clone()).map_err(Problem::io("create", &path));
     }
-    let place = PlanHash::of(state_dir.as_os_str().as_bytes()).short();
-    let target = Path::new(SHARED).join(format!("{}-{place}", owner.run)).join(name);
+    let dir_hash = PlanHash::of(state_dir.as_os_str().as_bytes()).short();
+    let target = Path::new(SHARED).join(format!("{}-{dir_hash}", owner.run)).join(name);
     match share(&path, &target) {
         Ok(()) => Ok(target),
         Err(error) if error.kind() == ErrorKind::CrossesDevices => Err(Problem::Invalid(format!(
@@ -103,7 +106,8 @@ pub(super) fn remove_if_empty(path: &Path) {
     }
 }
 
-/// Deletes a data directory with its content. Of a link that the user made, only the link is deleted.
+/// Deletes a data directory with its content. Of a link that the user made, only the link is
+/// deleted.
 pub(super) fn delete(path: &Path) -> io::Result<()> {
     if let Some(target) = shared_target(path) {
         remove_tree(&target)?;

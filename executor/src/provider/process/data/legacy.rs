@@ -1,7 +1,8 @@
 //! Leases made by release 0.1, whose processes work in the lease directory itself.
 //!
-//! Such a lease keeps that working directory for as long as it exists. When it is destroyed, the directory becomes the
-//! slot's data directory in one rename, so a crash of the driver cannot split the data.
+//! Such a lease keeps that working directory for as long as it exists. When it is destroyed, the
+//! directory becomes the slot's data directory in one rename, so a crash of the driver cannot split
+//! the data.
 
 use std::{
     fs::{self, DirBuilder},

@@ -1,8 +1,9 @@
 //! The data directory of a slot: the default working directory of its processes, and `{data}`.
 //!
-//! It is `data/<slot>` in the provider's directory and outlives the slot's leases. `claims` gives each lease a
-//! directory that no other lease uses, `directory` creates and removes it, `legacy` rescues the data of leases made by
-//! release 0.1, and `store` lists and deletes data for the command line.
+//! It is `data/<slot>` in the provider's directory and outlives the slot's leases. `claims` gives
+//! each lease a directory that no other lease uses, `directory` creates and removes it, `legacy`
+//! rescues the data of leases made by release 0.1, and `store` lists and deletes data for the
+//! command line.
 
 mod claims;
 mod directory;

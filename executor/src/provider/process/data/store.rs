@@ -45,7 +45,7 @@ fn list(state_dir: &Path) -> io::Result<Vec<SlotData>> {
         }
     }
     let leases =
-        owners(state_dir).map_err(|problem| io::Error::other(problem.told().to_string()))?;
+        owners(state_dir).map_err(|problem| io::Error::other(problem.message().to_string()))?;
     for owner in leases.readable {
         let lease = state_dir.join(lease_name(&owner.slot, owner.ordinal));
         let location = match owner.data {

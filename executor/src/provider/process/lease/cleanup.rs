@@ -1,8 +1,8 @@
-//! Removes what is given back, behind the back of whoever gave it back.
+//! Deletes the directories of destroyed leases in the background.
 //!
-//! A lease is gone as soon as its directory has another name. Freeing its blocks may take the file system many
-//! times as long, so that happens a moment later, at the latest when the provider is closed, and what a dying driver
-//! leaves is cleared by the next listing.
+//! A lease is gone as soon as its directory is renamed. Deleting the files can take much longer, so
+//! that happens shortly afterwards, or when the provider is closed. If the driver dies first, the
+//! next listing cleans up.
 
 use std::{
     fs, io,
@@ -13,26 +13,26 @@ use std::{
 
 use crate::provider::{common::mutex::locked, process::error::Problem};
 
-/// How long what was given back may wait: whoever replaces a node needs the processors first.
+/// The delay before deletion, which leaves the CPU to the node's replacement.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Directories that wait to be removed.
+/// The directories that are waiting to be deleted.
 #[derive(Debug, Default)]
 pub(crate) struct Sweeper(Mutex<Queue>);
 
 #[derive(Debug, Default)]
 struct Queue {
     waiting: Vec<PathBuf>,
-    /// True while somebody is about to sweep.
-    called: bool,
+    /// True while a sweep is scheduled.
+    scheduled: bool,
 }
 
 impl Sweeper {
-    /// Takes a directory that nobody looks at any more. Must be called within the runtime.
-    pub(crate) fn take(self: &Arc<Self>, path: PathBuf) {
+    /// Queues a directory that is no longer in use. Must be called within the runtime.
+    pub(crate) fn enqueue(self: &Arc<Self>, path: PathBuf) {
         let mut queue = locked(&self.0);
         queue.waiting.push(path);
-        if !std::mem::replace(&mut queue.called, true) {
+        if !std::mem::replace(&mut queue.scheduled, true) {
             let sweeper = Arc::clone(self);
             tokio::spawn(async move {
                 tokio::time::sleep(PAUSE).await;
@@ -41,11 +41,11 @@ impl Sweeper {
         }
     }
 
-    /// Removes everything that was taken; several threads share the work.
+    /// Deletes all queued directories. Several threads may call this at once.
     pub(crate) fn sweep(&self) {
         while let Some(path) = self.next() {
             if let Err(problem) = remove_tree(&path) {
-                tracing::warn!(problem = %problem.told(), "cannot remove what was given back");
+                tracing::warn!(problem = %problem.message(), "cannot remove the directory of a destroyed lease");
             }
         }
     }
@@ -53,12 +53,12 @@ impl Sweeper {
     fn next(&self) -> Option<PathBuf> {
         let mut queue = locked(&self.0);
         let path = queue.waiting.pop();
-        queue.called = path.is_some();
+        queue.scheduled = path.is_some();
         path
     }
 }
 
-/// Removes a directory and all in it; succeeds if there is none.
+/// Deletes a directory tree. Succeeds if it does not exist.
 pub(crate) fn remove_tree(path: &Path) -> Result<(), Problem> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {

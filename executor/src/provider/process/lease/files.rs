@@ -1,21 +1,22 @@
-//! What stands on disk for one lease, and how it is read and written.
+//! Reads and writes the files of one lease.
 //!
-//! A lease is the directory `<slot>.<attempt ordinal>` in the provider's own:
+//! A lease is the directory `<slot>.<attempt ordinal>` in the provider's state directory:
 //!
-//! | File | Says |
+//! | File | Content |
 //! |---|---|
-//! | `owner.json` | whose lease it is; never changes, and a lease never stands without it |
-//! | `starting` | a start is under way, or was when the driver died |
-//! | `process.json` | which process was started, and in a second line how it ended; written by the shim |
-//! | `hook.json` | which hook was begun last, and how it ended, if the driver saw it |
-//! | `hook.exit` | how that hook ended, from the shim, until the driver has put it into `hook.json` |
-//! | `stdout.log`, `stderr.log`, `verify.log`, `hook-….log` | output; see `logs` |
+//! | `owner.json` | The lease's identity. Always present, and never changed. |
+//! | `starting` | Marks a start that is in progress or was interrupted. |
+//! | `process.json` | The workload's process, and its exit in a second line. Written by the shim. |
+//! | `hook.json` | The last hook, and its exit status once the driver has seen it. |
+//! | `hook.exit` | That status from the shim, until the driver moves it to `hook.json`. |
+//! | `stdout.log`, `stderr.log`, `verify.log`, `hook-….log` | Output. |
 //!
-//! Every file appears by a rename, so that it is whole or absent; a second line counts once its end is there: an end
-//! is noted while its replacement is under way, and a line costs that less than a file. Nothing is synced to the disk: what survives
-//! the death of a driver is the page cache, which needs no sync, and after a power loss the processes are gone
-//! as well, and the journal, which is synced, holds every intent; a look then finds a lease with a process of
-//! another boot, or no lease, and both are the truth.
+//! Records appear by a rename, so they are whole or absent. An exit is appended as a line, which is
+//! cheaper than a new file, and counts only once the line is complete.
+//!
+//! Nothing is synced to disk. The page cache survives a crash of the driver. After a power loss the
+//! processes are gone too, and the journal holds every intent. An inspection then finds a lease
+//! with a process from an earlier boot, or no lease, and either is correct.
 
 use std::{
     collections::BTreeMap,
@@ -36,24 +37,23 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-pub(crate) use super::records::{Begun, Ended, Process, ShimFacts, Started, StopSettings};
+pub(crate) use super::records::{Ended, HookRecord, Process, ShimFacts, Started, StopSettings};
 use crate::provider::{common::ledger::DataSet, process::error::Problem};
 
 /// The log files of a workload's standard output and standard error.
 pub(crate) const STREAMS: [&str; 2] = ["stdout.log", "stderr.log"];
-/// Which process was started, and how it ended.
+/// The record of the workload's process and its exit.
 const PROCESS: &str = "process.json";
 /// The exit status of the last hook.
 const HOOK_EXIT: &str = "hook.exit";
 
-/// The form of these files; another one is refused, never guessed at.
+/// The format version of these files. Any other version is rejected.
 const FORM: u32 = 1;
-/// No file of ours is nearly as long; a longer one is not ours.
+/// A bound on reads, far above the size of any file that this provider writes.
 const FILE_LEN_MAX: u64 = 64 * 1024;
-/// Every node of this provider is on this machine.
 const HOST: &str = "127.0.0.1";
 
-/// Whose lease a directory is.
+/// The identity of a lease, as stored in `owner.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Owner {
     pub(crate) form: u32,
@@ -70,7 +70,7 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// The form of the files that this version writes.
+    /// The format version that is written.
     pub(crate) const FORM: u32 = FORM;
 
     pub(crate) fn lease(&self) -> LeaseFacts {
@@ -87,17 +87,18 @@ impl Owner {
     }
 }
 
-/// The name of the file that one hook writes into.
+/// The name of a hook's log file.
 pub(crate) fn hook_log_name(point: HookPoint) -> String {
     format!("hook-{}.log", point.as_str())
 }
 
-/// The name of a lease's directory, which is its id too.
+/// The name of a lease's directory, which is also its id.
 pub(crate) fn lease_name(slot: &LogicalNodeId, ordinal: AttemptOrdinal) -> String {
     format!("{slot}.{ordinal}")
 }
 
-/// Reads a lease's name; `None` if it is none, so that no text can lead out of the provider's directory.
+/// Parses a lease name. It accepts only the canonical form, so no id can lead outside the
+/// provider's directory.
 pub(crate) fn parse_lease_name(name: &str) -> Option<(LogicalNodeId, AttemptOrdinal)> {
     let (slot, ordinal) = name.rsplit_once('.')?;
     let slot: LogicalNodeId = slot.parse().ok()?;
@@ -123,7 +124,7 @@ impl LeaseDir {
         self.0.file_name().and_then(|name| name.to_str()).unwrap_or_default()
     }
 
-    /// The place as its processes carry it.
+    /// The path as it appears in the environment and the tag of the lease's processes.
     pub(crate) fn mark(&self) -> Vec<u8> {
         self.0.clone().into_os_string().into_vec()
     }
@@ -132,7 +133,7 @@ impl LeaseDir {
         self.0.join(name)
     }
 
-    /// The files in it, and how long each is.
+    /// The name and size of each file in the directory.
     pub(crate) fn files(&self) -> Result<Vec<(String, u64)>, Problem> {
         let read = || -> io::Result<Vec<_>> {
             let entries = fs::read_dir(&self.0)?;
@@ -145,18 +146,21 @@ impl LeaseDir {
         read().map_err(Problem::io("read", &self.0))
     }
 
-    /// Whose it is; `None` if there is no such directory.
+    /// Reads the owner. `None` if the directory does not exist.
     pub(crate) fn owner(&self) -> Result<Option<Owner>, Problem> {
         let path = self.file("owner.json");
         let owner: Option<Owner> = read(&path)?;
         match owner {
-            Some(owner) if owner.form != FORM => Err(Problem::Garbled {
+            Some(owner) if owner.form != FORM => Err(Problem::Corrupt {
                 path,
-                source: io::Error::other(format!("its form is {}, not {FORM}", owner.form)),
+                source: io::Error::other(format!(
+                    "its format version is {}, not {FORM}",
+                    owner.form
+                )),
             }),
             Some(owner) => Ok(Some(owner)),
             None if exists(&self.0)? => {
-                Err(Problem::Garbled { path, source: io::Error::from(io::ErrorKind::NotFound) })
+                Err(Problem::Corrupt { path, source: io::Error::from(io::ErrorKind::NotFound) })
             }
             None => Ok(None),
         }
@@ -168,7 +172,7 @@ impl LeaseDir {
         parse(&path, lines(&bytes).0).map(Some)
     }
 
-    /// How `process` ended, if that was seen.
+    /// The exit of `process`, if it was recorded.
     pub(crate) fn ended(&self, process: &Process) -> Result<Option<Ended>, Problem> {
         let path = self.file(PROCESS);
         let Some(bytes) = read_bytes(&path)? else { return Ok(None) };
@@ -177,12 +181,12 @@ impl LeaseDir {
         Ok((ended.process == *process).then_some(ended))
     }
 
-    /// True if a start is under way or was broken off.
+    /// True if a start is in progress or was interrupted.
     pub(crate) fn is_starting(&self) -> Result<bool, Problem> {
         exists(&self.file("starting"))
     }
 
-    /// Marks that a start is under way.
+    /// Creates the `starting` marker.
     pub(crate) fn mark_starting(&self) -> Result<(), Problem> {
         write_private(&self.file("starting"), &[])
     }
@@ -191,17 +195,17 @@ impl LeaseDir {
         remove(&self.file("starting"))
     }
 
-    /// Writes the record of a workload into the empty mark of its start.
+    /// Writes the record of a workload into the empty `starting` marker.
     pub(crate) fn write_starting(&self, started: &impl Serialize) -> Result<(), Problem> {
         append_line(&self.file("starting"), started)
     }
 
-    /// The record in the mark of a start that was never confirmed.
+    /// The record in a `starting` marker that was never confirmed.
     pub(crate) fn unconfirmed(&self) -> Option<Started> {
         read(&self.file("starting")).ok()?
     }
 
-    /// Turns the mark of a start into `process.json`.
+    /// Renames the `starting` marker to `process.json`.
     pub(crate) fn confirm_started(&self) -> Result<(), Problem> {
         let path = self.file("starting");
         fs::rename(&path, self.file(PROCESS)).map_err(Problem::io("rename", path))
@@ -221,16 +225,16 @@ impl LeaseDir {
         remove(&self.file(HOOK_EXIT))
     }
 
-    /// The hook that was begun last.
-    pub(crate) fn hook(&self) -> Result<Option<Begun>, Problem> {
+    /// The record of the hook that was started last.
+    pub(crate) fn hook(&self) -> Result<Option<HookRecord>, Problem> {
         read(&self.file("hook.json"))
     }
 
-    pub(crate) fn record_hook(&self, begun: &Begun) -> Result<(), Problem> {
+    pub(crate) fn record_hook(&self, begun: &HookRecord) -> Result<(), Problem> {
         self.replace("hook.json", begun)
     }
 
-    /// The output of the last run of one hook; made by the run itself, so that it tells whether there was one.
+    /// The log of a hook's last run. The run creates it, so it also shows that there was one.
     pub(crate) fn hook_log(&self, point: HookPoint) -> PathBuf {
         self.file(&hook_log_name(point))
     }
@@ -251,7 +255,7 @@ impl LeaseDir {
         let bytes = to_json(value, &path)?;
         write_private(&temporary, &bytes)?;
         match fs::rename(&temporary, &path) {
-            // Two who saw the same end write the same text; the first one's rename is enough.
+            // Two writers that saw the same exit write the same content, so one rename is enough.
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 Err(Problem::io("rename", temporary)(error))
             }
@@ -259,7 +263,7 @@ impl LeaseDir {
         }
     }
 
-    /// Fills a directory that nobody sees yet with what a lease never lacks.
+    /// Creates the directory with its owner file. It must not be visible as a lease yet.
     pub(crate) fn fill(&self, owner: &Owner) -> Result<(), Problem> {
         make_private_dir(&self.0)?;
         let path = self.file("owner.json");
@@ -272,12 +276,12 @@ pub(crate) fn make_private_dir(path: &Path) -> Result<(), Problem> {
     DirBuilder::new().mode(0o700).create(path).map_err(Problem::io("create", path))
 }
 
-/// Whether something stands at `path`, without following a link.
+/// True if `path` exists. Does not follow links.
 pub(crate) fn exists(path: &Path) -> Result<bool, Problem> {
     match fs::symlink_metadata(path) {
         Ok(_) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(Problem::io("look at", path)(error)),
+        Err(error) => Err(Problem::io("inspect", path)(error)),
     }
 }
 
@@ -310,7 +314,7 @@ fn append_line(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
     file.and_then(|mut file| file.write_all(&line)).map_err(Problem::io("write", path))
 }
 
-/// The first line, and the second one if it was written to its end.
+/// The first line, and the second one if it is complete.
 fn lines(bytes: &[u8]) -> (&[u8], Option<&[u8]>) {
     let mut rest = bytes.splitn(3, |byte| *byte == b'\n');
     let first = rest.next().unwrap_or_default();
@@ -324,7 +328,7 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
 
 fn parse<T: DeserializeOwned>(path: &Path, bytes: &[u8]) -> Result<T, Problem> {
     serde_json::from_slice(bytes)
-        .map_err(|source| Problem::Garbled { path: path.to_owned(), source: source.into() })
+        .map_err(|source| Problem::Corrupt { path: path.to_owned(), source: source.into() })
 }
 
 fn read_bytes(path: &Path) -> Result<Option<Vec<u8>>, Problem> {
@@ -342,9 +346,9 @@ fn read_bytes(path: &Path) -> Result<Option<Vec<u8>>, Problem> {
 mod tests {
     use super::*;
 
-    /// A driver that dies while it notes an end leaves the record of the process as it was.
+    /// A writer that dies while it appends the exit leaves the process record intact.
     #[test]
-    fn an_end_counts_once_it_is_written_to_its_end() {
+    fn an_incomplete_exit_line_is_ignored() {
         assert_eq!(lines(b"{1}"), (&b"{1}"[..], None));
         assert_eq!(lines(b"{1}\n"), (&b"{1}"[..], None));
         assert_eq!(lines(b"{1}\n{2"), (&b"{1}"[..], None));

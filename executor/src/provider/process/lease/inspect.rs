@@ -1,8 +1,8 @@
-//! Looks: at one attempt by its id, and at everything that stands in the provider's directory.
+//! Inspects one attempt, and lists all leases in the provider's directory.
 //!
-//! What cannot be read is unknown, never absent (P1), and one bad directory never hides another (C17). A lease
-//! that was made and has no directory any more counts as absent only after no process carries its UUID, unless
-//! this process saw both go.
+//! A lease that cannot be read is unknown, never absent, and does not hide the other leases. A
+//! lease whose directory has disappeared is absent only once no process carries its UUID, unless
+//! this process destroyed it.
 
 use reconciler_core::{
     effect::{ExitStatus, Inspection, Listing, OwnedLease, Site, WorkloadState},
@@ -25,38 +25,38 @@ use crate::provider::process::{
     logs::files::tail,
     os::{
         exit_status::exit_of,
-        identity::{Standing, standing},
+        identity::{Liveness, liveness},
     },
     tree::Tree,
 };
 
-/// Looks at one attempt.
+/// Inspects one attempt. `leased` is true if it is known to have had a lease.
 pub(crate) fn inspect(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     run: Uuid,
     slot: &LogicalNodeId,
     attempt: AttemptId,
     leased: bool,
 ) -> Inspection {
-    let dir = ground.dir(slot, attempt);
-    let look = match owned_by(&dir, run, slot, attempt) {
-        Ok(Some(owner)) => present(ground, &dir, &owner),
-        Ok(None) => absent(ground, &dir, attempt.uuid, leased),
+    let dir = provider.dir(slot, attempt);
+    let inspection = match owned_by(&dir, run, slot, attempt) {
+        Ok(Some(owner)) => present(provider, &dir, &owner),
+        Ok(None) => absent(provider, &dir, attempt.uuid, leased),
         Err(problem) => Err(problem),
     };
-    look.unwrap_or_else(|problem| Inspection::Unknown { why: problem.told() })
+    inspection.unwrap_or_else(|problem| Inspection::Unknown { why: problem.message() })
 }
 
 fn absent(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     attempt: Uuid,
     leased: bool,
 ) -> Result<Inspection, Problem> {
-    if !leased || ground.has_released(attempt) {
+    if !leased || provider.has_released(attempt) {
         return Ok(Inspection::Absent);
     }
-    match Tree::new(&ground.census, dir, attempt, None).members()?.first() {
+    match Tree::new(&provider.process_table, dir, attempt, None).members()?.first() {
         None => Ok(Inspection::Absent),
         Some(carrier) => Ok(Inspection::Unknown {
             why: Redacted::from(format!(
@@ -68,12 +68,16 @@ fn absent(
     }
 }
 
-fn present(ground: &ProcessContext, dir: &LeaseDir, owner: &Owner) -> Result<Inspection, Problem> {
-    if let Err(problem) = ground.rotation.apply(dir) {
-        tracing::warn!(problem = %problem.told(), "cannot rotate a node's output");
+fn present(
+    provider: &ProcessContext,
+    dir: &LeaseDir,
+    owner: &Owner,
+) -> Result<Inspection, Problem> {
+    if let Err(problem) = provider.rotation.apply(dir) {
+        tracing::warn!(problem = %problem.message(), "cannot rotate a node's output");
     }
-    let workload = workload(ground, dir, owner)?;
-    let hook = hook::seen(ground, dir, owner)?;
+    let workload = workload(provider, dir, owner)?;
+    let hook = hook::last_hook(provider, dir, owner)?;
     Ok(Inspection::Present {
         lease: owner.lease(),
         endpoint: Some(owner.endpoint()),
@@ -83,85 +87,86 @@ fn present(ground: &ProcessContext, dir: &LeaseDir, owner: &Owner) -> Result<Ins
 }
 
 fn workload(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     owner: &Owner,
 ) -> Result<WorkloadState, Problem> {
-    if let Some(workload) = ground.running(owner.attempt) {
+    if let Some(workload) = provider.running(owner.attempt) {
         return Ok(WorkloadState::Running { workload });
     }
-    if ground.is_starting(dir)? {
-        return unrecorded(ground, dir, owner);
+    if provider.is_starting(dir)? {
+        return unrecorded(provider, dir, owner);
     }
     let Some(started) = dir.started()? else {
-        // The record of a workload may have been lost; what it wrote into says that there may be one.
+        // The record may have been lost. Log files show that a workload may exist.
         let lost =
-            if was_spawned(dir)? { find_unrecorded(ground, dir, owner.attempt)? } else { None };
+            if was_spawned(dir)? { find_unrecorded(provider, dir, owner.attempt)? } else { None };
         return Ok(lost.map_or(WorkloadState::Absent, |process| WorkloadState::Running {
             workload: process.handle(),
         }));
     };
-    if let Standing::Running(_) = standing(&started.process, owner.attempt)? {
+    if let Liveness::Running(_) = liveness(&started.process, owner.attempt)? {
         return Ok(WorkloadState::Running { workload: started.handle() });
     }
-    let (exit, _) = exit_of(&ground.shim, dir, &started.process, &ground.place.secrets)?;
+    let (exit, _) = exit_of(&provider.shim, dir, &started.process, &provider.env.secrets)?;
     Ok(WorkloadState::Exited { status: exit.status, tail: exit.tail })
 }
 
-/// A start is under way or was broken off: only the processes themselves can tell.
+/// The state of a start that is in progress or was interrupted, which only the process table can
+/// show.
 fn unrecorded(
-    ground: &ProcessContext,
+    provider: &ProcessContext,
     dir: &LeaseDir,
     owner: &Owner,
 ) -> Result<WorkloadState, Problem> {
-    Ok(match find_unrecorded(ground, dir, owner.attempt)? {
+    Ok(match find_unrecorded(provider, dir, owner.attempt)? {
         Some(process) => WorkloadState::Running { workload: process.handle() },
-        None if ground.lane(owner.attempt).is_busy() => WorkloadState::Unknown,
+        None if provider.attempt_lock(owner.attempt).is_busy() => WorkloadState::Unknown,
         None if was_spawned(dir)? => {
-            let tail = tail(dir, &ground.place.secrets);
+            let tail = tail(dir, &provider.env.secrets);
             WorkloadState::Exited { status: ExitStatus::Unknown, tail }
         }
         None => WorkloadState::Absent,
     })
 }
 
-/// Where a person finds a lease. One of a process that has ended is a directory and takes nothing.
+/// Describes where the user finds a lease. One without a running process uses no resources.
 fn site(dir: &LeaseDir, workload: &WorkloadState) -> Site {
     let path = dir.path().display();
     let (place, spent) = match workload {
         WorkloadState::Running { workload } => {
-            let pid = workload.get("pid").unwrap_or("of an id that is not known");
+            let pid = workload.get("pid").unwrap_or("(unknown pid)");
             (format!("process {pid}, directory {path}"), false)
         }
-        WorkloadState::Exited { .. } => (format!("its process has ended, directory {path}"), true),
+        WorkloadState::Exited { .. } => (format!("exited process, directory {path}"), true),
         WorkloadState::Absent => (format!("no process, directory {path}"), true),
         WorkloadState::Unknown => (format!("directory {path}"), false),
     };
     Site { place: Redacted::from(place), spent, unproven: false }
 }
 
-/// Lists what stands here for `run`.
-pub(crate) fn list(ground: &ProcessContext, run: Uuid) -> Listing {
-    let state_dir = &ground.place.state_dir;
-    if ground.fence.is_open() && !state_dir.exists() {
+/// Lists the leases of `run`.
+pub(crate) fn list(provider: &ProcessContext, run: Uuid) -> Listing {
+    let state_dir = &provider.env.state_dir;
+    if provider.fence.is_open() && !state_dir.exists() {
         let text = format!("{} was removed while it was in use", state_dir.display());
         return Listing::Unknown(Redacted::from(text));
     }
     let found = match owners(state_dir) {
         Ok(found) => found,
-        Err(problem) => return Listing::Unknown(problem.told()),
+        Err(problem) => return Listing::Unknown(problem.message()),
     };
-    leftovers::clear(ground, &found.rests);
+    leftovers::clear(provider, &found.leftovers);
     let mut listed = Vec::with_capacity(found.readable.len());
     for owner in found.readable.into_iter().filter(|owner| owner.run == run) {
         let dir =
-            ground.dir(&owner.slot, AttemptId { ordinal: owner.ordinal, uuid: owner.attempt });
-        if let Err(problem) = ground.rotation.apply(&dir) {
-            tracing::warn!(problem = %problem.told(), "cannot rotate a node's output");
+            provider.dir(&owner.slot, AttemptId { ordinal: owner.ordinal, uuid: owner.attempt });
+        if let Err(problem) = provider.rotation.apply(&dir) {
+            tracing::warn!(problem = %problem.message(), "cannot rotate a node's output");
         }
-        // A lease whose workload cannot be told is a lease all the same.
-        let workload = workload(ground, &dir, &owner).unwrap_or_else(|problem| {
-            tracing::warn!(problem = %problem.told(), "cannot tell what runs on a lease");
+        // List the lease even if the state of its workload is unknown.
+        let workload = workload(provider, &dir, &owner).unwrap_or_else(|problem| {
+            tracing::warn!(problem = %problem.message(), "cannot determine the state of a workload");
             WorkloadState::Unknown
         });
         listed.push(OwnedLease {

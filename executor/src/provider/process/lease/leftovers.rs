@@ -1,8 +1,7 @@
-//! What a create or destroy that did not get to its end left, and when it may be cleared away.
+//! Cleans up after interrupted creates and destroys.
 //!
-//! A lease that was given back (`.gone.`) may go at any time. One that was being made (`.new.`) may still be under
-//! way in a driver that lives; under an older fence than the one in force its create would be refused by now, so
-//! what stands there is a rest.
+//! A destroyed lease (`.gone.`) can be deleted at any time. A half-created one (`.new.`) may still
+//! be in use by a live driver, so it is deleted only if its fence is stale.
 
 use std::{
     fs,
@@ -11,35 +10,38 @@ use std::{
 
 use reconciler_core::id::Fence;
 
-use super::owners::is_rest;
+use super::owners::is_leftover;
 use crate::provider::process::context::ProcessContext;
 
-/// Clears what a listing found, but for what may still be under way.
-pub(crate) fn clear(ground: &ProcessContext, rests: &[PathBuf]) {
-    let seen = ground.fence.current();
-    for rest in rests.iter().filter(|rest| is_done_with(rest, seen)) {
-        ground.sweeper.take(rest.clone());
+/// Queues the leftovers that can no longer be in use.
+pub(crate) fn clear(provider: &ProcessContext, leftovers: &[PathBuf]) {
+    let seen = provider.fence.current();
+    for path in leftovers.iter().filter(|path| is_abandoned(path, seen)) {
+        provider.sweeper.enqueue(path.clone());
     }
 }
 
-/// Clears once what older drivers left: this one was admitted just now, so their creates are over.
-pub(crate) fn clear_of_older(ground: &ProcessContext) {
-    if !ground.begins_here() {
+/// Cleans up after older drivers, once. This driver's fence was just accepted, so their creates
+/// cannot finish.
+pub(crate) fn clear_from_older_drivers(provider: &ProcessContext) {
+    if !provider.is_first_effect() {
         return;
     }
-    let entries = match fs::read_dir(&ground.place.state_dir) {
+    let entries = match fs::read_dir(&provider.env.state_dir) {
         Ok(entries) => entries,
-        // The effect itself says what is wrong with the place; rests are no reason to fail it.
-        Err(error) => return tracing::debug!(%error, "rests of older drivers cannot be looked for"),
+        // The effect itself reports an unusable directory. Cleanup must not fail it.
+        Err(error) => {
+            return tracing::debug!(%error, "cannot search for leftovers of older drivers");
+        }
     };
     let names = entries.filter_map(Result::ok);
-    let rests = names.filter(|entry| entry.file_name().to_str().is_some_and(is_rest));
-    clear(ground, &rests.map(|entry| entry.path()).collect::<Vec<_>>());
+    let leftovers = names.filter(|entry| entry.file_name().to_str().is_some_and(is_leftover));
+    clear(provider, &leftovers.map(|entry| entry.path()).collect::<Vec<_>>());
 }
 
-/// A create of this driver may be under way; one of an older driver would be refused by now.
-fn is_done_with(rest: &Path, seen: Option<Fence>) -> bool {
-    let name = rest.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+/// False for a create that may still be in progress under the current fence.
+fn is_abandoned(path: &Path, seen: Option<Fence>) -> bool {
+    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let Some(new) = name.strip_prefix(".new.") else { return true };
     let fence = new.rsplit_once('.').and_then(|(_, fence)| fence.parse().ok()).map(Fence::new);
     fence.zip(seen).is_some_and(|(fence, seen)| fence < seen)

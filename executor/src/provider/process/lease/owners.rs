@@ -1,4 +1,4 @@
-//! Whose leases stand in a place: every owner file, what could not be read, and what was left half done.
+//! Reads the owner files of all leases in a state directory.
 
 use std::{
     fs, io,
@@ -8,23 +8,22 @@ use std::{
 use super::files::{LeaseDir, Owner, parse_lease_name};
 use crate::provider::process::error::Problem;
 
-/// The owner files of a place.
+/// The result of scanning a state directory.
 #[derive(Debug, Default)]
 pub(crate) struct Owners {
-    /// Those that could be read.
     pub(crate) readable: Vec<Owner>,
-    /// What could not be read, and why.
+    /// One message for each lease that could not be read.
     pub(crate) bad: Vec<String>,
-    /// What an interrupted create or destroy left.
-    pub(crate) rests: Vec<PathBuf>,
+    /// The directories left by interrupted creates and destroys.
+    pub(crate) leftovers: Vec<PathBuf>,
 }
 
-/// True for the name of something that is no lease yet or no lease any more.
-pub(crate) fn is_rest(name: &str) -> bool {
+/// True for the name of a half-created or destroyed lease.
+pub(crate) fn is_leftover(name: &str) -> bool {
     name.starts_with(".gone.") || name.starts_with(".new.")
 }
 
-/// Reads every owner file of a place; a place that is missing holds none.
+/// Reads every owner file. A missing state directory has no leases.
 pub(crate) fn owners(state_dir: &Path) -> Result<Owners, Problem> {
     let mut found = Owners::default();
     let entries = match fs::read_dir(state_dir) {
@@ -36,18 +35,18 @@ pub(crate) fn owners(state_dir: &Path) -> Result<Owners, Problem> {
         let entry = entry.map_err(Problem::io("list", state_dir))?;
         let name = entry.file_name();
         let Some(name) = name.to_str() else { continue };
-        if is_rest(name) {
-            found.rests.push(entry.path());
+        if is_leftover(name) {
+            found.leftovers.push(entry.path());
         }
         let Some((slot, ordinal)) = parse_lease_name(name) else { continue };
         match LeaseDir::new(entry.path()).owner() {
             Ok(Some(owner)) if owner.slot == slot && owner.ordinal == ordinal => {
                 found.readable.push(owner);
             }
-            Ok(Some(_)) => found.bad.push(format!("{name} says that it is another lease")),
-            // It went between the listing and the look.
+            Ok(Some(_)) => found.bad.push(format!("the owner file of {name} names another lease")),
+            // The lease was destroyed during the scan.
             Ok(None) => {}
-            Err(problem) => found.bad.push(problem.told().as_str().to_owned()),
+            Err(problem) => found.bad.push(problem.message().as_str().to_owned()),
         }
     }
     Ok(found)

@@ -1,9 +1,10 @@
 //! Assigns the ports of this machine to leases.
 //!
-//! Ports come from outside the ephemeral range, so no outgoing connection takes one before its node listens. The owner
-//! file reserves a port within a run. Between runs, also those of other users, a port is reserved by an abstract Unix
-//! socket named after it. The driver holds one for each lease and the shim another for each running workload, and the
-//! kernel releases them when these processes exit.
+//! Ports come from outside the ephemeral range, so no outgoing connection takes one before its node
+//! listens. The owner file reserves a port within a run. Between runs, also those of other users, a
+//! port is reserved by an abstract Unix socket named after it. The driver holds one for each lease
+//! and the shim another for each running workload, and the kernel releases them when these
+//! processes exit.
 
 use std::{
     collections::BTreeMap,
@@ -24,12 +25,14 @@ use rustix::{
 use super::owners::owners;
 use crate::provider::{common::mutex::locked, process::error::Problem};
 
-/// The ranges to pick from, in order: above and below the usual ephemeral range, and below Kubernetes' node ports.
+/// The ranges to pick from, in order: above and below the usual ephemeral range, and below
+/// Kubernetes' node ports.
 const RANGES: [RangeInclusive<u16>; 2] = [61_000..=65_535, 10_240..=29_999];
 /// Linux's default ephemeral range.
 const EPHEMERAL_DEFAULT: RangeInclusive<u16> = 32_768..=60_999;
 
-/// The ports of this provider's leases with the driver's reservations; read from the owner files at first use.
+/// The ports of this provider's leases with the driver's reservations; read from the owner files at
+/// first use.
 #[derive(Debug, Default)]
 pub(crate) struct Ports(Mutex<Option<BTreeMap<u16, Option<OwnedFd>>>>);
 

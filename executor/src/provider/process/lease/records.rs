@@ -1,4 +1,5 @@
-//! The records of processes that are kept in a lease. Fields that release 0.1 did not write have defaults.
+//! The records of processes that are kept in a lease. Fields that release 0.1 did not write have
+//! defaults.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::provider::process::sys::signal_from;
 
-/// What tells one process from every other, past and future.
+/// Identifies a process uniquely, even if its id is reused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Process {
     pub(crate) pid: i32,
@@ -23,7 +24,7 @@ pub(crate) struct Process {
     pub(crate) boot: String,
 }
 
-/// Which process was started on a lease.
+/// The record of the workload that was started on a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Started {
     pub(crate) process: Process,
@@ -31,7 +32,7 @@ pub(crate) struct Started {
     pub(crate) session: SessionId,
     pub(crate) fence: Fence,
     pub(crate) key: IdempotencyKey,
-    /// True if it is an agent, whose workload leads a group of its own.
+    /// True if the process is an agent, whose workload leads its own process group.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) agent: bool,
     #[serde(default)]
@@ -39,24 +40,24 @@ pub(crate) struct Started {
     pub(crate) shim: Option<ShimFacts>,
 }
 
-/// How that process ended.
+/// The record of an exit.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub(crate) status: ExitStatus,
-    /// Whose end it was; a status must never be taken for that of another process.
+    /// The process that exited, so that the status is never attributed to another one.
     pub(crate) process: Process,
     /// Whether any of its descendants outlived it, if that is known.
     pub(crate) leftovers: Option<bool>,
 }
 
-/// The hook that was begun last on a lease.
+/// The record of the hook that was started last on a lease.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Begun {
+pub(crate) struct HookRecord {
     pub(crate) key: IdempotencyKey,
     pub(crate) point: HookPoint,
-    /// Which process it is; none until that was recorded.
+    /// `None` until the process is recorded.
     pub(crate) process: Option<Process>,
-    /// How it ended, if that was seen.
+    /// `None` until the exit is recorded.
     pub(crate) status: Option<ExitStatus>,
 }
 
@@ -68,7 +69,7 @@ pub(crate) struct StopSettings {
     pub(crate) main_only: bool,
 }
 
-/// What the shim adds to the record of a workload.
+/// The fields that the shim adds to the record of a workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ShimFacts {
     /// The inodes of the pipes for standard output and standard error.
@@ -97,7 +98,7 @@ impl StopSettings {
 }
 
 impl Started {
-    /// What the rest of the system keeps of this workload.
+    /// The metadata that the driver journals for this workload.
     pub(crate) fn handle(&self) -> ProviderMetadata {
         let mut facts = self.process.facts();
         facts.insert("session".to_owned(), self.session.to_string());
@@ -106,7 +107,7 @@ impl Started {
 }
 
 impl Process {
-    /// Its id, unless the record holds an impossible one.
+    /// The process id, unless the record holds an invalid one.
     pub(crate) fn pid(&self) -> Option<Pid> {
         Pid::from_raw(self.pid.max(0))
     }
@@ -119,12 +120,12 @@ impl Process {
         ])
     }
 
-    /// What the rest of the system keeps of a workload whose session was not recorded.
+    /// The metadata of a workload whose session was not recorded.
     pub(crate) fn handle(&self) -> ProviderMetadata {
         ProviderMetadata::new(self.facts())
     }
 
-    /// Reads a handle of this provider back.
+    /// The inverse of [`Self::handle`].
     pub(crate) fn from_handle(handle: &ProviderMetadata) -> Option<Self> {
         let pid = handle.get("pid")?.parse().ok()?;
         let start = handle.get("start")?.parse().ok()?;

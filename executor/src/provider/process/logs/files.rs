@@ -1,6 +1,6 @@
-//! The output of nodes: where it is, and its last lines.
+//! Finds the log files of nodes and reads their last lines.
 //!
-//! The shim writes and rotates the files, also while no driver runs.
+//! The shim writes and rotates the files, even while no driver runs.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -20,10 +20,11 @@ use crate::{
     },
 };
 
-/// How much of a file's end is read for its last lines.
+/// The number of bytes to read from the end of a file.
 const TAIL_READ: u64 = 4 * 1024;
 
-/// Every output file of a slot: the archived attempts, then its leases, each rotated file before its successor.
+/// Every output file of a slot: the archived attempts, then its leases, each rotated file before
+/// its successor.
 pub(crate) fn log_paths(state_dir: &Path, slot: &LogicalNodeId) -> Vec<PathBuf> {
     let lease = |entry: fs::DirEntry| {
         let (other, ordinal) = parse_lease_name(entry.file_name().to_str()?)?;
@@ -45,7 +46,7 @@ pub(crate) fn log_names() -> Vec<String> {
     names.chain(HookPoint::ALL.map(hook_log_name)).collect()
 }
 
-/// The last lines that a workload wrote: of its errors if it wrote any, else of its output.
+/// The last lines of a workload's standard error, or of its standard output if the former is empty.
 pub(crate) fn tail(dir: &LeaseDir, secrets: &Secrets) -> Redacted {
     let errors = tail_of(&dir.file("stderr.log"), secrets);
     if errors.as_str().trim().is_empty() {
@@ -54,7 +55,7 @@ pub(crate) fn tail(dir: &LeaseDir, secrets: &Secrets) -> Redacted {
     errors
 }
 
-/// The last lines of one file, cleaned; empty if it cannot be read.
+/// The last lines of one file, redacted. Empty if it cannot be read.
 pub(crate) fn tail_of(path: &Path, secrets: &Secrets) -> Redacted {
     let needles = secrets.needles();
     match last_part(path, &needles) {
@@ -76,9 +77,9 @@ pub(crate) fn tail_of(path: &Path, secrets: &Secrets) -> Redacted {
     }
 }
 
-/// The last part of a file without secrets, and whether that is all of it.
+/// The redacted end of a file, and whether that is the whole file.
 ///
-/// So much more is read that a secret which began before that part is recognised as well.
+/// Reads extra bytes, so that a secret that starts before the returned part is still recognised.
 fn last_part(path: &Path, needles: &Needles) -> io::Result<(String, bool)> {
     let most = TAIL_READ.saturating_add(u64::try_from(needles.reach()).unwrap_or(u64::MAX));
     let mut file: File = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW).open(path)?;

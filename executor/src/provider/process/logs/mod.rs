@@ -1,5 +1,5 @@
-//! Output files.
+//! The log files of nodes.
 
+pub(crate) mod archive;
 pub(crate) mod files;
-pub(crate) mod last_failure;
 pub(crate) mod rotation;

@@ -1,10 +1,11 @@
-//! Rotates, by copy and truncate, the logs of nodes that release 0.1 started, which write to their files directly. The
-//! shim keeps all other logs within the limit, so this touches them only after the limit was lowered.
+//! Rotates, by copy and truncate, the logs of nodes that release 0.1 started, which write to their
+//! files directly. The shim keeps all other logs within the limit, so this touches them only after
+//! the limit was lowered.
 //!
-//! The last lines of a file over its cap, up to the cap, move to `NAME.1`, and the file begins anew. What a node wrote
-//! before them since the last rotation is lost, and so is what it writes between copy and truncation.
-//! Files are looked at with each listing. One that may go over its cap before the next is looked at every second
-//! meanwhile, so that a busy node loses little and an idle one costs nothing more.
+//! When a file exceeds the limit, its last lines move to `NAME.1` and it is truncated. Earlier
+//! output is lost, and so is anything written between the copy and the truncation. Files are
+//! checked at each listing. A file that may exceed the limit before the next listing is checked
+//! every second, so a busy node loses little and an idle one costs nothing.
 
 use std::{
     collections::BTreeMap,
@@ -25,14 +26,15 @@ use crate::{
     },
 };
 
-/// How often a busy file is looked at.
+/// The interval between checks of a busy file.
 const PERIOD: Duration = Duration::from_secs(1);
-/// After so many looks it is judged anew whether it is busy.
+/// The number of checks after which a file is reassessed.
 const ROUNDS: u32 = 4;
-/// A file is busy if it would grow by its cap within about this many looks: a listing may be that far away.
+/// A file is busy if it would grow by the limit within this many checks, roughly one listing
+/// period.
 const ROUNDS_TO_LISTING: u32 = 64;
 
-/// Rotates output files, one at a time: two who rotate the same file would lose what they both copied.
+/// Rotates log files one at a time, because concurrent rotations of a file would lose output.
 #[derive(Debug)]
 pub(crate) struct Rotation {
     cap: u64,
@@ -43,11 +45,11 @@ pub(crate) struct Rotation {
 #[derive(Debug, Default)]
 struct Busy {
     files: BTreeMap<PathBuf, Growth>,
-    /// True while somebody looks at them every now and then.
+    /// True while the background task is running.
     watched: bool,
 }
 
-/// What was written to a file since it was last judged.
+/// The growth of a file since it was last assessed.
 #[derive(Clone, Copy, Debug, Default)]
 struct Growth {
     len: u64,
@@ -60,7 +62,7 @@ impl Rotation {
         Self { cap, one_at_a_time: Mutex::new(()), busy: Mutex::default() }
     }
 
-    /// Rotates the output files of a lease that are over the cap; one that was is busy.
+    /// Rotates the logs of a lease that exceed the limit, and marks them as busy.
     pub(crate) fn apply(self: &Arc<Self>, dir: &LeaseDir) -> Result<(), Problem> {
         let mut over = Vec::new();
         for name in STREAMS {
@@ -81,26 +83,26 @@ impl Rotation {
         if !busy.files.is_empty() && !std::mem::replace(&mut busy.watched, true) {
             let rotation = Arc::clone(self);
             tokio::spawn(async move {
-                let mut goes_on = true;
-                while goes_on {
+                let mut has_busy_files = true;
+                while has_busy_files {
                     tokio::time::sleep(PERIOD).await;
                     let rotation = Arc::clone(&rotation);
                     let round = tokio::task::spawn_blocking(move || rotation.round());
-                    goes_on = round.await.unwrap_or(false);
+                    has_busy_files = round.await.unwrap_or(false);
                 }
             });
         }
     }
 
-    /// Looks at every busy file; false once there is none.
+    /// Checks every busy file. Returns false once there are none.
     fn round(&self) -> bool {
         let files: Vec<(PathBuf, Growth)> =
             locked(&self.busy).files.iter().map(|(path, seen)| (path.clone(), *seen)).collect();
         for (path, seen) in files {
             let next = match self.rotate(&path) {
-                Ok(len) => len.and_then(|len| self.judged(seen, len)),
+                Ok(len) => len.and_then(|len| self.assess(seen, len)),
                 Err(problem) => {
-                    tracing::warn!(problem = %problem.told(), "cannot rotate a node's output");
+                    tracing::warn!(problem = %problem.message(), "cannot rotate a node's output");
                     None
                 }
             };
@@ -115,10 +117,10 @@ impl Rotation {
         busy.watched
     }
 
-    /// What is known of a file that was `len` long at this look; nothing if it is not busy.
-    fn judged(&self, seen: Growth, len: u64) -> Option<Growth> {
+    /// Updates the growth of a file that was `len` bytes long. `None` if it is no longer busy.
+    fn assess(&self, seen: Growth, len: u64) -> Option<Growth> {
         let grown = seen.grown.saturating_add(len.saturating_sub(seen.len));
-        // What is over the cap was moved away just now.
+        // A file over the limit has just been truncated.
         let len = if len > self.cap { 0 } else { len };
         let rounds = seen.rounds.saturating_add(1);
         if rounds < ROUNDS {
@@ -128,7 +130,8 @@ impl Rotation {
         (until_listing >= self.cap).then_some(Growth { len, ..Growth::default() })
     }
 
-    /// Rotates a file that is over the cap; gives the length that it had, nothing if there is no such file.
+    /// Rotates a file if it exceeds the limit. Returns its previous length, or `None` if it does
+    /// not exist.
     fn rotate(&self, path: &Path) -> Result<Option<u64>, Problem> {
         let Some(len) = length(path)? else { return Ok(None) };
         if len <= self.cap {
@@ -142,12 +145,12 @@ impl Rotation {
     }
 }
 
-/// How long a plain file is; nothing if there is none.
+/// The length of a regular file, or `None` if there is none.
 fn length(path: &Path) -> Result<Option<u64>, Problem> {
     match fs::symlink_metadata(path) {
         Ok(facts) => Ok(Some(facts.len()).filter(|_| facts.is_file())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Problem::io("look at", path)(error)),
+        Err(error) => Err(Problem::io("inspect", path)(error)),
     }
 }
 
@@ -155,23 +158,22 @@ fn length(path: &Path) -> Result<Option<u64>, Problem> {
 mod tests {
     use super::*;
 
-    fn looks(rotation: &Rotation, grows_by: u64) -> Option<Growth> {
+    fn after_checks(rotation: &Rotation, grows_by: u64) -> Option<Growth> {
         let mut len = 0;
         let mut seen = Growth::default();
         for _ in 0..ROUNDS {
             len += grows_by;
-            seen = rotation.judged(seen, len)?;
+            seen = rotation.assess(seen, len)?;
         }
         Some(seen)
     }
 
-    /// What would go over its cap before the next listing is looked at on; what would not costs nothing more.
     #[test]
-    fn only_busy_files_are_looked_at_often() {
+    fn only_busy_files_are_checked_often() {
         let rotation = Rotation::new(64_000);
-        assert!(looks(&rotation, 1_000).is_some());
-        assert!(looks(&rotation, 100_000).is_some(), "also one that is rotated each time");
-        assert!(looks(&rotation, 900).is_none());
-        assert!(looks(&rotation, 0).is_none());
+        assert!(after_checks(&rotation, 1_000).is_some());
+        assert!(after_checks(&rotation, 100_000).is_some(), "also one that is rotated each time");
+        assert!(after_checks(&rotation, 900).is_none());
+        assert!(after_checks(&rotation, 0).is_none());
     }
 }

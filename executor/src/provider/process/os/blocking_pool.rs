@@ -1,7 +1,7 @@
-//! Short pieces of work that touch the disk, in the order of their coming, on a few threads.
+//! Runs short blocking jobs in order on a few threads.
 //!
-//! When many nodes begin or end at once, a thread for each of them would cost more than the work. A thread takes the next
-//! piece by itself, so that none rests while the driver is in a pass.
+//! When many nodes start or exit at once, a thread for each would cost more than the work. Each
+//! thread takes the next job by itself, so none is idle while the driver is in a pass.
 
 use std::{
     collections::VecDeque,
@@ -12,37 +12,37 @@ use std::{
 
 use crate::provider::common::mutex::locked;
 
-type Errand = Box<dyn FnOnce() + Send>;
+type Job = Box<dyn FnOnce() + Send>;
 
-/// What waits to be done.
+/// A job queue with a bounded number of threads.
 #[derive(Clone)]
-pub(crate) struct Errands(Arc<Mutex<Queue>>);
+pub(crate) struct BlockingPool(Arc<Mutex<Queue>>);
 
 struct Queue {
-    waiting: VecDeque<Errand>,
-    /// How many more threads may work.
+    waiting: VecDeque<Job>,
+    /// The number of further threads that may start.
     free: usize,
 }
 
-impl Errands {
-    /// Nothing waits; at most `threads` will work at once.
+impl BlockingPool {
     pub(crate) fn new(threads: usize) -> Self {
         Self(Arc::new(Mutex::new(Queue { waiting: VecDeque::new(), free: threads })))
     }
 
-    /// Has `errand` done soon, and never waits. Must be called within the runtime.
-    pub(crate) fn run(&self, errand: impl FnOnce() + Send + 'static) {
+    /// Queues `job` without blocking. Must be called within the runtime.
+    pub(crate) fn run(&self, job: impl FnOnce() + Send + 'static) {
         let mut queue = locked(&self.0);
-        queue.waiting.push_back(Box::new(errand));
+        queue.waiting.push_back(Box::new(job));
         if let Some(free) = queue.free.checked_sub(1) {
             queue.free = free;
             drop(queue);
             let queue = Arc::clone(&self.0);
             drop(tokio::task::spawn_blocking(move || {
-                while let Some(errand) = next(&queue) {
-                    // Whoever waits for its answer notices that there is none; the others are not held up.
-                    if panic::catch_unwind(AssertUnwindSafe(errand)).is_err() {
-                        tracing::error!("a piece of work of a provider broke off");
+                while let Some(job) = next(&queue) {
+                    // The caller of a job that panics sees a closed channel. The other jobs still
+                    // run.
+                    if panic::catch_unwind(AssertUnwindSafe(job)).is_err() {
+                        tracing::error!("a job of the process provider panicked");
                     }
                 }
             }));
@@ -50,17 +50,17 @@ impl Errands {
     }
 }
 
-impl fmt::Debug for Errands {
+impl fmt::Debug for BlockingPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Errands").field("waiting", &locked(&self.0).waiting.len()).finish()
+        f.debug_struct("BlockingPool").field("waiting", &locked(&self.0).waiting.len()).finish()
     }
 }
 
-fn next(queue: &Mutex<Queue>) -> Option<Errand> {
+fn next(queue: &Mutex<Queue>) -> Option<Job> {
     let mut queue = locked(queue);
-    let errand = queue.waiting.pop_front();
-    queue.free += usize::from(errand.is_none());
-    errand
+    let job = queue.waiting.pop_front();
+    queue.free += usize::from(job.is_none());
+    job
 }
 
 #[cfg(test)]
@@ -70,16 +70,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_that_panics_takes_no_other_with_it() {
-        let errands = Errands::new(1);
-        let (sender, answer) = oneshot::channel::<()>();
-        errands.run(move || {
+    async fn a_panic_does_not_affect_other_jobs() {
+        let pool = BlockingPool::new(1);
+        let (sender, result) = oneshot::channel::<()>();
+        pool.run(move || {
             let _dropped_when_it_panics = sender;
             panic!("on purpose");
         });
-        assert!(answer.await.is_err());
-        let (sender, answer) = oneshot::channel();
-        errands.run(move || sender.send(7).unwrap());
-        assert_eq!(answer.await, Ok(7));
+        assert!(result.await.is_err());
+        let (sender, result) = oneshot::channel();
+        pool.run(move || sender.send(7).unwrap());
+        assert_eq!(result.await, Ok(7));
     }
 }

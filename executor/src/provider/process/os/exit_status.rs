@@ -26,12 +26,12 @@ use crate::{
 /// How long a killed process may take to exit.
 pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Follows the last lines of a program that daemonized.
+/// The hint that is appended to the last lines of a program that daemonized.
 pub(crate) const DAEMONIZED: &str = "[levelhead] The program exited but left processes in the background. Run it in the \
     foreground (for example `nginx -g 'daemon off;'` or `redis-server --daemonize no`).";
 
-/// The record of a workload that has exited. There is none if its shim was killed, or if release 0.1 started it and
-/// that driver is gone.
+/// The record of a workload that has exited. There is none if its shim was killed, or if release
+/// 0.1 started it and that driver is gone.
 pub(crate) fn recorded(
     shim: &Shim,
     dir: &LeaseDir,
@@ -44,7 +44,8 @@ pub(crate) fn recorded(
     dir.ended(process)
 }
 
-/// The exit status and last lines of a workload that has exited, and true if it surely left no process behind.
+/// The exit status and last lines of a workload that has exited, and true if it surely left no
+/// process behind.
 pub(crate) fn exit_of(
     shim: &Shim,
     dir: &LeaseDir,
@@ -54,7 +55,7 @@ pub(crate) fn exit_of(
     let ended = match recorded(shim, dir, process) {
         Err(problem @ Problem::ShimLost(_)) => return Err(problem),
         Err(problem) => {
-            tracing::warn!(problem = %problem.told(), "cannot read how a node ended");
+            tracing::warn!(problem = %problem.message(), "cannot read the exit status of a node");
             None
         }
         Ok(ended) => ended,
@@ -76,7 +77,8 @@ pub(crate) fn send(pid: Pid, fd: &OwnedFd, signal: Signal) -> Result<(), Problem
     gone_is_fine(pid, pidfd_send_signal(fd, signal))
 }
 
-/// Sends a signal to the group of a leader that was just seen running; succeeds if the group is gone.
+/// Sends a signal to the group of a leader that was just seen running; succeeds if the group is
+/// gone.
 pub(crate) fn send_to_group(leader: Pid, signal: Signal) -> Result<(), Problem> {
     gone_is_fine(leader, kill_process_group(leader, signal))
 }
@@ -90,13 +92,13 @@ fn gone_is_fine(pid: Pid, result: Result<(), Errno>) -> Result<(), Problem> {
     }
 }
 
-/// The instant after `length` from now.
+/// The deadline that is `length` from now.
 pub(crate) fn deadline_in(length: Duration) -> Instant {
-    // A day is longer than any timeout that makes sense, and an instant can always hold it.
+    // The cap exceeds any sensible timeout, and prevents an overflow.
     Instant::now() + length.min(Duration::from_hours(24))
 }
 
-/// Waits until the process of `fd` ended or `deadline` passed; true if it ended.
+/// Waits until the process of `fd` exits or `deadline` passes. Returns true if it exited.
 pub(crate) fn wait(fd: &OwnedFd, deadline: Instant) -> Result<bool, Problem> {
     loop {
         let left = deadline.saturating_duration_since(Instant::now());
@@ -111,7 +113,7 @@ pub(crate) fn wait(fd: &OwnedFd, deadline: Instant) -> Result<bool, Problem> {
 }
 
 fn timespec(length: Duration) -> Timespec {
-    // A day is longer than any deadline, and far from what the type cannot hold.
+    // The cap exceeds any deadline, and prevents an overflow.
     Timespec::try_from(length.min(Duration::from_hours(24)))
         .unwrap_or(Timespec { tv_sec: 1, tv_nsec: 0 })
 }

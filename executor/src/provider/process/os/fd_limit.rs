@@ -1,4 +1,4 @@
-//! Room for the descriptors through which nodes are watched: the limit on them, and the table that holds them.
+//! Makes room for one descriptor per watched node: raises the limit and grows the descriptor table.
 
 use std::{
     os::fd::{AsRawFd as _, OwnedFd},
@@ -13,25 +13,28 @@ use rustix::{
     process::{Resource, Rlimit, getrlimit, setrlimit},
 };
 
-/// The places that a process begins with.
+/// The initial size of a process's descriptor table.
 const TABLE_LEN: i32 = 64;
-/// By how much the table is made to grow at once; a place is eight bytes of the kernel's.
+/// The factor by which the table is grown. Each entry costs eight bytes of kernel memory.
 const GROWTH: i32 = 64;
 
-/// Has the table grow beforehand, once `newest` shows it half full. Must be called within the runtime.
+/// Grows the table in the background once `newest` shows that it is half full. Must be called
+/// within the runtime.
 ///
-/// The kernel doubles a full table, and whoever opens a file meanwhile waits until every processor has let go of the old
-/// one: some ten milliseconds, five times on the way to a thousand nodes.
+/// The kernel doubles a full table, and any `open` meanwhile waits until every CPU has released the
+/// old one. That takes about ten milliseconds, and would happen five times on the way to a thousand
+/// nodes.
 pub(crate) fn make_room(newest: &Arc<OwnedFd>) {
     static LEN: AtomicI32 = AtomicI32::new(TABLE_LEN);
     let grown = |len: i32| (newest.as_raw_fd() >= len / 2).then(|| len.saturating_mul(GROWTH));
     let Ok(len) = LEN.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown) else { return };
     let (fd, last) = (Arc::clone(newest), len.saturating_mul(GROWTH) - 1);
-    // Beyond the limit on open files this fails, and the table grows as it fills.
+    // This fails above the limit on open files, and the table then grows as it fills.
     drop(tokio::task::spawn_blocking(move || fcntl_dupfd_cloexec(&fd, last).map(drop)));
 }
 
-/// Watching a node takes a descriptor, and the usual soft limit is 1 024. Gives the limit before the change.
+/// Raises the limit on open files once, since the usual 1,024 is too low. Returns the previous
+/// limit.
 pub(crate) fn raise_limit() -> Option<Rlimit> {
     static BEFORE: OnceLock<Option<Rlimit>> = OnceLock::new();
     *BEFORE.get_or_init(raise_own_limit)

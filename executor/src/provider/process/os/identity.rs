@@ -1,9 +1,9 @@
-//! Whether a process is the one that was started, from what the kernel says of it.
+//! Checks whether a process is still the one that was started.
 //!
-//! A process is known by its id, its start time and the boot that both belong to, never by its id alone: ids
-//! come again. The attempt's UUID in its environment is asked as well, but only to contradict: programs may
-//! overwrite their environment, and one that did is still the process that was started. Where nothing was
-//! recorded (the driver died between spawn and record) `tree` looks for the marks that the process carries.
+//! Process ids are reused, so a process is identified by its id, its start time and the boot id.
+//! The attempt UUID in its environment can only disprove a match, because programs may overwrite
+//! their environment. If the driver died before it recorded the process, `tree` searches for the
+//! markers that the process carries.
 
 use std::{
     fs,
@@ -25,30 +25,30 @@ use crate::provider::process::{error::Problem, lease::files::Process, tree::Role
 
 /// The variable that carries the attempt's UUID.
 pub(crate) const ATTEMPT_VAR: &str = "LEVELHEAD_ATTEMPT";
-/// The variable that carries the place of the lease: attempts of two state directories may share their UUID.
+/// The variable that carries the lease's path. Attempts in two state directories may share a UUID.
 pub(crate) const LEASE_VAR: &str = "LEVELHEAD_LEASE";
-/// Set for verify commands, hooks and probes, so that none is ever taken for a workload.
+/// Set for verify commands, hooks and probes, so that none is mistaken for a workload.
 pub(crate) const VERIFY_VAR: &str = "LEVELHEAD_VERIFY";
-/// What that variable says in a probe.
+/// The value of that variable in a probe.
 pub(crate) const PROBES: &str = "probe";
-/// Which hook a hook is, for the program itself.
+/// Tells a hook which hook point it runs for.
 pub(crate) const HOOK_VAR: &str = "LEVELHEAD_HOOK";
 
-/// Bytes of a process' `stat`: some fifty numbers and a name.
+/// The usual size of `/proc/PID/stat`, in bytes.
 const STAT_LEN: usize = 512;
-/// Bytes of an environment that is not large.
+/// The usual size of an environment, in bytes.
 const ENVIRON_LEN: usize = 4_096;
 
-/// What became of a process that was started.
+/// Whether a recorded process is still running.
 #[derive(Debug)]
-pub(crate) enum Standing {
-    /// It runs; the descriptor refers to it and nothing else, whatever its id is used for later.
+pub(crate) enum Liveness {
+    /// It is running. The pidfd refers to this process even if its id is reused later.
     Running(OwnedFd),
     /// It has exited. Its id may belong to another process by now.
     Gone,
 }
 
-/// The part of `/proc/PID/stat` that tells one process from another.
+/// The fields of `/proc/PID/stat` that this provider uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stat {
     pub(crate) dead: bool,
@@ -58,8 +58,8 @@ pub(crate) struct Stat {
     pub(crate) start: u64,
     /// One bit for each signal that it ignores.
     ignored: u64,
-    /// It just executed its program and has no environment yet.
-    forming: bool,
+    /// True if it is in the middle of `execve` and has no environment yet.
+    in_execve: bool,
 }
 
 impl Stat {
@@ -81,21 +81,23 @@ pub(crate) fn boot_id() -> Result<&'static str, Problem> {
     Ok(BOOT.get_or_init(|| text.trim().to_owned()))
 }
 
-/// Finds out what became of `process`.
-pub(crate) fn standing(process: &Process, attempt: Uuid) -> Result<Standing, Problem> {
-    let Some(pid) = process.pid() else { return Ok(Standing::Gone) };
+/// Checks whether `process` is still running.
+pub(crate) fn liveness(process: &Process, attempt: Uuid) -> Result<Liveness, Problem> {
+    let Some(pid) = process.pid() else { return Ok(Liveness::Gone) };
     if process.boot != boot_id()? {
-        return Ok(Standing::Gone);
+        return Ok(Liveness::Gone);
     }
-    let Some(fd) = hold(pid, process.start)? else { return Ok(Standing::Gone) };
-    let contradicted = environment(pid).is_some_and(|env| Marks::of(&env).contradicts(attempt));
-    Ok(if contradicted { Standing::Gone } else { Standing::Running(fd) })
+    let Some(fd) = hold(pid, process.start)? else { return Ok(Liveness::Gone) };
+    let contradicted =
+        environment(pid).is_some_and(|env| EnvMarkers::of(&env).contradicts(attempt));
+    Ok(if contradicted { Liveness::Gone } else { Liveness::Running(fd) })
 }
 
 /// Opens a pidfd of the process with this id and start time; `None` if it has exited.
 pub(crate) fn hold(pid: Pid, start: u64) -> Result<Option<OwnedFd>, Problem> {
     let Some(fd) = open(pid)? else { return Ok(None) };
-    // The start time is read after the descriptor was opened, so a match proves that it refers to the same process.
+    // The start time is read after the descriptor was opened, so a match proves that it refers to
+    // the same process.
     Ok(stat(pid)?.filter(|stat| stat.start == start && !stat.dead).map(|_| fd))
 }
 
@@ -106,21 +108,21 @@ pub(crate) fn identify(pid: Pid) -> Result<Process, Problem> {
     Ok(Process { pid: pid.as_raw_nonzero().get(), start, boot: boot_id()?.to_owned() })
 }
 
-/// Opens a descriptor of a process; `None` if there is no such process.
+/// Opens a pidfd. `None` if there is no such process.
 fn open(pid: Pid) -> Result<Option<OwnedFd>, Problem> {
     match pidfd_open(pid, PidfdFlags::empty()) {
         Ok(fd) => Ok(Some(fd)),
-        // A thread that leads no process is no process.
+        // `EINVAL` means that the id is a thread's, not a process's.
         Err(Errno::SRCH | Errno::INVAL) => Ok(None),
         Err(error) => Err(Problem::io("watch", proc_path(pid, ""))(error.into())),
     }
 }
 
-/// Reads what tells a process from others; `None` if there is no such process.
+/// Reads `/proc/PID/stat`. `None` if there is no such process.
 pub(crate) fn stat(pid: Pid) -> Result<Option<Stat>, Problem> {
     let path = proc_path(pid, "stat");
     match read_whole(&path, STAT_LEN) {
-        Ok(bytes) => parse_stat(&bytes).map(Some).ok_or_else(|| Problem::Garbled {
+        Ok(bytes) => parse_stat(&bytes).map(Some).ok_or_else(|| Problem::Corrupt {
             path: path.into(),
             source: io::Error::from(io::ErrorKind::InvalidData),
         }),
@@ -129,7 +131,7 @@ pub(crate) fn stat(pid: Pid) -> Result<Option<Stat>, Problem> {
     }
 }
 
-/// The id of every process that there is, zombies too.
+/// The ids of all processes, including zombies.
 pub(crate) fn processes() -> Result<impl Iterator<Item = Result<Pid, Problem>>, Problem> {
     let root = Path::new("/proc");
     let entries = fs::read_dir(root).map_err(Problem::io("read", root))?;
@@ -139,32 +141,32 @@ pub(crate) fn processes() -> Result<impl Iterator<Item = Result<Pid, Problem>>, 
     }))
 }
 
-/// The environment of a process, once it has one: between the execution of its program and the moment in which
-/// the kernel lays its environment out, a process on a busy machine may stand for long.
-pub(crate) fn formed_environment(pid: Pid, patience: Instant) -> Result<Option<Vec<u8>>, Problem> {
+/// Reads the environment of a process, waiting until `deadline` for the kernel to set it up. On a
+/// busy machine that can take a long time after `execve`.
+pub(crate) fn settled_environment(pid: Pid, deadline: Instant) -> Result<Option<Vec<u8>>, Problem> {
     loop {
         let env = environment(pid);
         if env.as_ref().is_none_or(|env| !env.is_empty()) {
             return Ok(env);
         }
-        if !stat(pid)?.is_some_and(|stat| stat.forming) {
-            // It may have formed between the two looks.
+        if !stat(pid)?.is_some_and(|stat| stat.in_execve) {
+            // It may have been set up between the two reads.
             return Ok(environment(pid));
         }
-        if Instant::now() >= patience {
+        if Instant::now() >= deadline {
             return Ok(env);
         }
         thread::yield_now();
     }
 }
 
-/// A process of another user keeps its environment to itself, and so is not one of ours.
+/// `None` for a process of another user, which cannot be one of ours.
 fn environment(pid: Pid) -> Option<Vec<u8>> {
     read_whole(&proc_path(pid, "environ"), ENVIRON_LEN).ok()
 }
 
-/// Reads a file of `/proc`, whose length nobody knows beforehand; `usual` is as much as it mostly holds, so that one
-/// read takes it and one finds its end.
+/// Reads a file of unknown length from `/proc`. Up to `usual` bytes take one read, and a second
+/// finds the end.
 fn read_whole(path: &str, usual: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; usual];
     let mut file = fs::File::open(path)?;
@@ -184,31 +186,31 @@ fn read_whole(path: &str, usual: usize) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// What the environment of a process says of it.
+/// The Levelhead variables in the environment of a process.
 #[derive(Debug, Default)]
-pub(crate) struct Marks {
-    /// Mostly one: a program may set a variable twice.
+pub(crate) struct EnvMarkers {
+    /// Usually one, but a program may set a variable twice.
     attempts: Vec<Vec<u8>>,
     pub(crate) role: Role,
     pub(crate) lease: Option<Vec<u8>>,
 }
 
-impl Marks {
+impl EnvMarkers {
     pub(crate) fn of(env: &[u8]) -> Self {
-        let mut marks = Self::default();
+        let mut markers = Self::default();
         for entry in env.split(|byte| *byte == 0) {
             let mut halves = entry.splitn(2, |byte| *byte == b'=');
             let (Some(name), Some(value)) = (halves.next(), halves.next()) else { continue };
             if name == ATTEMPT_VAR.as_bytes() {
-                marks.attempts.push(value.to_vec());
+                markers.attempts.push(value.to_vec());
             } else if name == VERIFY_VAR.as_bytes() {
                 let probes = value == PROBES.as_bytes();
-                marks.role = if probes { Role::ANY_PROBE } else { Role::Command };
+                markers.role = if probes { Role::ANY_PROBE } else { Role::Command };
             } else if name == LEASE_VAR.as_bytes() {
-                marks.lease = Some(value.to_vec());
+                markers.lease = Some(value.to_vec());
             }
         }
-        marks
+        markers
     }
 
     pub(crate) fn carries(&self, attempt: Uuid) -> bool {
@@ -229,7 +231,7 @@ fn is_gone(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::NotFound || error.raw_os_error() == Some(libc::ESRCH)
 }
 
-/// The name of a process stands in parentheses and may hold anything, also parentheses: the last one ends it.
+/// The process name is in parentheses and may itself contain them, so the last one ends it.
 fn parse_stat(bytes: &[u8]) -> Option<Stat> {
     let end = bytes.iter().rposition(|byte| *byte == b')')?;
     let rest = std::str::from_utf8(bytes.get(end.checked_add(1)?..)?).ok()?;
@@ -239,13 +241,14 @@ fn parse_stat(bytes: &[u8]) -> Option<Stat> {
     let (parent, group, session) = (id()?, id()?, id()?);
     let threads: u64 = fields.nth(13)?.parse().ok()?;
     let start = fields.nth(1)?.parse().ok()?;
-    // No memory: a kernel thread. Memory, and an environment that ends nowhere: not laid out yet.
+    // A kernel thread has no memory. A process with memory whose environment has no end address is
+    // still in `execve`.
     let memory: u64 = fields.next()?.parse().ok()?;
     let ignored = fields.nth(9).and_then(|mask| mask.parse().ok()).unwrap_or(0);
-    let forming = memory > 0 && fields.nth(17) == Some("0");
+    let in_execve = memory > 0 && fields.nth(17) == Some("0");
     // The state is that of the first thread, which may exit before the others.
     let dead = matches!(state, "Z" | "X" | "x") && threads <= 1;
-    Some(Stat { dead, parent, group, session, start, ignored, forming })
+    Some(Stat { dead, parent, group, session, start, ignored, in_execve })
 }
 
 #[cfg(test)]
@@ -264,7 +267,7 @@ mod tests {
                 session: 7,
                 start: 4242,
                 ignored: 0,
-                forming: false
+                in_execve: false
             })
         );
     }
@@ -274,6 +277,6 @@ mod tests {
         let me = rustix::process::getpid();
         let first = stat(me).unwrap().unwrap();
         assert_eq!(stat(me).unwrap().unwrap(), first);
-        assert!(first.start > 0 && !first.dead && !first.forming);
+        assert!(first.start > 0 && !first.dead && !first.in_execve);
     }
 }

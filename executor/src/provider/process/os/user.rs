@@ -79,7 +79,8 @@ pub(crate) fn own_name() -> Option<Vec<u8>> {
 }
 
 impl Credentials {
-    /// Gives the user `data`, and `workdir` if that is inside it. The contents change owner only if `data` does.
+    /// Gives the user `data`, and `workdir` if that is inside it. The contents change owner only if
+    /// `data` does.
     pub(crate) fn take_over(&self, data: &Path, workdir: &Path) -> Result<(), Problem> {
         let take = || {
             let top = fs::metadata(data)?;
@@ -88,7 +89,8 @@ impl Credentials {
                 self.take_contents(data, top.dev())?;
                 chown(data, Some(self.uid), Some(self.gid))?;
             }
-            // The user controls the names in `data`, so a link there must not lead this call elsewhere.
+            // The user controls the names in `data`, so a link there must not lead this call
+            // elsewhere.
             let (data, real) = (fs::canonicalize(data)?, fs::canonicalize(workdir)?);
             let mut below =
                 real.ancestors().take_while(|dir| dir.starts_with(&data) && *dir != data);

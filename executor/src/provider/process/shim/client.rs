@@ -1,4 +1,5 @@
-//! The driver's side of the shim: starts it on demand, sends it requests, and replaces it if it is killed.
+//! The driver's side of the shim: starts it on demand, sends it requests, and replaces it if it is
+//! killed.
 //!
 //! Every call blocks, so none may run on the reactor.
 
@@ -40,7 +41,8 @@ use crate::provider::{
     },
 };
 
-/// How long the shim may take to answer. It is exceeded only if the shim is stopped or the disk hangs.
+/// How long the shim may take to answer. It is exceeded only if the shim is stopped or the disk
+/// hangs.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// A connection fails if it reaches a shim that is just exiting, so it is tried this many times.
 const TRIES: u32 = 8;
@@ -53,7 +55,8 @@ pub(crate) struct Shim {
     dir: PathBuf,
     limits: Limits,
     log_max_bytes: u64,
-    /// `Some` while a thread monitors the shim; true if a shim may have been started since it last connected.
+    /// `Some` while a thread monitors the shim; true if a shim may have been started since it last
+    /// connected.
     monitor: Mutex<Option<bool>>,
 }
 
@@ -79,7 +82,8 @@ impl Shim {
         Arc::new(Self { dir, limits, log_max_bytes, monitor: Mutex::new(None) })
     }
 
-    /// Starts a workload. The shim writes `fields` to `process.json`, so a driver that dies now loses nothing.
+    /// Starts a workload. The shim writes `fields` to `process.json`, so a driver that dies now
+    /// loses nothing.
     pub(crate) fn start_workload(
         self: &Arc<Self>,
         (dir, owner): (&LeaseDir, &Owner),
@@ -92,7 +96,8 @@ impl Shim {
         Ok(spawned.process)
     }
 
-    /// Starts a hook, a verify command or a probe. The exit status of a hook is also written to the lease.
+    /// Starts a hook, a verify command or a probe. The exit status of a hook is also written to the
+    /// lease.
     pub(crate) fn start_command(
         &self,
         lease: (&LeaseDir, Uuid),
@@ -165,7 +170,8 @@ impl Shim {
         }
     }
 
-    /// Waits for one shim to exit. Returns `None` if none is running, or if the provider was dropped.
+    /// Waits for one shim to exit. Returns `None` if none is running, or if the provider was
+    /// dropped.
     fn monitor_once(weak: &Weak<Self>) -> Option<()> {
         let shim = weak.upgrade()?;
         *locked(&shim.monitor) = Some(false);
@@ -230,7 +236,8 @@ impl Shim {
         connected.map(Some)
     }
 
-    /// Starts a shim and connects to it. The connection is made first, so that the shim does not exit as idle.
+    /// Starts a shim and connects to it. The connection is made first, so that the shim does not
+    /// exit as idle.
     fn launch(&self, address: &Path, recover: bool) -> io::Result<UnixStream> {
         if recover {
             tracing::warn!("levelhead-shim was killed; starting a new one");

@@ -1,9 +1,11 @@
-//! The shim: one small process per provider that is the parent of all its nodes and outlives the driver.
+//! The shim: one small process per provider that is the parent of all its nodes and outlives the
+//! driver.
 //!
-//! It starts processes for the driver (`start`), copies their output into bounded log files (`stream`), and records
-//! their exit statuses (`reap`). As a subreaper it inherits their orphans. It exits when it has nothing left to watch.
-//! If it is killed the nodes keep running, and the driver (`client`) starts another one that reconnects to their
-//! output (`recover`). It makes no decisions and never signals a workload that was started successfully.
+//! It starts processes for the driver (`start`), copies their output into bounded log files
+//! (`stream`), and records their exit statuses (`reap`). As a subreaper it inherits their orphans.
+//! It exits when it has nothing left to watch. If it is killed the nodes keep running, and the
+//! driver (`client`) starts another one that reconnects to their output (`recover`). It makes no
+//! decisions and never signals a workload that was started successfully.
 
 mod client;
 mod protocol;

@@ -1,7 +1,8 @@
-//! The messages between driver and shim: lines of JSON on a Unix socket, one request per connection.
+//! The messages between driver and shim: lines of JSON on a Unix socket, one request per
+//! connection.
 //!
-//! A shim outlives upgrades, so a newer driver must be able to use an older shim. Add only optional fields, and raise
-//! [`VERSION`] when a driver needs to know whether the shim understands one.
+//! A shim outlives upgrades, so a newer driver must be able to use an older shim. Add only optional
+//! fields, and raise [`VERSION`] when a driver needs to know whether the shim understands one.
 
 use std::{
     io::{self, Write as _},
@@ -44,13 +45,14 @@ pub(crate) struct Start {
     pub(super) record: Record,
 }
 
-/// What the shim writes into the lease about a process.
+/// The information that the shim records in the lease about a process.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Record {
     Nothing,
     /// The exit status, in `hook.exit`.
     Hook,
-    /// These fields and its own in `process.json`, and later the exit status. It also reserves the ports.
+    /// These fields and its own in `process.json`, and later the exit status. It also reserves the
+    /// ports.
     Workload {
         fields: Map<String, Value>,
         ports: Vec<u16>,

@@ -44,7 +44,8 @@ impl Server {
         self.remove_stale_cgroups();
     }
 
-    /// The children that the shim did not start. Every process that outlives a child is one of them, or below one.
+    /// The children that the shim did not start. Every process that outlives a child is one of
+    /// them, or below one.
     fn orphans(&self) -> Option<Vec<Orphan>> {
         let all = children(process::getpid())?.into_iter();
         let orphans = all.filter(|pid| !self.children.contains_key(&pid.as_raw_nonzero().get()));
@@ -64,7 +65,8 @@ impl Server {
             child.cgroup.iter().for_each(Cgroup::kill);
         }
         let ended = Ended { status, process: child.process.clone(), leftovers };
-        // A write fails if the lease is gone or the disk is full. The driver then reports the status as unknown.
+        // A write fails if the lease is gone or the disk is full. The driver then reports the
+        // status as unknown.
         match child.kind {
             Kind::Workload => drop(child.dir().record_ended(&ended)),
             Kind::Hook => drop(child.dir().record_hook_exit(&ended)),
@@ -76,7 +78,8 @@ impl Server {
         self.stale_cgroups.extend(child.cgroup);
     }
 
-    /// Kills what finished hooks, verify commands and probes left behind; returns true if there was anything.
+    /// Kills what finished hooks, verify commands and probes left behind; returns true if there was
+    /// anything.
     ///
     /// The children of a killed orphan become orphans in turn, and are killed when it is reaped.
     fn kill_orphans_of_commands(&self, orphans: &[Orphan]) -> bool {
@@ -92,7 +95,8 @@ impl Server {
     }
 }
 
-/// Whether an orphan has `tag`. Unknown if none has, but one has lost its tag and could be anyone's.
+/// Whether an orphan has `tag`. Unknown if none has, but one has lost its tag and could be
+/// anyone's.
 fn has_orphans(tag: Tag, orphans: &[Orphan]) -> Option<bool> {
     let any = orphans.iter().any(|(_, found)| *found == Some(tag));
     (any || orphans.iter().all(|(_, found)| found.is_some())).then_some(any)

@@ -18,7 +18,7 @@ use crate::{
             owners::owners,
             ports,
         },
-        os::identity::{Standing, standing, stat},
+        os::identity::{Liveness, liveness, stat},
     },
 };
 
@@ -32,11 +32,12 @@ impl Server {
     fn recover_lease(&mut self, owner: &Owner) -> Option<()> {
         let dir = LeaseDir::new(lease_name(&owner.slot, owner.ordinal).into());
         let started = dir.unconfirmed().or_else(|| dir.started().ok()?)?;
-        let Ok(Standing::Running(_)) = standing(&started.process, owner.attempt) else {
+        let Ok(Liveness::Running(_)) = liveness(&started.process, owner.attempt) else {
             return None;
         };
         let (facts, main) = (started.shim?, Pid::from_raw(started.process.pid)?);
-        // Its own shim is alive if this is a copy of the state directory. A second reader would steal output.
+        // Its own shim is alive if this is a copy of the state directory. A second reader would
+        // steal output.
         let parent = Pid::from_raw(stat(main).ok()??.parent)?;
         if facts.pipes.iter().any(|inode| find_pipe(parent, *inode).is_some()) {
             return None;

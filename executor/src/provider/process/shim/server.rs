@@ -169,7 +169,8 @@ impl Server {
         Ok(epoll::add(&self.epoll, fd, epoll::EventData::new_u64(id), epoll::EventFlags::IN)?)
     }
 
-    /// Closing is not enough to remove a descriptor from the loop while a forked child has a copy of it.
+    /// Closing is not enough to remove a descriptor from the loop while a forked child has a copy
+    /// of it.
     pub(super) fn close(&self, fd: impl AsFd) {
         epoll::delete(&self.epoll, &fd).unwrap_or_default();
     }
@@ -187,7 +188,8 @@ impl Server {
             match listener.accept() {
                 Ok((socket, _)) => drop(self.greet(socket)),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
-                // Out of descriptors. The listener stays readable, so the loop would spin without a pause.
+                // Out of descriptors. The listener stays readable, so the loop would spin without a
+                // pause.
                 Err(_) => return std::thread::park_timeout(Duration::from_millis(10)),
             }
         }

@@ -1,7 +1,7 @@
 //! Starts one process in the shim.
 //!
-//! The shim forks and goes back to its loop. The child reports a failure through a pipe that `execve` closes, so a slow
-//! start delays no other node.
+//! The shim forks and goes back to its loop. The child reports a failure through a pipe that
+//! `execve` closes, so a slow start delays no other node.
 
 use std::{
     convert::Infallible,
@@ -69,7 +69,8 @@ impl Child {
 }
 
 impl Server {
-    /// Handles a `Start` request. The reply follows in [`Self::finish_start`], unless the start fails at once.
+    /// Handles a `Start` request. The reply follows in [`Self::finish_start`], unless the start
+    /// fails at once.
     pub(super) fn start(&mut self, client: Id, start: &Start) {
         if let Err(error) = self.try_start(client, start) {
             self.reply(client, &Reply::failed(Step::Setup, &error));
@@ -175,7 +176,7 @@ impl Server {
     }
 }
 
-/// Writes the record of a workload into the mark of its start.
+/// Writes the record of a workload into its `starting` marker.
 fn write_record(start: &Start, process: &Process, facts: &ShimFacts) -> io::Result<()> {
     let Record::Workload { fields, .. } = &start.record else { return Ok(()) };
     let mut fields = fields.clone();

@@ -21,7 +21,8 @@ pub(crate) struct Stream {
     max_bytes: u64,
 }
 
-/// Makes a pipe. Returns its non-blocking read end, and an end for the process that is open for reading and writing.
+/// Makes a pipe. Returns its non-blocking read end, and an end for the process that is open for
+/// reading and writing.
 ///
 /// The process therefore never gets SIGPIPE if the shim is killed, and never reads end of file.
 pub(super) fn pipe() -> io::Result<(File, File)> {
@@ -30,7 +31,8 @@ pub(super) fn pipe() -> io::Result<(File, File)> {
         .read(true)
         .write(true)
         .open(format!("/proc/self/fd/{}", read.as_raw_fd()))?;
-    // A process that dropped its privileges must be able to open `/dev/stderr`. Others have no path to the pipe.
+    // A process that dropped its privileges must be able to open `/dev/stderr`. Others have no path
+    // to the pipe.
     both.set_permissions(Permissions::from_mode(0o666))?;
     Ok((read.into(), both))
 }
@@ -50,12 +52,14 @@ impl Stream {
         Ok(self.pipe.metadata()?.ino())
     }
 
-    /// Copies one buffer of output to the log. Returns how much that was, or `None` once every writer is gone.
+    /// Copies one buffer of output to the log. Returns how much that was, or `None` once every
+    /// writer is gone.
     pub(super) fn copy(&self, buffer: &mut [u8]) -> Option<usize> {
         match (&self.pipe).read(buffer) {
             Ok(0) => None,
             Ok(len) => {
-                // Output is dropped if the disk is full or the lease is gone: the node must not block on it.
+                // Output is dropped if the disk is full or the lease is gone: the node must not
+                // block on it.
                 drop(append(&self.log, buffer.get(..len)?, self.max_bytes));
                 Some(len)
             }

@@ -31,7 +31,8 @@ pub(crate) fn account(user: &str) -> io::Result<Option<Account>> {
             Err(_) => libc::getpwnam_r(name.as_ptr(), entry, buffer, len, found),
         }
     };
-    // SAFETY: a field that is not null is a C string in the buffer, which is alive while the entry is read.
+    // SAFETY: a field that is not null is a C string in the buffer, which is alive while the entry
+    // is read.
     let text = |field: *mut c_char| unsafe {
         if field.is_null() { CString::default() } else { CStr::from_ptr(field).to_owned() }
     };

@@ -1,7 +1,8 @@
 //! Turns a process into the shim.
 //!
-//! The shim is the current executable, started again with [`SHIM_VAR`] set. A constructor checks that variable before
-//! `main` runs, so this works in every program that links this crate, with no help from its `main`.
+//! The shim is the current executable, started again with [`SHIM_VAR`] set. A constructor checks
+//! that variable before `main` runs, so this works in every program that links this crate, with no
+//! help from its `main`.
 
 use std::{
     env,
@@ -43,7 +44,8 @@ fn run(recover: bool) -> ! {
     exit_now(i32::from(!matches!(served, Ok(Ok(())))))
 }
 
-/// True if starting `/proc/self/exe` runs the constructor. It does not if this crate is part of a shared library.
+/// True if starting `/proc/self/exe` runs the constructor. It does not if this crate is part of a
+/// shared library.
 pub(crate) fn can_reexecute() -> bool {
     let address = *std::hint::black_box(&CONSTRUCTOR) as usize;
     let contains_it = |line: &&str| {
@@ -67,8 +69,9 @@ pub(crate) fn fork_shim(
     recover: bool,
 ) -> io::Result<Option<Pid>> {
     let null = OwnedFd::from(File::options().write(true).open("/dev/null")?);
-    // SAFETY: the child takes no lock but the allocator's, which the C library's `fork` leaves usable. It never returns
-    // to the caller, so it drops none of the values that it shares with the parent.
+    // SAFETY: the child takes no lock but the allocator's, which the C library's `fork` leaves
+    // usable. It never returns to the caller, so it drops none of the values that it shares with
+    // the parent.
     match unsafe { libc::fork() } {
         -1 => Err(io::Error::last_os_error()),
         0 => {
@@ -82,12 +85,14 @@ pub(crate) fn fork_shim(
     }
 }
 
-/// Closes every descriptor above standard error. A shim that kept a pipe of its parent's would keep its reader waiting.
+/// Closes every descriptor above standard error. A shim that kept a pipe of its parent's would keep
+/// its reader waiting.
 pub(crate) fn close_inherited(_shim: &SingleThread) -> io::Result<()> {
     let number = |entry: io::Result<fs::DirEntry>| entry.ok()?.file_name().to_str()?.parse().ok();
     let open: Vec<i32> = fs::read_dir("/proc/self/fd")?.filter_map(number).collect();
     for fd in open.into_iter().filter(|fd| *fd > 2) {
-        // SAFETY: the shim calls this before it opens anything, so nothing that it uses owns these descriptors.
+        // SAFETY: the shim calls this before it opens anything, so nothing that it uses owns these
+        // descriptors.
         unsafe { libc::close(fd) };
     }
     Ok(())

@@ -10,7 +10,8 @@ use std::{
 
 use rustix::process::Pid;
 
-/// Starts the child in the given cgroup (Linux 5.7). Moving it there afterwards would take milliseconds.
+/// Starts the child in the given cgroup (Linux 5.7). Moving it there afterwards would take
+/// milliseconds.
 const CLONE_INTO_CGROUP: u64 = 0x2_0000_0000;
 
 /// The kernel's `struct clone_args`.
@@ -30,7 +31,8 @@ struct CloneArgs {
     cgroup: u64,
 }
 
-/// Held only by the shim, which never starts a thread. Its forked children may therefore run ordinary code.
+/// Held only by the shim, which never starts a thread. Its forked children may therefore run
+/// ordinary code.
 pub(crate) struct SingleThread(PhantomData<*const ()>);
 
 impl SingleThread {
@@ -38,7 +40,8 @@ impl SingleThread {
         Self(PhantomData)
     }
 
-    /// Forks, into `cgroup` if one is given. Returns the child's id in the parent and `None` in the child.
+    /// Forks, into `cgroup` if one is given. Returns the child's id in the parent and `None` in the
+    /// child.
     #[expect(clippy::unused_self, reason = "the value proves that forking is sound")]
     pub(crate) fn fork(&self, cgroup: Option<BorrowedFd<'_>>) -> io::Result<Option<Pid>> {
         let pid = if let Some(cgroup) = cgroup {
@@ -48,8 +51,9 @@ impl SingleThread {
                 cgroup: cgroup.as_raw_fd().unsigned_abs().into(),
                 ..CloneArgs::default()
             };
-            // SAFETY: `args` has the kernel's layout. Without `CLONE_VM` and a stack this is a fork: the child has its
-            // own copy of the memory, and no other thread can have left a lock held in it.
+            // SAFETY: `args` has the kernel's layout. Without `CLONE_VM` and a stack this is a
+            // fork: the child has its own copy of the memory, and no other thread can have left a
+            // lock held in it.
             let pid =
                 unsafe { libc::syscall(libc::SYS_clone3, &raw const args, size_of::<CloneArgs>()) };
             i32::try_from(pid).unwrap_or(-1)
@@ -72,7 +76,8 @@ pub(crate) fn execute(program: &CStr, argv: &[CString], env: &[CString]) -> io::
     io::Error::last_os_error()
 }
 
-/// Ends this process without running exit handlers, which belong to the program that it was forked from.
+/// Ends this process without running exit handlers, which belong to the program that it was forked
+/// from.
 pub(crate) fn exit_now(code: i32) -> ! {
     // SAFETY: `_exit` has no preconditions.
     unsafe { libc::_exit(code) }

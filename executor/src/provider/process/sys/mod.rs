@@ -1,4 +1,5 @@
-//! Safe wrappers around system calls that have no safe interface. All unsafe code of the project is in this folder.
+//! Safe wrappers around system calls that have no safe interface. All unsafe code of the project is
+//! in this folder.
 #![expect(unsafe_code, reason = "these calls have no safe interface")]
 
 mod accounts;

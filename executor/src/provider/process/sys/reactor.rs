@@ -9,8 +9,8 @@ use tokio::io::{Interest, unix::AsyncFd};
 /// # Errors
 /// Returns the descriptor if the reactor cannot take it.
 pub(crate) fn watchable(fd: Arc<OwnedFd>) -> Result<AsyncFd<Arc<OwnedFd>>, Arc<OwnedFd>> {
-    // SAFETY: an `OwnedFd` is open for as long as it lives and always names the same descriptor; the
-    // `AsyncFd` holds a share of it until it is out of the reactor.
+    // SAFETY: an `OwnedFd` is open for as long as it lives and always names the same descriptor;
+    // the `AsyncFd` holds a share of it until it is out of the reactor.
     let registered = unsafe { AsyncFd::register_with_interest(fd, Interest::READABLE) };
     registered.map_err(|error| {
         let (fd, error) = error.into_parts();

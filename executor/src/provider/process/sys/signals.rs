@@ -9,11 +9,13 @@ use std::{
 
 use rustix::process::Signal;
 
-/// Blocks every signal and resets its action. Returns a descriptor that is readable while SIGCHLD is pending.
+/// Blocks every signal and resets its action. Returns a descriptor that is readable while SIGCHLD
+/// is pending.
 pub(crate) fn block_signals() -> io::Result<OwnedFd> {
     let mut set = MaybeUninit::uninit();
-    // SAFETY: the set is initialised before each use. `SIG_DFL` is a valid action, and the call fails harmlessly for
-    // the signals whose action cannot be changed. A descriptor that `signalfd` returns has no other owner.
+    // SAFETY: the set is initialised before each use. `SIG_DFL` is a valid action, and the call
+    // fails harmlessly for the signals whose action cannot be changed. A descriptor that `signalfd`
+    // returns has no other owner.
     unsafe {
         libc::sigfillset(set.as_mut_ptr());
         libc::sigprocmask(libc::SIG_SETMASK, set.as_ptr(), ptr::null_mut());

@@ -49,7 +49,8 @@ impl Cgroup {
         own.chain(self.children().flat_map(|child| child.processes())).collect()
     }
 
-    /// Sends SIGKILL to all of them at once, so that none escapes by forking. Does nothing before Linux 5.14.
+    /// Sends SIGKILL to all of them at once, so that none escapes by forking. Does nothing before
+    /// Linux 5.14.
     pub(crate) fn kill(&self) {
         let file = File::options().write(true).open(self.0.join("cgroup.kill"));
         drop(file.and_then(|mut file| io::Write::write_all(&mut file, b"1")));

@@ -12,8 +12,8 @@ use reconciler_core::{desired::ProbeKind, id::Uuid};
 use rustix::process::{Pid, Signal};
 
 use super::{
-    census::{Census, Entry},
     cgroup::Cgroup,
+    process_table::{Entry, ProcessTable},
     tag::{Role, Tag},
 };
 use crate::{
@@ -29,7 +29,8 @@ use crate::{
     },
 };
 
-/// A killed process may have forked just before. A tree that is not empty after this many rounds is a fork bomb.
+/// A killed process may have forked just before. A tree that is not empty after this many rounds is
+/// a fork bomb.
 const ROUNDS_MAX: u32 = 16;
 
 /// A live process of a lease.
@@ -42,7 +43,7 @@ pub(crate) struct Member {
 
 /// The processes of one lease, or of one role on it.
 pub(crate) struct Tree<'a> {
-    census: &'a Census,
+    process_table: &'a ProcessTable,
     dir: &'a LeaseDir,
     attempt: Uuid,
     tag: Tag,
@@ -59,22 +60,34 @@ pub(crate) struct Tree<'a> {
 impl<'a> Tree<'a> {
     /// All processes of the lease, or `only` those of one role.
     pub(crate) fn new(
-        census: &'a Census,
+        process_table: &'a ProcessTable,
         dir: &'a LeaseDir,
         attempt: Uuid,
         only: Option<Role>,
     ) -> Self {
         let tag = Tag::new(&dir.mark(), attempt, Role::Workload);
         let (cgroups, known) = (Vec::new(), BTreeSet::new());
-        Self { census, dir, attempt, tag, only, cgroups, session: None, known, signalled: None }
+        Self {
+            process_table,
+            dir,
+            attempt,
+            tag,
+            only,
+            cgroups,
+            session: None,
+            known,
+            signalled: None,
+        }
     }
 
-    /// Adds the session of the main process. Unless it `is_recent`, another member must vouch for the session.
+    /// Adds the session of the main process. Unless it `is_recent`, it counts only if another
+    /// member is in it.
     pub(crate) const fn add_session(&mut self, leader: Pid, is_recent: bool) {
         self.session = Some((leader.as_raw_nonzero().get(), is_recent));
     }
 
-    /// Adds the present descendants of a running process, which cannot be traced to it once it has exited.
+    /// Adds the present descendants of a running process, which cannot be traced to it once it has
+    /// exited.
     pub(crate) fn add_descendants(&mut self, of: Pid) {
         let identify = |pid: Pid| Some((pid.as_raw_nonzero().get(), stat(pid).ok()??.start));
         self.known.extend(descendants(of).into_iter().filter_map(identify));
@@ -88,14 +101,15 @@ impl<'a> Tree<'a> {
         })
     }
 
-    /// Notes that a process group got `signal`. Many programs skip their graceful shutdown on a second signal.
+    /// Notes that a process group got `signal`. Many programs skip their graceful shutdown on a
+    /// second signal.
     pub(crate) const fn note_signalled(&mut self, group: Pid, signal: Signal) {
         self.signalled = Some((group.as_raw_nonzero().get(), signal));
     }
 
     /// The live members, oldest first. Reads all of `/proc`.
     pub(crate) fn members(&self) -> Result<Vec<Member>, Problem> {
-        let snapshot = self.census.since(Instant::now())?;
+        let snapshot = self.process_table.since(Instant::now())?;
         let listed = |(role, cgroup): &(Role, Cgroup)| (*role, cgroup.processes());
         let in_cgroups: Vec<_> = self.cgroups.iter().map(listed).collect();
         let (mut members, mut others) = (Vec::new(), Vec::new());
@@ -131,15 +145,17 @@ impl<'a> Tree<'a> {
             return Some(tag.role());
         }
         let is_here = |lease: &[u8]| lease == self.dir.path().as_os_str().as_bytes();
-        if entry.marks.carries(self.attempt) && entry.marks.lease.as_deref().is_none_or(is_here) {
-            return Some(entry.marks.role);
+        if entry.markers.carries(self.attempt) && entry.markers.lease.as_deref().is_none_or(is_here)
+        {
+            return Some(entry.markers.role);
         }
         let writes_log = entry.logs.iter().any(|log| log.parent() == Some(self.dir.path()));
         let is_known = self.known.contains(&(entry.pid.as_raw_nonzero().get(), entry.stat.start));
         (writes_log || is_known).then_some(Role::Workload)
     }
 
-    /// Sends SIGTERM to the members, and SIGKILL to those that are left at `deadline`. Returns when all are gone.
+    /// Sends SIGTERM to the members, and SIGKILL to those that are left at `deadline`. Returns when
+    /// all are gone.
     ///
     /// `cgroups_in` is the parent of the lease's cgroups, if that was recorded.
     pub(crate) fn stop(
@@ -158,7 +174,8 @@ impl<'a> Tree<'a> {
         let (mut stopped, mut kills) = (Stopped::Gracefully, 0);
         while kills < ROUNDS_MAX {
             let members = self.members()?;
-            // A process that forked and exited during the snapshot is missed by it, but not by its cgroup.
+            // A process that forked and exited during the snapshot is missed by it, but not by its
+            // cgroup.
             let is_empty =
                 |(_, cgroup): &(Role, Cgroup)| cgroup.remove() || cgroup.processes().is_empty();
             if members.is_empty() && self.cgroups.iter().all(is_empty) {
@@ -192,15 +209,18 @@ impl<'a> Tree<'a> {
     }
 }
 
-/// Kills every probe of the leases in `place`.
-pub(crate) fn kill_probes_in(census: &Census, place: &Path) -> Result<(), Problem> {
-    let is_here = |lease: &[u8]| Path::new(OsStr::from_bytes(lease)).parent() == Some(place);
-    let snapshot = census.since(Instant::now())?;
-    let probes = snapshot.entries.iter().filter(|Entry { marks, .. }| {
-        marks.role == Role::ANY_PROBE && marks.lease.as_deref().is_some_and(is_here)
+/// Kills every probe of the leases in `state_dir`.
+pub(crate) fn kill_probes_in(
+    process_table: &ProcessTable,
+    state_dir: &Path,
+) -> Result<(), Problem> {
+    let is_here = |lease: &[u8]| Path::new(OsStr::from_bytes(lease)).parent() == Some(state_dir);
+    let snapshot = process_table.since(Instant::now())?;
+    let probes = snapshot.entries.iter().filter(|Entry { markers, .. }| {
+        markers.role == Role::ANY_PROBE && markers.lease.as_deref().is_some_and(is_here)
     });
     let member =
-        |entry: &Entry| Member { pid: entry.pid, stat: entry.stat, role: entry.marks.role };
+        |entry: &Entry| Member { pid: entry.pid, stat: entry.stat, role: entry.markers.role };
     kill_all(&hold_all(&probes.map(member).collect::<Vec<_>>())?)
 }
 

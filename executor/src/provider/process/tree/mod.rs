@@ -1,15 +1,15 @@
 //! Finds and stops every process of a node, however it detached itself.
 //!
-//! Each process that the shim starts gets a `cgroup` where one is writable, and always a `tag` that its descendants
-//! inherit. `members` combines both with the weaker marks that `census` reads, which are all that a node started by
-//! release 0.1 has.
+//! Each process that the shim starts gets a `cgroup` where one is writable, and always a `tag` that
+//! its descendants inherit. `members` combines both with the weaker markers in the `process_table`,
+//! which are all that a node started by release 0.1 has.
 
-mod census;
 mod cgroup;
 mod members;
+mod process_table;
 mod tag;
 
-pub(super) use census::Census;
 pub(super) use cgroup::Cgroup;
 pub(super) use members::{Tree, kill_probes_in};
+pub(super) use process_table::ProcessTable;
 pub(crate) use tag::{Role, Tag};

@@ -1,8 +1,9 @@
 //! A mark that every descendant of a process inherits.
 //!
-//! The tag is a very large number in the soft `RLIMIT_LOCKS` limit, which Linux has not enforced since 2.4.25. Unlike a
-//! session, a process group or the environment, it survives `setsid`, a double fork, `env -i`, a new process title and a
-//! change of user. Setting it needs no privilege, and anyone can read it from `/proc`.
+//! The tag is a very large number in the soft `RLIMIT_LOCKS` limit, which Linux has not enforced
+//! since 2.4.25. Unlike a session, a process group or the environment, it survives `setsid`, a
+//! double fork, `env -i`, a new process title and a change of user. Setting it needs no privilege,
+//! and anyone can read it from `/proc`.
 
 use std::{fmt, fs};
 
@@ -72,7 +73,8 @@ impl Tag {
         setrlimit(Resource::Locks, Rlimit { current: Some(self.0), maximum }).unwrap_or_default();
     }
 
-    /// Calls `start` with this tag on the calling process, so that the children that it starts inherit it.
+    /// Calls `start` with this tag on the calling process, so that the children that it starts
+    /// inherit it.
     pub(crate) fn lend<T>(self, start: impl FnOnce() -> T) -> T {
         let before = getrlimit(Resource::Locks);
         self.apply();

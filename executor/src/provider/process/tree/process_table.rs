@@ -1,7 +1,7 @@
-//! A snapshot of all processes with the marks that tie them to a lease.
+//! A snapshot of all processes, with the markers that tie them to a lease.
 //!
-//! Reading `/proc` costs time in proportion to the processes of the machine. When a fleet stops, one snapshot therefore
-//! serves every caller that asked before it was started.
+//! Reading `/proc` takes time in proportion to the number of processes. When a fleet stops, one
+//! snapshot therefore serves every caller that asked before it was started.
 
 use std::{
     fs,
@@ -17,12 +17,12 @@ use crate::provider::{
     common::mutex::locked,
     process::{
         error::Problem,
-        os::identity::{Marks, Stat, formed_environment, processes, stat},
+        os::identity::{EnvMarkers, Stat, processes, settled_environment, stat},
     },
 };
 
 /// How long a snapshot waits in all for processes that are in the middle of `execve`.
-const FORMING_MAX: Duration = Duration::from_secs(1);
+const EXECVE_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// One live process.
 #[derive(Debug)]
@@ -30,27 +30,28 @@ pub(crate) struct Entry {
     pub(super) pid: Pid,
     pub(super) stat: Stat,
     pub(super) tag: Option<Tag>,
-    pub(super) marks: Marks,
-    /// The log files that are its standard output or error. Only nodes of release 0.1 write to them directly.
+    pub(super) markers: EnvMarkers,
+    /// The log files that are its standard output or error. Only nodes of release 0.1 write to them
+    /// directly.
     pub(super) logs: Vec<PathBuf>,
 }
 
 /// The live processes at one moment, without this one.
 #[derive(Debug)]
 pub(crate) struct Snapshot {
-    begun: Instant,
+    started_at: Instant,
     pub(super) entries: Vec<Entry>,
 }
 
 /// Caches the last snapshot.
 #[derive(Debug, Default)]
-pub(crate) struct Census(Mutex<Option<Arc<Snapshot>>>);
+pub(crate) struct ProcessTable(Mutex<Option<Arc<Snapshot>>>);
 
-impl Census {
+impl ProcessTable {
     /// A snapshot that was started at `moment` or later.
     pub(super) fn since(&self, moment: Instant) -> Result<Arc<Snapshot>, Problem> {
         let mut last = locked(&self.0);
-        if let Some(known) = last.as_ref().filter(|known| known.begun >= moment) {
+        if let Some(known) = last.as_ref().filter(|known| known.started_at >= moment) {
             return Ok(Arc::clone(known));
         }
         let taken = Arc::new(Snapshot::read()?);
@@ -61,7 +62,7 @@ impl Census {
 
 impl Snapshot {
     fn read() -> Result<Self, Problem> {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         let mut entries = Vec::new();
         for pid in processes()? {
             let pid = pid?;
@@ -71,15 +72,15 @@ impl Snapshot {
                 stat => stat?,
             };
             let Some(stat) = stat.filter(|stat| !stat.dead && pid != getpid()) else { continue };
-            let env = formed_environment(pid, begun + FORMING_MAX)?;
-            let marks = Marks::of(&env.unwrap_or_default());
+            let env = settled_environment(pid, started_at + EXECVE_WAIT_MAX)?;
+            let markers = EnvMarkers::of(&env.unwrap_or_default());
             let file = |fd| fs::read_link(format!("/proc/{}/fd/{fd}", pid.as_raw_nonzero())).ok();
             let is_log =
                 |path: &PathBuf| path.ends_with("stdout.log") || path.ends_with("stderr.log");
             let logs = [1, 2].into_iter().filter_map(file).filter(is_log).collect();
-            entries.push(Entry { pid, stat, tag: Tag::of(pid), marks, logs });
+            entries.push(Entry { pid, stat, tag: Tag::of(pid), markers, logs });
         }
-        Ok(Self { begun, entries })
+        Ok(Self { started_at, entries })
     }
 }
 
@@ -89,11 +90,11 @@ mod tests {
 
     #[test]
     fn a_snapshot_is_shared_only_with_earlier_callers() {
-        let census = Census::default();
+        let process_table = ProcessTable::default();
         let early = Instant::now();
-        let first = census.since(early).unwrap();
-        assert!(Arc::ptr_eq(&first, &census.since(early).unwrap()));
+        let first = process_table.since(early).unwrap();
+        assert!(Arc::ptr_eq(&first, &process_table.since(early).unwrap()));
         let later = Instant::now();
-        assert!(!Arc::ptr_eq(&first, &census.since(later).unwrap()));
+        assert!(!Arc::ptr_eq(&first, &process_table.since(later).unwrap()));
     }
 }

@@ -18,21 +18,26 @@ use crate::{
 };
 
 /// Archives the output in `dir`. An attempt that wrote nothing takes no place in the archive.
-pub(crate) fn keep(ground: &ProcessContext, dir: &LeaseDir, owner: &Owner) -> Result<(), Problem> {
+pub(crate) fn keep(
+    provider: &ProcessContext,
+    dir: &LeaseDir,
+    owner: &Owner,
+) -> Result<(), Problem> {
     let names = log_names();
     let is_log = |name: &str| names.iter().any(|log| log == name.trim_end_matches(".1"));
     if !dir.files()?.iter().any(|(name, len)| *len > 0 && is_log(name)) {
         return Ok(());
     }
-    ground.rotation.apply(dir)?;
+    provider.rotation.apply(dir)?;
     let logs = names.iter().map(|name| dir.file(name));
     let mut files = logs.flat_map(|log| [older(&log), turn_file(&log), log]);
-    Archive::new(&ground.place.state_dir, &owner.slot)
+    Archive::new(&provider.env.state_dir, &owner.slot)
         .add(owner.ordinal, |to| files.try_for_each(|file| link_into(&file, to)))
         .map_err(Problem::io("archive the output in", dir.path()))
 }
 
-/// A hard link leaves the lease complete until it is removed, so `logs --follow` never sees half of the files.
+/// A hard link leaves the lease complete until it is removed, so `logs --follow` never sees half of
+/// the files.
 fn link_into(file: &Path, dir: &Path) -> io::Result<()> {
     let target = dir.join(file.file_name().unwrap_or_default());
     match fs::hard_link(file, &target) {
@@ -42,16 +47,17 @@ fn link_into(file: &Path, dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Deletes the archive of `slot` in the background; succeeds if there is none. Must be called within the runtime.
-pub(crate) fn forget(ground: &ProcessContext, slot: &LogicalNodeId) -> Result<(), Problem> {
-    let archive = Archive::new(&ground.place.state_dir, slot);
+/// Deletes the archive of `slot` in the background; succeeds if there is none. Must be called
+/// within the runtime.
+pub(crate) fn forget(provider: &ProcessContext, slot: &LogicalNodeId) -> Result<(), Problem> {
+    let archive = Archive::new(&provider.env.state_dir, slot);
     // Mostly there is none, and a rename would lock the directory of all leases to find that out.
     if !exists(archive.dir())? {
         return Ok(());
     }
-    let gone = ground.gone_path(&slot.to_string());
+    let gone = provider.gone_path(&slot.to_string());
     remove_tree(&gone)?;
     fs::rename(archive.dir(), &gone).map_err(Problem::io("remove", archive.dir()))?;
-    ground.sweeper.take(gone);
+    provider.sweeper.enqueue(gone);
     Ok(())
 }
