@@ -97,7 +97,7 @@ pub trait ProviderFactory: Send + Sync {
 
     /// Returns the reasons why `group` cannot run with `options`, each at a key of the group.
     ///
-    /// `loopback` is true if agents are told to connect to the driver at a loopback address.
+    /// `loopback` is true if agents connect to the driver at a loopback address.
     fn validate_group(
         &self,
         options: &ProviderOptions,

@@ -203,7 +203,7 @@ async fn a_command_asks_in_the_ground_of_its_process() {
     says(&answer(&["./missing"], 5_000).await, "was not found");
     let begun = Instant::now();
     let hangs = "sleep 120 & echo $! > member; wait";
-    says(&answer(&["sh", "-c", hangs], 3_000).await, "took too long");
+    says(&answer(&["sh", "-c", hangs], 3_000).await, "timed out");
     assert!(begun.elapsed() < Duration::from_mins(1), "it was not waited for");
     let member: i32 = ward.wrote(&node, "member").await.trim().parse().unwrap();
     until("its child is gone", || !is_alive(member)).await;

@@ -133,7 +133,7 @@ async fn a_hook_over_its_time_is_ended() {
     let (leased, _workload) = ward.up(&node).await;
     let hangs = "sleep 120 & echo $! > member; wait";
     let failure = hook(&ward, &node, &leased, hangs, 3_000).await.unwrap_err();
-    assert_eq!(failure.message.as_str(), "the post-start hook took too long");
+    assert_eq!(failure.message.as_str(), "the post-start hook timed out");
     let member: i32 = ward.wrote(&node, "member").await.trim().parse().unwrap();
     until("its child is gone", || !is_alive(member)).await;
     ward.destroy(&node, &leased).await.unwrap();

@@ -77,7 +77,7 @@ async fn a_verify_command_over_its_time_is_ended() {
     let node = ward.node(0, verifying(&[(hangs, 3_000)]));
     let leased = ward.create(&node).await.unwrap();
     let failure = ward.start(&node, &leased, 1).await.unwrap_err();
-    assert_eq!(failure.message.as_str(), "verify command 1 of 1 took too long");
+    assert_eq!(failure.message.as_str(), "verify command 1 of 1 timed out");
     let member: i32 = ward.wrote(&node, "member").await.trim().parse().unwrap();
     until("its child is gone", || !is_alive(member)).await;
 }

@@ -82,7 +82,7 @@ fn the_name_of_an_orphan_is_waited_for() {
     });
     assert_eq!(ended["groups"][0]["orphans"], 0, "it takes no place");
     let why = node(&ended, "web-3")["reason"].to_string();
-    assert!(why.contains("its process has ended"), "{why}");
+    assert!(why.contains("exited process"), "{why}");
 
     std::fs::remove_dir_all(world.state().join("providers/process/web-3.1")).unwrap();
     drive_again(&mut world);

@@ -84,8 +84,8 @@ impl ProviderPlugin for DockerPlugin {
     }
 
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        let answer = self.provider.images.handle(&self.provider.engine, request);
-        Box::pin(async move { answer.await.map_err(|problem| problem.failure()) })
+        let response = self.provider.images.handle(&self.provider.engine, request);
+        Box::pin(async move { response.await.map_err(|problem| problem.failure()) })
     }
 
     fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {

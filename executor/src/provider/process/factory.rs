@@ -74,5 +74,7 @@ impl ProviderFactory for ProcessFactory {
 fn read(options: &ProviderOptions) -> (u64, Vec<OptionProblem>) {
     let mut reader = OptionReader::new(options);
     let log_max_bytes = reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT);
-    (log_max_bytes, reader.finish(&["log_max_bytes"], |key| key))
+    let mut problems = reader.finish(&["log_max_bytes"], |key| key);
+    problems.sort_by(|a, b| a.key.cmp(&b.key));
+    (log_max_bytes, problems)
 }

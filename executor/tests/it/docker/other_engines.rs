@@ -177,7 +177,9 @@ async fn a_pull_that_cannot_succeed_is_refused_with_its_cause() {
         assert_eq!(failure.class, class, "{failure:?}");
         let text = failure.message.as_str();
         assert!(
-            text.contains(shown) && !text.contains("redacted") && !text.contains("broke off"),
+            text.contains(shown)
+                && !text.contains("redacted")
+                && !text.contains("invalid response"),
             "{text}"
         );
     }

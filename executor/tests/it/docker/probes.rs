@@ -55,7 +55,7 @@ async fn a_command_over_its_time_is_not_begun_a_second_time() {
     rig.start(&leased, 1).await.unwrap();
     let counts = "echo x >> /begun; while [ ! -e /enough ]; do sleep 0.05; done";
     for _ in 0..3 {
-        says(&ask(&rig, &leased.lease, &["sh", "-c", counts], 2_000).await, "took longer");
+        says(&ask(&rig, &leased.lease, &["sh", "-c", counts], 2_000).await, "timed out after");
     }
     // Another kind has a command of its own.
     let one = ProbeCall {

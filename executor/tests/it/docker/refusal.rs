@@ -45,7 +45,11 @@ async fn a_foreign_container_with_our_name_is_not_touched() {
         return;
     };
     let id = plant(&rig, &rig.name(), &[]).await;
-    refused(&rig.create().await.unwrap_err(), FailureClass::Invalid, "belongs to somebody else");
+    refused(
+        &rig.create().await.unwrap_err(),
+        FailureClass::Invalid,
+        "does not belong to this attempt",
+    );
     rig.docker.inspect_container(&id, None).await.unwrap();
     remove(&rig.docker, &id).await;
     rig.create().await.unwrap();
@@ -59,7 +63,7 @@ async fn another_request_does_not_adopt() {
     rig.create().await.unwrap();
     let ctx = rig.context(CommandKind::CreateLease, "another");
     let failure = rig.provider.create_lease(&ctx, &rig.request()).await.unwrap_err();
-    refused(&failure, FailureClass::Invalid, "another request made it");
+    refused(&failure, FailureClass::Invalid, "another request created it");
     rig.clean().await;
 }
 
@@ -71,7 +75,7 @@ async fn another_revision_does_not_adopt() {
     let (ctx, mut other) = (rig.context(CommandKind::CreateLease, ""), rig.request());
     other.revision = RevisionDigest::of(b"another");
     let failure = rig.provider.create_lease(&ctx, &other).await.unwrap_err();
-    refused(&failure, FailureClass::Invalid, "made of another revision");
+    refused(&failure, FailureClass::Invalid, "created for another revision");
     let Listing::Complete(owned) = rig.provider.list_owned(rig.run).await else { panic!() };
     assert_eq!(owned[0].revision, Some(LeaseRevision::new(rig.request().revision)));
     rig.clean().await;
@@ -85,7 +89,7 @@ async fn an_older_controller_is_refused_where_its_successor_made_the_container()
     let mut ctx = rig.context(CommandKind::DestroyLease, "");
     ctx.fence = Fence::new(4);
     let failure = rig.provider.destroy_lease(&ctx, &leased.lease).await.unwrap_err();
-    refused(&failure, FailureClass::Fenced, "newer controller");
+    refused(&failure, FailureClass::Fenced, "newer driver");
     assert_eq!(containers(&rig.docker, &rig.run.to_string()).await.len(), 1);
     ctx.fence = Fence::new(6);
     rig.provider.destroy_lease(&ctx, &leased.lease).await.unwrap();
@@ -208,7 +212,7 @@ async fn a_verify_command_that_fails_keeps_the_workload_from_starting() {
     rig.verify(&["sh", "-c", "echo not on $LEVELHEAD_SLOT; exit 7"]);
     let leased = rig.create().await.unwrap();
     let failure = rig.start(&leased, 1).await.unwrap_err();
-    refused(&failure, FailureClass::Workload, "exited with status 7; its last lines: not on web-0");
+    refused(&failure, FailureClass::Workload, "exited with status 7; last output: not on web-0");
     assert_eq!(rig.workload(&leased.lease).await, WorkloadState::Absent);
     assert_eq!(containers(&rig.docker, &rig.run.to_string()).await.len(), 1);
     rig.clean().await;

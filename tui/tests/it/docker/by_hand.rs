@@ -63,7 +63,7 @@ fn a_foreign_container_in_a_node_s_place_holds_its_slot() {
         held.filter(|_| node(&view, "web-1")["ready"] == true)
     });
     assert_eq!(held["code"], "effect.refused", "{held}");
-    assert!(held["text"].as_str().unwrap().contains("belongs to somebody else"), "{held}");
+    assert!(held["text"].as_str().unwrap().contains("does not belong to this attempt"), "{held}");
     fleet.ask(fleet.docker.inspect_container(&foreign, None)).unwrap();
     fleet.ask(remove(&fleet.docker, &foreign));
     let shown = fleet.world.expect(0, &["release", "web-0", "--file", "FILE"]);

@@ -76,7 +76,7 @@ async fn execute(provider: &DockerContext, call: &ProbeCall) -> Result<Option<En
         Err(error) if error.is_conflict() && error.message().contains("is paused") => {
             return Err(Problem::Workload("the container is paused".to_owned()));
         }
-        answer => answer?.id,
+        response => response?.id,
     };
     locked(&provider.timed_out_execs).insert(key.clone(), exec.clone());
     let Some(output) = collect_output(provider, &exec, limit).await? else { return Ok(None) };

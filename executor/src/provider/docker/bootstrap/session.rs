@@ -89,8 +89,8 @@ async fn find(
     let id = start.lease.id.as_str();
     // The cache does not hold the environment, which is needed to compare secrets.
     let plain = start.request.spec.boot.secret_env.is_empty();
-    if let Some(made) = provider.created.take_fresh(id).filter(|_| plain) {
-        return Ok(Container::fresh(id, made));
+    if let Some(created) = provider.created.take_fresh(id).filter(|_| plain) {
+        return Ok(Container::fresh(id, created));
     }
     let found = provider.inspect(id, ctx.deadline).await?;
     found.ok_or_else(|| Problem::NoLease(id.to_owned()))

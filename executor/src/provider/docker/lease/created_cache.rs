@@ -36,8 +36,8 @@ impl CreatedCache {
     /// Returns the container only on the first call, for its first start.
     pub(crate) fn take_fresh(&self, id: &str) -> Option<CreatedContainer> {
         let mut all = self.all();
-        let made = all.get_mut(id)?;
-        std::mem::take(&mut made.is_fresh).then(|| made.clone())
+        let created = all.get_mut(id)?;
+        std::mem::take(&mut created.is_fresh).then(|| created.clone())
     }
 
     /// Drops a container that is gone or is getting a helper.

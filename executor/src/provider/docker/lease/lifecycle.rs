@@ -56,18 +56,19 @@ pub(crate) async fn create(
     let create =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
     match provider.engine.call(ctx.deadline, create).await {
-        Ok(made) => {
+        Ok(created) => {
             // The container now exists, so any later failure leaves the create partly applied.
-            connect_networks(provider, ctx, &container_spec, &made.id, &[])
+            connect_networks(provider, ctx, &container_spec, &created.id, &[])
                 .await
                 .map_err(|p| p.partial_failure())?;
-            let initialized = claim.initialize(provider, ctx, &made.id).await;
+            let initialized = claim.initialize(provider, ctx, &created.id).await;
             initialized.map_err(|problem| problem.partial_failure())?;
             if let Some(labels) = cacheable {
-                provider.created.note(&made.id, name, labels);
+                provider.created.note(&created.id, name, labels);
             }
             let mounts = Some(mounts::describe(&provider.options).join("\n"));
-            let (lease, endpoint) = (lease(&made.id, ctx.fence, mounts), provider.endpoint(&ports));
+            let (lease, endpoint) =
+                (lease(&created.id, ctx.fence, mounts), provider.endpoint(&ports));
             Ok(Leased { lease, endpoint: Some(endpoint) })
         }
         Err(error) if error.is_name_in_use() => {

@@ -21,7 +21,7 @@ pub(crate) async fn owned_containers(
     lease: &LeaseFacts,
 ) -> Result<Vec<ListedContainer>, Problem> {
     let mut all = match provider.created.get(lease.id.as_str()) {
-        Some(made) => vec![ListedContainer::assumed_running(lease.id.as_str(), made)],
+        Some(created) => vec![ListedContainer::assumed_running(lease.id.as_str(), created)],
         None => provider.of_attempt(ctx.run, ctx.attempt.uuid, ctx.deadline).await?,
     };
     all.retain(|one| one.id == lease.id.as_str() || one.is_named_by_us());

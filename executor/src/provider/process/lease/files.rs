@@ -230,8 +230,8 @@ impl LeaseDir {
         read(&self.file("hook.json"))
     }
 
-    pub(crate) fn record_hook(&self, begun: &HookRecord) -> Result<(), Problem> {
-        self.replace("hook.json", begun)
+    pub(crate) fn record_hook(&self, record: &HookRecord) -> Result<(), Problem> {
+        self.replace("hook.json", record)
     }
 
     /// The log of a hook's last run. The run creates it, so it also shows that there was one.
