@@ -1,24 +1,24 @@
-//! Commands as they work when they are pasted where the caller stands: the one place that gives a command its file
-//! and its state directory.
+//! Completes suggested commands with the user's file, state directory and driver flags, so that
+//! they work when pasted.
 
 use std::path::{Path, PathBuf};
 
 use driver::view::{DriftView, ExplainView, FactValue, PlanView, RunView};
 use reconciler_core::redact::shows;
 
-/// The program's name, with which every command begins.
+/// The prefix of every suggested command.
 const PROGRAM: &str = "levelhead ";
-/// Verbs that take the file as a word of their own; the others take it as `--file`.
+/// Verbs that take the file as a positional argument. The others take `--file`.
 const WITH_FILE: [&str; 12] = [
     "apply", "console", "down", "driver", "events", "export", "plan", "status", "up", "validate",
     "wait", "watch",
 ];
-/// Verbs that work on what is on the machine of the driver alone, and so are run there, without the way to it.
-const THERE: [&str; 6] = ["driver", "doctor", "logs", "token", "ownership", "provider"];
-/// Verbs that are about no run.
-const ALONE: [&str; 5] = ["init", "completions", "config", "man", "--help"];
+/// Verbs that must be run on the driver's machine, and so never get `--attach`.
+const LOCAL_ONLY: [&str; 6] = ["driver", "doctor", "logs", "token", "ownership", "provider"];
+/// Verbs that do not operate on a run.
+const STANDALONE: [&str; 7] = ["init", "completions", "config", "man", "help", "version", "--help"];
 
-/// Where the caller said that the run is.
+/// The arguments with which the user selected a run, to be repeated in suggested commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandHints {
     file: PathBuf,
@@ -27,25 +27,25 @@ pub struct CommandHints {
 }
 
 impl CommandHints {
-    /// The run of `file`, with its state in `state_dir` where the caller named one.
+    /// Selects the run declared in `file`, with the user's `--state-dir` if there was one.
     pub fn new(file: &Path, state_dir: Option<&Path>) -> Self {
         let state_dir = state_dir.map(Path::to_owned);
         Self { file: file.to_owned(), state_dir, driver: Vec::new() }
     }
 
-    /// The same, where the caller named a driver with these flags and their values.
+    /// Adds `--attach` and its related flags, as pairs of flag and value.
     #[must_use]
     pub fn attached(self, driver: Vec<(&'static str, String)>) -> Self {
         Self { driver, ..self }
     }
 
-    /// The command line that does `words`, a verb and what it names.
+    /// Returns the complete command line for `words`, a verb with its arguments.
     pub fn command(&self, words: &str) -> String {
         let words = words.trim_start_matches(PROGRAM);
         let verb = words.split(' ').next().unwrap_or_default();
-        let there =
-            THERE.contains(&verb) || words == "recovery" || words.starts_with("recovery show");
-        if ALONE.contains(&verb) || (there && !self.driver.is_empty()) {
+        let is_local_only =
+            LOCAL_ONLY.contains(&verb) || words == "recovery" || words.starts_with("recovery show");
+        if STANDALONE.contains(&verb) || (is_local_only && !self.driver.is_empty()) {
             return format!("{PROGRAM}{words}");
         }
         let flag = if WITH_FILE.contains(&verb) { "" } else { "--file " };
@@ -58,7 +58,8 @@ impl CommandHints {
         format!("{PROGRAM}{words} {flag}{}{state}{driver}", quoted(&self.file))
     }
 
-    /// A text with the commands in it as they are run from here: the whole of it, or what stands in backticks.
+    /// Completes the commands in `text`: the whole text if it is a command, and otherwise those in
+    /// backticks.
     pub fn text(&self, text: &str) -> String {
         if text.starts_with(PROGRAM) {
             return self.command(text);
@@ -70,7 +71,7 @@ impl CommandHints {
         parts.collect::<Vec<_>>().join("`")
     }
 
-    /// A run whose commands are run from here.
+    /// Completes every command in a run's view.
     #[must_use]
     pub fn run(&self, mut view: RunView) -> RunView {
         for hold in &mut view.holds {
@@ -90,14 +91,14 @@ impl CommandHints {
         view
     }
 
-    /// A plan whose commands are run from here.
+    /// Completes every command in a plan.
     #[must_use]
     pub fn plan(&self, mut view: PlanView) -> PlanView {
         self.drifts(&mut view.drift);
         view
     }
 
-    /// An explanation whose commands are run from here.
+    /// Completes every command in an explanation.
     #[must_use]
     pub fn explained(&self, mut view: ExplainView) -> ExplainView {
         for blocker in &mut view.blockers {
@@ -114,7 +115,7 @@ impl CommandHints {
         view
     }
 
-    /// The same in place; most texts name no command.
+    /// Like [`Self::text`], in place. Most texts contain no command and are not copied.
     fn rewrite(&self, text: &mut String) {
         if text.contains(PROGRAM) {
             *text = self.text(text);
@@ -128,7 +129,7 @@ impl CommandHints {
     }
 }
 
-/// A path as one word of a POSIX shell.
+/// Quotes a path as one shell word.
 pub(crate) fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%".contains(c);
@@ -138,7 +139,7 @@ pub(crate) fn quoted(path: &Path) -> String {
     if text.chars().all(|c| c == ' ' || shows(c)) {
         return format!("'{}'", text.replace('\'', "'\\''"));
     }
-    // What a terminal must not be given as it is has a quotation of its own.
+    // Control and invisible characters need `$'...'` quoting.
     let mut quoted = String::from("$'");
     for c in text.chars() {
         match c {
@@ -159,7 +160,6 @@ pub(crate) fn quoted(path: &Path) -> String {
 mod tests {
     use super::*;
 
-    /// P6: a command that is printed works when it is pasted, whatever its verb and wherever the run is.
     #[test]
     fn a_command_names_its_file_and_its_state() {
         let plain = CommandHints::new(Path::new("cluster.toml"), None);
@@ -168,52 +168,50 @@ mod tests {
             plain.command("levelhead release web-0 --confirm 5f"),
             "levelhead release web-0 --confirm 5f --file cluster.toml"
         );
-        let far = CommandHints::new(Path::new("my run.toml"), Some(Path::new("/var/it's")));
-        assert_eq!(far.command("up"), "levelhead up 'my run.toml' --state-dir '/var/it'\\''s'");
-        assert_eq!(far.command("levelhead init --uuid"), "levelhead init --uuid");
+        let custom = CommandHints::new(Path::new("my run.toml"), Some(Path::new("/var/it's")));
+        assert_eq!(custom.command("up"), "levelhead up 'my run.toml' --state-dir '/var/it'\\''s'");
+        assert_eq!(custom.command("levelhead init --uuid"), "levelhead init --uuid");
         let odd = CommandHints::new(Path::new("a\u{1b}[2J'\u{202e}.toml"), None);
         let shown = "levelhead up $'a\\033[2J\\'\\342\\200\\256.toml'";
         assert_eq!(odd.command("up"), shown);
     }
 
-    /// A command that is printed to someone who named a driver finds it again, with all that it takes to be let in; one
-    /// that is run where the driver is names nothing that is only here.
+    /// Commands for the driver's machine get no flags, because the paths are local to this one.
     #[test]
-    fn a_command_names_the_driver_that_was_named() {
+    fn a_command_repeats_the_attach_flags() {
         let driver = vec![
             ("--attach", "https://far:7700".to_owned()),
             ("--ca", "my ca.pem".to_owned()),
             ("--token-file", "token".to_owned()),
         ];
-        let place = CommandHints::new(Path::new("a.toml"), None).attached(driver);
+        let hints = CommandHints::new(Path::new("a.toml"), None).attached(driver);
         assert_eq!(
-            place.command("release web-0"),
+            hints.command("release web-0"),
             "levelhead release web-0 --file a.toml --attach https://far:7700 --ca 'my ca.pem' \
              --token-file token"
         );
         assert_eq!(
-            place.text("`levelhead token add` makes a token"),
+            hints.text("`levelhead token add` makes a token"),
             "`levelhead token add` makes a token"
         );
-        assert_eq!(place.command("recovery show 7"), "levelhead recovery show 7");
-        assert!(place.command("recovery resume 7").contains("--attach"));
+        assert_eq!(hints.command("recovery show 7"), "levelhead recovery show 7");
+        assert!(hints.command("recovery resume 7").contains("--attach"));
     }
 
-    /// P6: what a hold tells in its text is run from here as well as its way out is.
     #[test]
-    fn a_hold_names_the_file_in_every_command_of_its_text() {
-        let place = CommandHints::new(Path::new("a.toml"), None);
+    fn commands_in_a_hold_text_get_the_file() {
+        let hints = CommandHints::new(Path::new("a.toml"), None);
         let mut text = "handed over; see `levelhead recovery show 2`".to_owned();
-        place.rewrite(&mut text);
+        hints.rewrite(&mut text);
         assert_eq!(text, "handed over; see `levelhead recovery show 2 --file a.toml`");
     }
 
     #[test]
-    fn commands_within_a_text_are_placed_as_well() {
-        let place = CommandHints::new(Path::new("a.toml"), None);
-        assert_eq!(place.text("levelhead explain web-0"), "levelhead explain web-0 --file a.toml");
+    fn commands_in_backticks_are_completed() {
+        let hints = CommandHints::new(Path::new("a.toml"), None);
+        assert_eq!(hints.text("levelhead explain web-0"), "levelhead explain web-0 --file a.toml");
         assert_eq!(
-            place.text("`levelhead status` lists them; `web` does not"),
+            hints.text("`levelhead status` lists them; `web` does not"),
             "`levelhead status a.toml` lists them; `web` does not"
         );
     }

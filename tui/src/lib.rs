@@ -1,4 +1,5 @@
-//! The front end of Levelhead as a library, so that its parts can be tested without a terminal.
+//! Levelhead's command line and console. They are a library so that they can be tested without a
+//! terminal, and so that a custom binary can run them with its own providers.
 
 pub mod cli;
 pub mod command_hint;

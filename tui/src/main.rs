@@ -1,4 +1,4 @@
-//! The binary: the one place where providers are named, and the way into the command line.
+//! The `levelhead` binary: registers the built-in providers and runs the command line.
 
 use std::{process::ExitCode, sync::Arc};
 

@@ -1,6 +1,8 @@
-//! The command line: one file per verb, and what they share.
+//! The command line.
 //!
-//! Data goes to stdout, everything else to stderr; the exit codes are those of `exit`.
+//! Data goes to stdout and everything else to stderr. To add a verb, declare it in
+//! `args/commands.rs`, describe it in `args/help.txt`, implement it under `commands/` and dispatch
+//! it in `run.rs`.
 
 mod args;
 mod change;

@@ -1,4 +1,4 @@
-//! From the words on the command line to an exit code.
+//! Parses the command line, dispatches the verb and returns its exit code.
 
 use std::{
     ffi::OsString,
@@ -51,7 +51,7 @@ pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
         return ended(default::run(&cli.global, catalogue).map(print::code), cli.global.json);
     };
     let as_json = cli.global.json || logs_json(&verb);
-    // Where a person may be asked, what is asked about is shown all the same.
+    // On a terminal the user may be prompted, and has to see the plan even with `--json`.
     if as_json && !std::io::stdin().is_terminal() {
         print::set_quiet();
     }
@@ -65,12 +65,11 @@ fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
-/// The exit code of what a verb came to, after a failure was told.
+/// Prints the failure, if any, and returns the exit code.
 fn ended(outcome: Result<ExitCode, Failure>, as_json: bool) -> ExitCode {
     match outcome {
         Ok(_) if print::was_lost() => {
-            let failure =
-                Failure::new(Exit::Internal, "what was to be printed could not be written");
+            let failure = Failure::new(Exit::Internal, "cannot write to stdout");
             print::failure(&failure, as_json);
             print::code(failure.exit)
         }
@@ -93,15 +92,15 @@ fn usage(error: &clap::Error) -> ExitCode {
         print::record_write(error.print().and_then(|()| std::io::stdout().flush()));
         return ended(Ok(print::code(Exit::Done)), false);
     }
-    // It quotes what was typed, which may be anything: it is made anew of words that can be told.
+    // The error quotes the arguments, which may contain anything, so parse escaped copies again.
     let words = std::env::args_os()
         .map(|word| escape::line(&excerpt(&word.to_string_lossy())).into_owned().into());
     let again = parse(words.collect()).err();
     let error = again.as_ref().unwrap_or(error);
-    // What comes from the environment stands in it as it is.
+    // Values from environment variables are still quoted unescaped.
     let plain = error.render().to_string();
     if plain.lines().all(|line| escape::line(line) == line) {
-        // Where stderr is gone there is nobody to tell.
+        // A failed write to stderr cannot be reported.
         drop(error.print());
     } else {
         print::notes(plain.trim_end());
@@ -111,7 +110,7 @@ fn usage(error: &clap::Error) -> ExitCode {
 
 fn run(verb: Verb, global: &Global, catalogue: &ProviderRegistry) -> Result<ExitCode, Failure> {
     match verb {
-        // It ends as its workload does.
+        // The agent exits with its workload's status.
         Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),
         Verb::Agent { below: None, command } => agent::run(&command),
         Verb::Standalone(verb) => standalone(verb, global, catalogue).map(print::code),
@@ -127,9 +126,9 @@ fn standalone(verb: StandaloneVerb, global: &Global, catalogue: &ProviderRegistr
     match verb {
         StandaloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
         StandaloneVerb::Validate { file } => {
-            let place = CommandHints::new(&file.file, None);
+            let hints = CommandHints::new(&file.file, None);
             validate::run(&file.file, global, catalogue)
-                .map_err(|failure| failure.with_run_flags(&place))
+                .map_err(|failure| failure.with_run_flags(&hints))
         }
         StandaloneVerb::Journal(verb) => {
             require_local("journal", global)?;
@@ -149,17 +148,17 @@ fn on_run(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outco
     require_local_verb(&verb, global)?;
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
-    let place = CommandHints::new(file_of(&verb), global.state_dir.as_deref())
+    let hints = CommandHints::new(file_of(&verb), global.state_dir.as_deref())
         .attached(global.driver.flags());
     let outcome = runtime.block_on(run_async(verb, global, catalogue));
-    let outcome = outcome.map_err(|failure| failure.with_run_flags(&place));
-    // Blocking reads of a terminal or a pipe may never end; the process does.
+    let outcome = outcome.map_err(|failure| failure.with_run_flags(&hints));
+    // A blocking read of a terminal or pipe may never return, so do not wait for it.
     runtime.shutdown_background();
     outcome
 }
 
-/// One thread where only a driver may run: its work is short and passes from hand to hand, and what blocks has threads
-/// of its own. The console draws beside its driver.
+/// One thread is enough for a driver: its tasks are short, and blocking work has its own threads.
+/// The console needs a second one to draw.
 fn runtime(verb: &RunVerb) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = if matches!(verb, RunVerb::Console { .. }) {
         tokio::runtime::Builder::new_multi_thread()
@@ -169,7 +168,7 @@ fn runtime(verb: &RunVerb) -> std::io::Result<tokio::runtime::Runtime> {
     builder.worker_threads(2).enable_all().build()
 }
 
-/// The desired-state file of a verb.
+/// The cluster file that a verb was given.
 fn file_of(verb: &RunVerb) -> &Path {
     match verb {
         RunVerb::Plan { file, .. }
@@ -204,19 +203,19 @@ fn file_of(verb: &RunVerb) -> &Path {
     }
 }
 
-/// Refuses a verb that works on what is on this machine, where another driver was named.
+/// Refuses a verb that only works locally if `--attach` was given.
 fn require_local_verb(verb: &RunVerb, global: &Global) -> Result<(), Failure> {
     local_only_name(verb).map_or(Ok(()), |name| require_local(name, global))
 }
 
-/// Refuses the verb `name` where another driver was named.
+/// Refuses the verb `name` if `--attach` was given.
 fn require_local(name: &str, global: &Global) -> Result<(), Failure> {
-    let Some(place) = &global.driver.attach else { return Ok(()) };
-    let text = format!("`{name}` works on what is on this machine, and not through {place}");
-    Err(Failure::new(Exit::Usage, text).hint("run it where the driver is, without --attach"))
+    let Some(address) = &global.driver.attach else { return Ok(()) };
+    let text = format!("`{name}` only works on the driver's machine, not through {address}");
+    Err(Failure::new(Exit::Usage, text).hint("run it there, without --attach"))
 }
 
-/// The name of a verb that needs the run's own state directory.
+/// The verb's name, if it needs direct access to the state directory.
 const fn local_only_name(verb: &RunVerb) -> Option<&'static str> {
     match verb {
         RunVerb::Driver { .. } => Some("driver"),
@@ -257,7 +256,7 @@ const fn local_only_name(verb: &RunVerb) -> Option<&'static str> {
     }
 }
 
-/// What the console works with: a driver that was named is looked at whatever the file here says.
+/// With `--attach`, the console opens even if the local file is invalid.
 fn console_context(
     global: &Global,
     catalogue: &ProviderRegistry,
@@ -270,8 +269,8 @@ fn console_context(
     }
 }
 
-/// The console of a run, or of a record.
-async fn screen(
+/// Opens the console on a run or a recording.
+async fn open_console(
     global: &Global,
     catalogue: &ProviderRegistry,
     file: &Path,
@@ -340,7 +339,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
         RunVerb::Driver { file, pace, log_format, listening } => {
             supervise::run(&context(&file.file)?, pace, log_format, &listening).await
         }
-        RunVerb::Console { file, how } => screen(global, catalogue, &file.file, &how).await,
+        RunVerb::Console { file, how } => open_console(global, catalogue, &file.file, &how).await,
         RunVerb::Names { what, file } => names::run(&lenient(&file.file)?, what).await,
         RunVerb::Doctor { file, provider } => {
             doctor::run(&context(&file.file)?, provider.as_deref()).await
@@ -348,7 +347,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
     }
 }
 
-/// What only looks does so also where the file is not valid any more.
+/// Runs `recovery`. Listing and showing work even if the file is invalid.
 async fn recover(
     global: &Global,
     catalogue: &ProviderRegistry,

@@ -1,4 +1,5 @@
-//! What can be typed: verbs, options and their help.
+//! The verbs and their arguments. Doc comments here are help text; descriptions and examples are in
+//! `help.txt`.
 
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
@@ -19,7 +20,7 @@ use crate::cli::commands::{
     setup::{config::ConfigVerb, token::TokenVerb},
 };
 
-/// Keeps a fleet of nodes at the shape that you declared.
+/// Run processes and containers declared in one TOML file, and keep them running.
 #[derive(Debug, Parser)]
 #[command(name = "levelhead", version, about, long_about = None, disable_help_subcommand = true)]
 #[command(
@@ -32,88 +33,87 @@ pub(crate) struct Cli {
     pub(crate) verb: Option<Verb>,
 }
 
-/// A verb.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     #[command(flatten)]
     Standalone(StandaloneVerb),
     #[command(flatten)]
     Run(RunVerb),
-    /// Run a workload on its node and speak for it to the driver, which says in the environment how it is let in.
+    /// Run a workload and report its health to the driver (used on nodes).
     Agent {
-        /// Become the workload of the agent that has this process id.
+        /// Execute the workload as the child of the agent with this process ID.
         #[arg(long, value_name = "PID", hide = true)]
         below: Option<u32>,
-        /// The workload's program and its arguments.
+        /// The program to run, and its arguments.
         #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
         command: Vec<OsString>,
     },
 }
 
-/// A verb that needs no run.
+/// Verbs that need neither a driver nor the async runtime.
 #[derive(Debug, Subcommand)]
 pub(crate) enum StandaloneVerb {
-    /// Write a commented starter file.
+    /// Create a starter cluster.toml.
     Init {
         #[command(flatten)]
         file: FileArg,
-        /// The name of the run.
+        /// Name of the run.
         #[arg(long, default_value = "local")]
         run: String,
-        /// Print a fresh run UUID and write nothing.
+        /// Print a new run UUID instead of writing a file.
         #[arg(long)]
         uuid: bool,
     },
-    /// Check a file, and name everything that is wrong with it.
+    /// Check the file for errors.
     Validate {
         #[command(flatten)]
         file: FileArg,
     },
-    /// Look after the journal: check it, copy it, put a copy back, make it smaller, read it.
+    /// Verify, back up, restore or read the run's state database.
     #[command(subcommand)]
     Journal(JournalVerb),
-    /// See the settings of who works here: which file counts, and what each key means.
+    /// Show user settings and console key bindings.
     #[command(subcommand)]
     Config(ConfigVerb),
-    /// Print a completion script for a shell.
+    /// Print a shell completion script.
     Completions {
-        /// The shell.
+        /// The shell to print the script for.
         shell: clap_complete::Shell,
     },
-    /// Print the manual page, or write the pages of all verbs.
+    /// Print the man page, or write all man pages to a directory.
     Man {
-        /// Where to write them, instead of printing the first.
+        /// Write one page per command into this directory.
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
     },
-    /// Serve a tiny HTTP page: a workload that needs nothing installed.
+    /// Serve a tiny HTTP page, as an example workload.
     #[command(hide = true)]
     Node {
-        /// The port to listen on, on the loopback address.
+        /// Port to listen on at 127.0.0.1.
         #[arg(long)]
         port: u16,
     },
 }
 
-/// A verb that works on a run.
+/// Verbs that operate on a run.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RunVerb {
-    /// Show what would be done to reach the file's shape, and the hash that confirms it.
+    /// Show what `up` would change, without changing anything.
     Plan {
         #[command(flatten)]
         file: FileArg,
-        /// Plan on what the journal says, without a look at any provider; confirms nothing.
+        /// Use only the journal and contact no provider; the plan cannot be applied.
         #[arg(long)]
         offline: bool,
-        /// Exit with 2 if there are changes.
+        /// Exit with 2 if there are changes, and 0 if there are none.
         #[arg(long)]
         detailed_exitcode: bool,
     },
-    /// Do what a plan showed.
+    /// Apply a plan that you reviewed earlier.
     Apply {
         #[command(flatten)]
         file: FileArg,
-        /// The hash that the plan printed.
+        /// The plan's hash, or at least its first 12 digits.
         #[arg(
             long,
             value_name = "HASH",
@@ -121,13 +121,13 @@ pub(crate) enum RunVerb {
             conflicts_with = "plan"
         )]
         confirm: Option<PlanHash>,
-        /// A plan that was kept with `levelhead plan --json`; one that was changed since is refused.
-        #[arg(long, value_name = "JSON")]
+        /// A file with the unedited output of `levelhead plan --json`.
+        #[arg(long, value_name = "PLAN_FILE")]
         plan: Option<PathBuf>,
         #[command(flatten)]
         flags: ApplyFlags,
     },
-    /// Bring everything up: plan, ask, and wait until it is as the file says.
+    /// Create, update or remove nodes to match the file.
     Up {
         #[command(flatten)]
         file: FileArg,
@@ -136,11 +136,11 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         flags: ApplyFlags,
     },
-    /// Stop and remove every node. Data is kept unless --volumes is given.
+    /// Stop and remove all nodes, keeping their data.
     Down(crate::cli::commands::deploy::down::Down),
-    /// Change how many nodes groups have, without touching the file.
+    /// Change the number of nodes in a group.
     Scale {
-        /// Counts to set, such as `web=5`.
+        /// New node counts, such as `web=5`.
         #[arg(value_name = "GROUP=N", required = true, value_parser = count)]
         counts: Vec<(GroupId, u32)>,
         #[command(flatten)]
@@ -148,41 +148,41 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// End workloads; their nodes keep their leases and rest.
+    /// Stop nodes without removing them.
     Stop {
-        /// Groups such as `web`, or slots such as `web-0`.
-        #[arg(value_name = "GROUP|SLOT", required = true)]
+        /// Groups such as `web`, or single nodes such as `web-0`.
+        #[arg(value_name = "GROUP|NODE", required = true)]
         subjects: Vec<String>,
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Start workloads that were stopped.
+    /// Start stopped nodes.
     Start {
-        /// Groups such as `web`, or slots such as `web-0`.
-        #[arg(value_name = "GROUP|SLOT", required = true)]
+        /// Groups such as `web`, or single nodes such as `web-0`.
+        #[arg(value_name = "GROUP|NODE", required = true)]
         subjects: Vec<String>,
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Let workloads begin anew on their leases, one of each service at a time; a job runs anew as by `run`.
+    /// Restart nodes in place, one at a time per group.
     Restart {
-        /// Groups such as `web`, or slots such as `web-0`.
-        #[arg(value_name = "GROUP|SLOT", required = true)]
+        /// Groups such as `web`, or single nodes such as `web-0`.
+        #[arg(value_name = "GROUP|NODE", required = true)]
         subjects: Vec<String>,
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Run jobs again, each of their nodes as a fresh attempt.
+    /// Run a job again.
     Run {
-        /// Groups of kind `job`.
+        /// Groups declared with `kind = "job"`.
         #[arg(value_name = "GROUP", required = true)]
         groups: Vec<GroupId>,
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Take groups away with all of their nodes, without touching the file.
+    /// Remove groups and all their nodes.
     Rm {
-        /// The groups.
+        /// The groups to remove.
         #[arg(value_name = "GROUP", required = true)]
         groups: Vec<GroupId>,
         #[command(flatten)]
@@ -190,114 +190,116 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Pause an update that is under way, let it go on, or take it back.
+    /// Pause, resume or roll back a rolling update.
     Update {
         #[command(flatten)]
         what: UpdateAction,
         #[command(flatten)]
         args: UpdateArgs,
     },
-    /// Let a paused update go on, as `update --resume` does.
+    /// Resume a paused rolling update.
     Resume(UpdateArgs),
-    /// Take an update back to what served before it, as `update --rollback` does.
+    /// Roll back an update to the previous revision.
     Rollback(UpdateArgs),
-    /// Show how the run stands.
+    /// Show the status of groups and nodes.
     Status {
         #[command(flatten)]
         file: FileArg,
-        /// Show only what is not as it should be.
+        /// List only the nodes that have a problem.
         #[arg(long)]
         problems: bool,
-        /// Show every run whose state is in the usual place, a line each.
+        /// List all runs in the default state directory, one per line.
         #[arg(long, conflicts_with_all = ["problems", "file"])]
         all: bool,
-        /// Show the journal's records as the text that tests are written in.
+        /// Print the journal's records in the test fixture format.
         #[arg(long, hide = true, conflicts_with_all = ["problems", "json", "watch"])]
         fixture: bool,
-        /// Show it again whenever something changed, until interrupted.
+        /// Refresh on every change until interrupted. Needs a running driver.
         #[arg(long)]
         watch: bool,
     },
-    /// See who answers for operations and nodes, and take over what was abandoned.
+    /// Show who owns unfinished operations, or take one over.
     #[command(subcommand)]
     Ownership(OwnershipVerb),
-    /// Print what happens, a line each, until interrupted.
+    /// Print node status changes as they happen.
     Watch {
         #[command(flatten)]
         file: FileArg,
     },
-    /// Wait until the run is as it should be, and say why if it does not come to it.
+    /// Wait until the run matches its desired state.
     Wait {
         #[command(flatten)]
         file: FileArg,
-        /// What to wait for: `converged`, `generation=N`, `ready=GROUP`, or `driver`.
-        #[arg(long = "for", value_name = "WHAT", default_value = "converged", value_parser = wait_condition)]
+        /// Condition to wait for: `converged`, `generation=N`, `ready=GROUP` or `driver`.
+        #[arg(long = "for", value_name = "CONDITION", default_value = "converged", value_parser = wait_condition)]
         what: WaitCondition,
-        /// Give up after this long.
+        /// Exit with 75 if the condition is not met within this time.
         #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
         timeout: Duration,
     },
-    /// Say who may call the driver over the network.
+    /// Manage access tokens for the driver's network API.
     #[command(subcommand)]
     Token(TokenVerb),
-    /// Confirm the backend of a provider after its configuration changed.
+    /// Confirm a provider's backend after its settings changed.
     #[command(subcommand)]
     Provider(crate::cli::commands::repair::provider::ProviderVerb),
-    /// Print the journaled events, and a `gap` line where some were removed.
+    /// Show the run's event history.
     Events {
         #[command(flatten)]
         file: FileArg,
-        /// Only events after this number.
+        /// Start after the event with this sequence number. Not available with --attach.
         #[arg(long, value_name = "SEQ")]
         after: Option<u64>,
-        /// At most this many; with --attach 1,000 at most.
+        /// Maximum number of events to show (up to 1000 with --attach).
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
         limit: u32,
-        /// Keep printing as they come.
+        /// Keep printing new events.
         #[arg(long)]
         follow: bool,
     },
-    /// Say why a slot is where it is, and what it waits for.
+    /// Explain a node's status and what it is waiting for.
     Explain {
-        /// A slot such as `web-0`, or a group.
+        /// A node such as `web-0`, or a group.
+        #[arg(value_name = "GROUP|NODE")]
         subject: String,
-        /// One line for each slot, without the facts.
+        /// Print one line per node.
         #[arg(long)]
         short: bool,
         #[command(flatten)]
         file: FileFlag,
     },
-    /// Print a node's own output.
+    /// Show a node's output.
     Logs {
-        /// The slot, such as `web-0`.
+        /// The node, such as `web-0`.
+        #[arg(value_name = "NODE")]
         slot: String,
         #[command(flatten)]
         file: FileFlag,
         /// Keep printing new output, also after the node is replaced.
         #[arg(long)]
         follow: bool,
-        /// Print the output of the slot's last three finished attempts instead, oldest first.
+        /// Show the output of the last three finished attempts instead, oldest first.
         #[arg(long, conflicts_with = "follow")]
         previous: bool,
-        /// Print at most this many of the last lines of each file.
+        /// Number of lines to show from the end of each log.
         #[arg(long, default_value_t = 200)]
         lines: usize,
     },
-    /// Retry slots or groups that are on hold. Without --yes or --confirm, only show the holds.
+    /// Retry a node or group that is on hold.
     Release {
-        /// The held slots or groups.
-        #[arg(required = true, value_name = "SUBJECT")]
+        /// Groups such as `web`, or single nodes such as `web-0`.
+        #[arg(required = true, value_name = "GROUP|NODE")]
         subjects: Vec<String>,
-        /// Release the holds without a hash.
+        /// Release whatever holds there are now.
         #[arg(short, long, conflicts_with = "confirm")]
         yes: bool,
         #[command(flatten)]
         file: FileFlag,
-        /// The hash that the hold printed.
+        /// Release only the holds shown with this hash (at least its first 12 digits).
         #[arg(long, value_name = "HASH")]
         confirm: Option<PlanHash>,
     },
-    /// List what is open and could be recovered, and go on with it, take it back, or close it.
+    /// List, resume, roll back or close unfinished operations.
     #[command(args_conflicts_with_subcommands = true)]
     Recovery {
         #[command(flatten)]
@@ -305,47 +307,47 @@ pub(crate) enum RunVerb {
         #[command(subcommand)]
         verb: Option<RecoveryCommand>,
     },
-    /// Write the live counts into the file, with its comments kept.
+    /// Print the file with the current node counts, or save them to it.
     Export {
         #[command(flatten)]
         file: FileArg,
-        /// Write the file; without this it is printed.
+        /// Update the file in place instead of printing it.
         #[arg(long)]
         write: bool,
     },
-    /// Drive without a screen until told to stop.
+    /// Supervise the run in the foreground.
     Driver {
         #[command(flatten)]
         file: FileArg,
-        /// Least time between two passes.
+        /// Minimum time between reconcile passes, to slow the driver down.
         #[arg(long, value_name = "TIME", default_value = "0ms", value_parser = duration)]
         pace: Duration,
-        /// How log lines look on stderr.
+        /// Format of the log on stderr.
         #[arg(long, default_value = "text")]
         log_format: LogFormat,
         #[command(flatten)]
         listening: ListenFlags,
     },
-    /// Watch and edit on a full screen.
+    /// Open the full-screen dashboard.
     Console {
         #[command(flatten)]
         file: FileArg,
         #[command(flatten)]
         how: ConsoleFlags,
     },
-    /// Print the names of groups or nodes, a line each: what a shell completes with.
+    /// Print names for shell completion, one per line.
     #[command(hide = true)]
     Names {
-        /// Which names.
+        /// The kind of name to print.
         what: NameKind,
         #[command(flatten)]
         file: FileFlag,
     },
-    /// Check the surroundings, or put a provider through the conformance battery.
+    /// Check the local setup, or test a provider.
     Doctor {
         #[command(flatten)]
         file: FileFlag,
-        /// The provider to put through the battery.
+        /// Run the conformance checks on this provider. They create and remove real nodes.
         #[arg(long, value_name = "NAME")]
         provider: Option<String>,
     },
@@ -376,7 +378,6 @@ mod tests {
         }
     }
 
-    /// R84: each verb that changes a run can be shown, and confirmed by what was shown.
     #[test]
     fn every_change_is_shown_by_a_dry_run_and_confirmed_by_a_hash() {
         let mut found = Vec::new();
@@ -387,7 +388,7 @@ mod tests {
         }
         for (name, flags) in &found {
             assert!(flags.iter().any(|flag| flag == "confirm"), "{name}: {flags:?}");
-            // What `apply` does was shown by `plan`.
+            // The dry run of `apply` is `plan`.
             assert!(name == "apply" || flags.iter().any(|flag| flag == "dry-run"), "{name}");
         }
     }

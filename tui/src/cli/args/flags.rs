@@ -1,4 +1,4 @@
-//! Options that several verbs share.
+//! Flags that several verbs share.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -7,18 +7,18 @@ use reconciler_core::id::{GroupId, PlanHash};
 
 use super::values::duration;
 
-/// The desired-state file.
+/// The cluster file as a positional argument.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FileArg {
-    /// The desired-state file.
+    /// Path to the cluster file.
     #[arg(value_name = "FILE", default_value = "cluster.toml", env = "LEVELHEAD_FILE")]
     pub(crate) file: PathBuf,
 }
 
-/// The desired-state file, where other words stand without a flag.
+/// The cluster file as `--file`, for verbs that have other positional arguments.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FileFlag {
-    /// The desired-state file.
+    /// Path to the cluster file.
     #[arg(
         short,
         long,
@@ -29,40 +29,41 @@ pub(crate) struct FileFlag {
     pub(crate) file: PathBuf,
 }
 
-/// How a change is confirmed and followed.
+/// Flags that control how a plan is applied and waited for.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ApplyFlags {
-    /// Do not ask: the plan is confirmed as it is shown.
+    /// Apply the plan without asking for confirmation.
     #[arg(short, long)]
     pub(crate) yes: bool,
-    /// The name that a guardrail wants typed before the plan is confirmed.
+    /// The confirmation word that a guardrail requires, as shown in the plan.
     #[arg(long, value_name = "NAME")]
     pub(crate) typed: Option<String>,
-    /// Return as soon as the change is journaled. Needs a driver that runs.
+    /// Return once the change is accepted, without waiting for nodes. Needs a running driver.
     #[arg(long)]
     pub(crate) detach: bool,
-    /// Give up waiting after this long; what was begun goes on with the next driver.
+    /// Stop waiting after this time and exit with 75. An accepted change is not undone.
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
     pub(crate) timeout: Duration,
-    /// Least time between two passes, to watch the steps. For a driver that this command starts.
+    /// Minimum time between reconcile passes, to slow the change down. Ignored if a driver is
+    /// already running.
     #[arg(long, value_name = "TIME", default_value = "0ms", value_parser = duration)]
     pub(crate) pace: Duration,
 }
 
 impl ApplyFlags {
-    /// What was said to confirm the plan, as the driver is told.
+    /// The confirmation word to send to the driver.
     pub(crate) fn confirmation(&self) -> Option<String> {
         self.typed.clone().or_else(|| self.yes.then(|| "yes".to_owned()))
     }
 }
 
-/// How a change is shown, or confirmed without being asked for.
+/// Flags that split a change into a review step and a confirmation step.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ConfirmFlags {
-    /// Show the plan and its hash, and change nothing.
+    /// Show the plan and its hash without changing anything.
     #[arg(long, conflicts_with_all = ["confirm", "yes"])]
     pub(crate) dry_run: bool,
-    /// Do what a dry run with this hash showed.
+    /// Apply only the plan with this hash (at least its first 12 digits).
     #[arg(long, value_name = "HASH", conflicts_with = "yes")]
     pub(crate) confirm: Option<PlanHash>,
 }
@@ -70,12 +71,13 @@ pub(crate) struct ConfirmFlags {
 /// Whether slot data is deleted with the nodes.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Volumes {
-    /// Also delete the data directories and volumes of the removed slots, including data kept earlier.
+    /// Also delete the data directories and volumes of the removed nodes, including data kept
+    /// earlier.
     #[arg(long, conflicts_with = "detach")]
     pub(crate) volumes: bool,
 }
 
-/// What a verb of power needs beside its names.
+/// The flags of every verb that changes named groups or nodes.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ChangeFlags {
     #[command(flatten)]
@@ -86,10 +88,10 @@ pub(crate) struct ChangeFlags {
     pub(crate) flags: ApplyFlags,
 }
 
-/// Whose update is meant, and how what is done to it is confirmed and followed.
+/// The arguments of `update`, `resume` and `rollback`.
 #[derive(Debug, Args)]
 pub(crate) struct UpdateArgs {
-    /// The groups whose update it is.
+    /// The groups that are being updated.
     #[arg(value_name = "GROUP", required = true)]
     pub(crate) groups: Vec<GroupId>,
     #[command(flatten)]

@@ -1,40 +1,39 @@
-//! What can be typed after `levelhead recovery`.
+//! The subcommands of `levelhead recovery`.
 
 use clap::Subcommand;
 use reconciler_core::id::OperationId;
 
 use super::flags::{ChangeFlags, FileFlag};
 
-/// What is done with an operation.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RecoveryCommand {
-    /// Show one operation with all of its steps.
+    /// Show an operation and all its steps.
     Show {
-        /// Its number, as `levelhead recovery` lists it.
+        /// The operation's number, as listed by `levelhead recovery`.
         #[arg(value_name = "ID", value_parser = operation)]
         id: OperationId,
         #[command(flatten)]
         file: FileFlag,
     },
-    /// End the holds of its group, and go on the way that it goes.
+    /// Release the group's holds and continue the operation.
     Resume {
-        /// Its number, as `levelhead recovery` lists it.
+        /// The operation's number, as listed by `levelhead recovery`.
         #[arg(value_name = "ID", value_parser = operation)]
         id: OperationId,
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Take its group back to what it was before it.
+    /// Return the group to its state before the operation.
     Rollback {
-        /// Its number, as `levelhead recovery` lists it.
+        /// The operation's number, as listed by `levelhead recovery`.
         #[arg(value_name = "ID", value_parser = operation)]
         id: OperationId,
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// End the holds of its group and close it where it stands; what is missing is planned anew.
+    /// Release the group's holds and close the operation unfinished.
     Release {
-        /// Its number, as `levelhead recovery` lists it.
+        /// The operation's number, as listed by `levelhead recovery`.
         #[arg(value_name = "ID", value_parser = operation)]
         id: OperationId,
         #[command(flatten)]
@@ -43,7 +42,6 @@ pub(crate) enum RecoveryCommand {
 }
 
 impl RecoveryCommand {
-    /// The desired-state file that it names.
     pub(crate) const fn file(&self) -> &FileFlag {
         match self {
             Self::Show { file, .. } => file,
@@ -56,7 +54,5 @@ impl RecoveryCommand {
 
 fn operation(text: &str) -> Result<OperationId, String> {
     let number: Result<u64, _> = text.parse();
-    number
-        .map(OperationId::new)
-        .map_err(|_bad| format!("`{text}` is not the number of an operation"))
+    number.map(OperationId::new).map_err(|_bad| format!("`{text}` is not an operation number"))
 }

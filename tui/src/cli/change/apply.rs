@@ -1,6 +1,4 @@
-//! The way of every change: plan, confirm, apply, follow to the end.
-//!
-//! How a run is followed and summed up stands in `follow`.
+//! Plans a change, has it confirmed and applies it.
 
 use driver::{
     Consent, Frontend, Offline, Requester, StartMode, StopReason,
@@ -21,18 +19,19 @@ use crate::cli::{
     session::{attach::Session, context::who, driver_gone, logging, signals::StopSignals},
 };
 
-/// The plan that was shown; with a generation, what it became since is confirmed as well.
+/// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
+/// is confirmed too, as long as the run is still at that generation.
 #[derive(Clone, Copy)]
 struct ConfirmedPlan {
     hash: PlanHash,
     since: Option<Generation>,
 }
 
-/// Plans `edit`, has it confirmed by the person, and carries it out. `words` are the verb and what it names.
-/// The data of the slots that `volumes` removes is deleted.
+/// Plans `edit`, asks for confirmation and applies it. `words` is the verb with its arguments, for
+/// hints. The data of the slots that `volumes` removes is deleted.
 ///
-/// The plan is made before the run is taken: a change that is not confirmed leaves no trace, and the hash that was
-/// shown stays good. Who said yes beforehand said it to whatever it takes, so that is planned anew while there is time.
+/// The plan is made without locking the run, so a declined change writes nothing and its hash stays
+/// valid. With `--yes`, a stale plan is made again until the timeout.
 pub(crate) async fn change(
     mut request: ChangeRequest<'_>,
     edit: Edit,
@@ -83,29 +82,31 @@ pub(crate) async fn change(
         match execute(&confirmed_request, edit.clone(), shown, &mut log).await {
             Err(failure) if failure.exit == Exit::Stale && request.flags.yes => {
                 if request.deadline.is_over() {
-                    let over = request.deadline.over("what is wanted did not hold still");
+                    let over = request
+                        .deadline
+                        .over("the desired state kept changing; no plan was applied");
                     return Err(Failure { details: failure.details, ..over });
                 }
-                print::note("what is wanted moved meanwhile; planning anew");
+                print::note("the desired state has changed; planning again");
             }
             outcome => return deletion.finish(request.context, &edit, outcome?).await,
         }
     }
 }
 
-/// Carries out `edit` under a plan that was shown before.
+/// Applies `edit` if `hash` is the hash of its plan.
 pub(crate) async fn confirmed(request: &ChangeRequest<'_>, edit: Edit, hash: PlanHash) -> Outcome {
     request.context.migrate_journal()?;
     crate::cli::commands::repair::provider::check(request.context).await?;
     let done = plan::is_done(request.context, &edit, hash);
     if request.deadline.wait(&request.context.waiting_for("a plan"), done).await?? {
-        print::note("already succeeded: this plan was carried out before; nothing was changed");
+        print::note("already succeeded: this plan was applied before; nothing was changed");
         return Ok(Exit::Done);
     }
     confirmed_deleting(request, edit, hash, &Deletion::default()).await
 }
 
-/// Carries out the plan `hash`, and then deletes the data that was confirmed with it.
+/// Applies the plan `hash`, then deletes the data that was confirmed with it.
 pub(crate) async fn confirmed_deleting(
     request: &ChangeRequest<'_>,
     edit: Edit,
@@ -117,7 +118,8 @@ pub(crate) async fn confirmed_deleting(
     deletion.finish(request.context, &edit, outcome).await
 }
 
-/// The same, with the log that was begun by an earlier try: a process has one.
+/// Connects to a driver, applies the plan and waits. `log` is kept across retries, because logging
+/// can be set up only once per process.
 async fn execute(
     request: &ChangeRequest<'_>,
     edit: Edit,
@@ -126,8 +128,8 @@ async fn execute(
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline } = request;
     if shown.since.is_none() && !context.is_driven()? {
-        // Asked without the lock, so that a wrong hash leaves no trace, nor one for which too little was said: taking
-        // the run raises the fence, and that makes the hash stale.
+        // Check the hash and the guardrails before taking the lock. Taking it raises the fence,
+        // which would make the right hash stale after a typing error.
         let holds = plan::check_current(context, &edit, shown.hash);
         let present = deadline.wait(&context.waiting_for("a plan"), holds).await??;
         if let Some(demand) = &present.demand {
@@ -138,7 +140,7 @@ async fn execute(
         *log = context.log()?;
     }
     let opening = Session::open(context, StartMode::Waiting, flags.pace);
-    let mut session = deadline.wait("the driver's answer", opening).await??;
+    let mut session = deadline.wait("the driver's response", opening).await??;
     let mut stops = StopSignals::listen()?;
     let outcome = apply_and_wait(request, &mut session, edit, shown, &mut stops).await;
     finish(session, outcome).await
@@ -153,35 +155,35 @@ async fn apply_and_wait(
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline } = request;
     if flags.detach && session.is_own() {
-        let failure = Failure::new(Exit::Usage, "--detach needs a driver that goes on");
+        let failure = Failure::new(Exit::Usage, "--detach needs a running driver");
         return Err(failure.hint("levelhead driver"));
     }
     let kills = Kills::new();
     let accepted = apply(request, session, &edit, shown);
-    let generation = deadline.wait(&context.waiting_for("its acceptance"), accepted).await??;
+    let generation =
+        deadline.wait(&context.waiting_for("the driver's acceptance"), accepted).await??;
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
-        print::note("closed where it stands; what is missing is planned anew by the driver");
+        print::note("operation closed; the driver will plan any remaining work");
         return Ok(Exit::Done);
     }
     if flags.detach {
         print::note(if matches!(edit, Edit::Resume { .. }) {
-            format!("accepted; the update goes on, at generation {generation} as before")
+            format!("accepted; the update continues at generation {generation}")
         } else {
             format!("accepted as generation {generation}")
         });
         return Ok(Exit::Done);
     }
     if matches!(edit, Edit::Pause { .. }) {
-        print::note("paused; an update that is under way goes on when it is resumed");
+        print::note("paused; no more nodes are replaced until the update is resumed");
         return Ok(Exit::Done);
     }
     wait::run(request, session, &edit, generation, stops, kills).await
 }
 
-/// Applies the plan that was shown; where the driver that was asked ends meanwhile, asks whoever has the run then.
+/// Submits the confirmed plan, and fails over to the next driver if this one exits.
 ///
-/// Whether the change was taken up is not guessed: the journal knows the plans that were used, and where it does not
-/// know this one, nothing was changed.
+/// After a failover, the journal's list of used plans shows whether the change was accepted.
 async fn apply(
     request: &ChangeRequest<'_>,
     session: &mut Session,
@@ -208,7 +210,7 @@ async fn apply(
             }
             (Err(_gone), _) => {}
         }
-        // Only once the lock has passed on nothing more comes from who had it.
+        // The old driver can still write until it has released the lock.
         drop(context.attached().await?);
         if Offline::was_used(&context.paths, shown.hash)? {
             *session = Session::open(context, StartMode::Driving, flags.pace).await?;
@@ -219,7 +221,8 @@ async fn apply(
     Ok(accept(request, session, edit, Consent::to(shown.hash)).await??.generation)
 }
 
-/// Has the driver plan and confirm in one, so that no pass comes between; what it confirmed is shown.
+/// Has the driver plan and confirm in one step, so that no pass can make the plan stale, and prints
+/// the plan that it applied.
 async fn apply_current_plan(
     request: &ChangeRequest<'_>,
     session: &mut Session,
@@ -229,22 +232,22 @@ async fn apply_current_plan(
     let accepted = match accept(request, session, edit, consent).await? {
         Ok(accepted) => accepted,
         Err(error) if driver_gone::is_gone(&error) => {
-            // The hash of what it confirmed is not known here, so nobody can be asked whether it did.
+            // The new plan's hash is unknown, so it cannot be looked up in the journal.
             let text =
-                "the driver ended before it answered; whether the change was made is not known";
+                "the driver exited before responding; the change may or may not have been applied";
             return Err(Failure::new(Exit::Unavailable, text).hint("levelhead status"));
         }
         Err(error) => return Err(error.into()),
     };
     if let Some(plan) = accepted.plan {
-        print::note("the nodes moved meanwhile; this is done instead:");
+        print::note("the nodes have changed in the meantime; applying this plan instead:");
         let plan = request.context.hints.plan(*plan);
         plan_text::lines(&plan).iter().for_each(print::note);
     }
     Ok(accepted.generation)
 }
 
-/// Asks the driver once; the outer failure is that of a driver of our own.
+/// Sends one request to the driver. The outer error means that the embedded driver failed.
 async fn accept(
     request: &ChangeRequest<'_>,
     session: &mut Session,
@@ -265,7 +268,7 @@ async fn finish(session: Session, outcome: Outcome) -> Outcome {
         Ok(_) | Err(_) => StopReason::Done,
     };
     match (session.close(reason).await, outcome) {
-        // The first failure is the cause; a driver that failed with it says the same again.
+        // Report the first failure. A failure on closing usually repeats it.
         (_, Err(failure)) | (Err(failure), Ok(_)) => Err(failure),
         (Ok(_), Ok(exit)) => Ok(exit),
     }

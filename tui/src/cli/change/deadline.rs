@@ -1,5 +1,4 @@
-//! The time that a verb has, counted from its start: it bounds whatever the verb waits for, and what takes long is
-//! told.
+//! Applies `--timeout` to everything that a verb waits for, and reports slow waits.
 
 use std::{pin::pin, time::Duration};
 
@@ -10,12 +9,12 @@ use crate::cli::output::{
     print, style,
 };
 
-/// How long something may take before somebody is told what is waited for.
+/// A wait longer than this is reported on stderr.
 const NOTICE_AFTER: Duration = Duration::from_secs(1);
-/// Stands for a time that no clock reaches.
+/// Replaces a timeout that would overflow the clock.
 const FOREVER: Duration = Duration::from_hours(24 * 365 * 10);
 
-/// The time that is left of a `--timeout`.
+/// The moment at which a `--timeout` expires.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline {
     timeout: Duration,
@@ -23,51 +22,50 @@ pub(crate) struct Deadline {
 }
 
 impl Deadline {
-    /// The whole of `timeout`, from now on.
+    /// Starts the timeout now.
     pub(crate) fn of(timeout: Duration) -> Self {
         Self { timeout, until: later(Instant::now(), timeout) }
     }
 
-    /// When it is over.
     pub(crate) const fn until(&self) -> Instant {
         self.until
     }
 
-    /// True once it is over.
     pub(crate) fn is_over(&self) -> bool {
         self.until <= Instant::now()
     }
 
-    /// The same without what passed since `started`, in which a person was asked.
+    /// Moves the deadline by the time since `started`, so that time at a prompt does not count.
     pub(crate) fn extended_by_time_since(self, started: Instant) -> Self {
         Self { until: later(self.until, started.elapsed()), ..self }
     }
 
-    /// Waits for `found`; while that takes long, says that `what` is waited for.
+    /// Awaits `future`, and prints "waiting for `what`" if that is slow.
     ///
     /// # Errors
-    /// Fails once time is up.
+    ///
+    /// Fails when the deadline passes.
     pub(crate) async fn wait<T>(
         &self,
         what: &str,
-        found: impl Future<Output = T>,
+        future: impl Future<Output = T>,
     ) -> Result<T, Failure> {
-        let mut found = pin!(found);
+        let mut future = pin!(future);
         let notice_at = later(Instant::now(), NOTICE_AFTER).min(self.until);
         tokio::select! {
             biased;
-            found = &mut found => return Ok(found),
+            future = &mut future => return Ok(future),
             () = sleep_until(notice_at) => {}
         }
         if !self.is_over() {
             print::note(format!("waiting for {what}"));
         }
-        timeout_at(self.until, found)
+        timeout_at(self.until, future)
             .await
-            .map_err(|_late| self.over(&format!("{what} did not come")))
+            .map_err(|_late| self.over(&format!("{what} did not arrive")))
     }
 
-    /// That time is up, and what did not come in it.
+    /// The timeout failure that reports `problem`.
     pub(crate) fn over(&self, problem: &str) -> Failure {
         let timeout = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
         let text = format!("{problem} within --timeout {}", style::length(timeout));

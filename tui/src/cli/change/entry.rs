@@ -1,4 +1,5 @@
-//! The verbs that change a run by an edit of its live shape: shown, confirmed by a hash, or asked for.
+//! Entry point of the verbs that change a run. Chooses between `--dry-run`, `--confirm` and the
+//! prompt.
 
 use driver::view::Edit;
 
@@ -13,7 +14,7 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Shows `edit` or carries it out. `words` are the verb and what it names.
+/// Shows or applies `edit`. `words` is the verb with its arguments, for hints.
 pub(crate) async fn run(
     context: &Context,
     edit: Edit,
@@ -34,7 +35,7 @@ pub(crate) async fn run(
     }
 }
 
-/// The same for an edit that removes slots, whose data `--volumes` deletes.
+/// Like [`run`], for an edit that removes slots, whose data `--volumes` deletes.
 pub(crate) async fn removing(
     context: &Context,
     edit: Edit,

@@ -1,4 +1,4 @@
-//! Asks the person at the terminal whether a plan is to be carried out.
+//! The interactive confirmation prompt.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 
@@ -6,21 +6,22 @@ use driver::view::PlanView;
 
 use crate::cli::output::{escape, exit::Failure, print};
 
-/// Asks the person; gives what was said if it confirms the plan, and anything but a plain yes does not.
+/// Returns the word that confirmed the plan, or `None` if the user declined or stdin is not a
+/// terminal.
 pub(crate) async fn ask(plan: &PlanView, deletes_data: bool) -> Result<Option<String>, Failure> {
     if !io::stdin().is_terminal() {
-        print::note("nobody can be asked here");
+        print::note("cannot ask for confirmation: stdin is not a terminal; use --yes or --confirm");
         return Ok(None);
     }
     let named = plan.demand.as_ref().filter(|demand| demand.confirm == "name");
     let risky =
         deletes_data || plan.destroy.max(plan.replace) > 0 || plan.stop.max(plan.restart) > 0;
     let question = match named {
-        Some(demand) => format!("Go on? Type {}: ", demand.name),
-        None if deletes_data => "This deletes data. Go on? Type yes: ".to_owned(),
-        None if risky => "This ends what runs. Go on? Type yes: ".to_owned(),
-        None if plan.demand.is_some() => "Go on? Type yes: ".to_owned(),
-        None => "Go on? [y/N] ".to_owned(),
+        Some(demand) => format!("Continue? Type {}: ", demand.name),
+        None if deletes_data => "This deletes data. Continue? Type yes: ".to_owned(),
+        None if risky => "This stops running nodes. Continue? Type yes: ".to_owned(),
+        None if plan.demand.is_some() => "Continue? Type yes: ".to_owned(),
+        None => "Continue? [y/N] ".to_owned(),
     };
     let answer = tokio::task::spawn_blocking(move || {
         let mut err = io::stderr().lock();
@@ -30,8 +31,10 @@ pub(crate) async fn ask(plan: &PlanView, deletes_data: bool) -> Result<Option<St
         io::stdin().lock().read_line(&mut answer)?;
         Ok::<_, io::Error>(answer)
     });
-    let answer = answer.await.map_err(|error| Failure::internal("cannot ask", &error))?;
-    let answer = answer.map_err(|error| Failure::internal("cannot ask", &error))?;
+    let answer =
+        answer.await.map_err(|error| Failure::internal("cannot read the confirmation", &error))?;
+    let answer =
+        answer.map_err(|error| Failure::internal("cannot read the confirmation", &error))?;
     let answer = answer.trim();
     if let Some(demand) = named {
         return Ok((answer == demand.name).then(|| answer.to_owned()));

@@ -1,4 +1,4 @@
-//! What a change has with it on its way; `converge` takes it along, and `follow` sees it to its end.
+//! The state that planning, applying and waiting share.
 
 use driver::view::{Edit, PlanView};
 
@@ -8,7 +8,7 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// A change on its way, with the time that it has.
+/// A change in progress, with its flags and deadline.
 pub(crate) struct ChangeRequest<'c> {
     pub(crate) context: &'c Context,
     pub(crate) flags: &'c ApplyFlags,
@@ -16,12 +16,12 @@ pub(crate) struct ChangeRequest<'c> {
 }
 
 impl<'c> ChangeRequest<'c> {
-    /// Begins now.
+    /// Starts the `--timeout` clock.
     pub(crate) fn new(context: &'c Context, flags: &'c ApplyFlags) -> Self {
         Self { context, flags, deadline: Deadline::of(flags.timeout) }
     }
 
-    /// Plans `edit` in the time that there is.
+    /// Plans `edit` within the deadline.
     pub(crate) async fn planned(&self, edit: &Edit) -> Result<PlanView, Failure> {
         let planned = plan::dry_run(self.context, edit);
         self.deadline.wait(&self.context.waiting_for("a plan"), planned).await?

@@ -1,4 +1,4 @@
-//! Follows a run until a change is done, and says how it came out.
+//! Waits for an accepted change to finish, and prints the summary.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,13 +25,13 @@ use crate::cli::{
     },
 };
 
-/// Between two looks at a run that is followed lies ten times what a view of each node costs its driver, within these
-/// bounds: the end of a small change is told at once, and a large fleet is not looked at all the time.
+/// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
+/// view, so small changes finish promptly and large fleets are not polled constantly.
 const POLL_INTERVAL_RANGE: (Duration, Duration) =
     (Duration::from_millis(10), Duration::from_millis(100));
 const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(10);
 
-/// Follows the run until it converged, cannot go on, or time is up.
+/// Shows progress until the run converges, is held, or the deadline passes.
 pub(crate) async fn run(
     request: &ChangeRequest<'_>,
     session: &mut Session,
@@ -50,7 +50,7 @@ pub(crate) async fn run(
             view = session.link.view(seen) => view,
             failure = session.own.failed() => return Err(failure),
             reason = stops.requested() => {
-                print::note("stopping at a safe point; the next start goes on from here");
+                print::note("interrupted; the change was accepted, and continues whenever a driver is running");
                 return Ok(exit_of(reason));
             }
             () = tokio::time::sleep_until(deadline.until()) => {
@@ -73,7 +73,7 @@ pub(crate) async fn run(
         problems = problem_lines(context, &view).into_iter().chain(drift_lines).collect();
         if view.generation > generation && is_rolled_back(&view) {
             let why = view.changed_who.as_deref().unwrap_or("the driver");
-            print::note(format!("what served before comes back, by {why}"));
+            print::note(format!("rollback started by {why}"));
             (generation, rolled_back) = (view.generation, true);
         }
         if view.generation > generation {
@@ -85,7 +85,8 @@ pub(crate) async fn run(
                 let view = if rolled_back { as_held(view) } else { view };
                 return summary(context, session, edit, &view);
             }
-            // What only a look under way keeps from being held may be so without another pass.
+            // A pending inspection can leave the run held without another pass, so do not wait for
+            // one.
             RunState::Converging if is_blocked(&view) => seen = None,
             RunState::Converging | RunState::Unattended => seen = Some(view.pass),
         }
@@ -98,10 +99,10 @@ fn poll_interval(nodes: usize) -> Duration {
     POLL_INTERVAL_PER_NODE.saturating_mul(nodes).clamp(POLL_INTERVAL_RANGE.0, POLL_INTERVAL_RANGE.1)
 }
 
-/// Goes on with another driver where the one that was used has ended: what was confirmed stands in the journal.
+/// Reconnects after the driver has exited. The confirmed change is safe in the journal.
 ///
-/// Who drives is not decided here: the lock of the run does, which is asked again. This verb drives only because it
-/// is to wait, nobody else has the lock, and without a driver nothing that it waits for would come.
+/// If no other driver has taken the lock, starts an embedded one, since the change would otherwise
+/// never finish.
 async fn reconnect(
     context: &Context,
     session: &mut Session,
@@ -113,17 +114,17 @@ async fn reconnect(
     }
     *session = Session::open(context, StartMode::Driving, flags.pace).await?;
     if session.is_own() {
-        print::note("the driver has ended; going on with one of our own");
+        print::note("the driver has exited; continuing with a temporary one");
     }
     Ok(())
 }
 
-/// True if everything that is not as it should be waits for others or for a person.
+/// True if all outstanding work waits for other nodes or for an operator.
 fn is_blocked(view: &RunView) -> bool {
     view.outstanding.iter().all(|one| one.waits_for != WaitsForView::Itself)
 }
 
-/// True if the driver itself made the live shape: an update failed, and what served before comes back.
+/// True if the driver made the last change, which it does only to roll back a failed update.
 fn is_rolled_back(view: &RunView) -> bool {
     view.changed_by.as_deref() == Some("driver")
 }
@@ -144,7 +145,7 @@ fn as_held(view: Arc<RunView>) -> Arc<RunView> {
     Arc::new(RunView { state: RunState::Held, ..view })
 }
 
-/// True if workloads did what was asked of them, and all that is left is an update that a person paused.
+/// True if a stop, start or restart has finished and only a paused update remains.
 fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
     // Unlike the whole text of `Rule::UpdatePaused`, this ending is the same in release 0.1.
     let paused = "; the update is paused";
@@ -176,14 +177,16 @@ fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) ->
         return Ok(Exit::Partial);
     }
     if session.is_own() && view.want > 0 {
-        print::note("the nodes keep running, and nobody keeps them until a driver runs");
+        print::note(
+            "the nodes are running but not supervised; run a driver to restart them on failure",
+        );
         let drive = context.command("driver");
-        print::note(format!("next: {drive}   (or the same with `console`)"));
+        print::note(format!("next: {drive}   (or `console`, for a dashboard)"));
     }
     Ok(Exit::Done)
 }
 
-/// What is not as it should be, with its reason and the command that leads on.
+/// The holds and outstanding work, each with its reason and the command that resolves it.
 fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
     let mut lines = Vec::new();
     for hold in &view.holds {

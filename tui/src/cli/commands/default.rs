@@ -1,4 +1,4 @@
-//! `levelhead` alone: what there is in this directory, and what to do next.
+//! `levelhead` without a verb: describes the run in this directory and suggests the next command.
 
 use std::path::{Path, PathBuf};
 
@@ -18,21 +18,21 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// The file that verbs mean when none is named.
+/// The default cluster file.
 const FILE: &str = "cluster.toml";
 
-/// Says what to do next. It changes nothing, and what is wrong here is an answer, not a failure.
+/// Suggests the next command. A missing or invalid file is reported, but is not a failure.
 pub(crate) fn run(global: &Global, catalogue: &ProviderRegistry) -> Outcome {
-    print::line("levelhead keeps a fleet of nodes at the shape that you declared.");
+    print::line("levelhead runs processes and containers declared in one TOML file.");
     let file =
         std::env::var_os("LEVELHEAD_FILE").map_or_else(|| PathBuf::from(FILE), PathBuf::from);
     let (situation, next) = describe(global, catalogue, &file)?;
     print::line(situation);
-    print::line(format!("next: {next}; `levelhead --help` lists everything"));
+    print::line(format!("next: {next}; `levelhead --help` lists all commands"));
     Ok(Exit::Done)
 }
 
-/// What there is, and the command that leads on.
+/// Returns the current situation and the suggestion.
 fn describe(
     global: &Global,
     catalogue: &ProviderRegistry,
@@ -46,16 +46,16 @@ fn describe(
     if global.driver.attach.is_none()
         && let Err(error) = config::load(file, catalogue)
     {
-        let next = "`levelhead validate` names each place".to_owned();
+        let next = "`levelhead validate` shows each error".to_owned();
         return Ok((format!("{shown} is not valid: {error}"), next));
     }
     let context = Context::open(global, catalogue, file)?;
     if !context.is_driven()? && Offline::open(&context.paths)?.is_blank() {
         let run = &context.loaded.shape.run;
         let (plan, up) = (context.command("plan"), context.command("up"));
-        let next = format!("`{plan}` shows what would be done, `{up}` does it");
+        let next = format!("`{plan}` previews the changes, `{up}` applies them");
         return Ok((
-            format!("{shown} declares the run `{run}`, and nothing of it is there yet"),
+            format!("{shown} declares the run `{run}`, which has not been started yet"),
             next,
         ));
     }
@@ -70,16 +70,18 @@ fn describe(
 fn next(context: &Context, view: &RunView) -> String {
     let command = |words| context.command(words);
     match view.state {
-        RunState::Converged => format!("`{}` watches and edits it", command("console")),
-        RunState::Converging => format!("`{}` waits for the rest", command("wait")),
+        RunState::Converged => format!("`{}` opens the dashboard", command("console")),
+        RunState::Converging => format!("`{}` waits for the remaining nodes", command("wait")),
         RunState::Held => {
             let fix = view.outstanding.iter().find_map(|one| one.way_out.clone());
             let fix = fix.unwrap_or_else(|| command("status"));
-            format!("it is held: `{fix}`")
+            format!("it is on hold; run `{fix}`")
         }
         RunState::Unattended if view.nodes.is_empty() && view.want == 0 => {
-            format!("`{}` shows what would be done", command("plan"))
+            format!("`{}` previews the changes", command("plan"))
         }
-        RunState::Unattended => format!("nobody keeps it: `{}` does", command("driver")),
+        RunState::Unattended => {
+            format!("the nodes are not supervised; run `{}`", command("driver"))
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! One file per verb, grouped as in `--help`.
+//! One file per verb, grouped by purpose.
 
 pub(crate) mod daemon;
 pub(crate) mod default;

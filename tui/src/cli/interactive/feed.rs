@@ -1,4 +1,4 @@
-//! Brings what a driver shows to a console: the newest wins, and how the link stands is told with it.
+//! Sends the driver's latest view, and the state of the connection, to the console.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,12 +22,12 @@ use crate::{
     },
 };
 
-/// Least time between two snapshots: more would not be seen.
+/// Minimum time between two snapshots, about one frame.
 const SNAPSHOT_PERIOD: Duration = Duration::from_millis(33);
-/// A driver elsewhere says something at least every five seconds; one that missed two of these may be stuck.
+/// An attached driver sends a heartbeat every five seconds. After two missed ones it may be stuck.
 const LAG: Duration = Duration::from_secs(12);
 
-/// Feeds a console until it is gone. `reconnect_now` has it come to the driver anew at once.
+/// Feeds the console until it closes. Notifying `reconnect_now` forces a reconnect.
 pub(crate) async fn feed(
     link: DriverClient,
     shown: watch::Sender<LinkState>,
@@ -59,13 +59,11 @@ struct Feed {
     backoff: Backoff,
     clock: Clock,
     newest: Option<Arc<RunView>>,
-    /// When the driver was last heard.
     last_contact: Timestamp,
-    /// Since when it is not to be reached.
+    /// The time at which the connection was lost.
     lost: Option<Timestamp>,
 }
 
-/// What comes next.
 enum FeedEvent {
     Seen(Result<Seen, CallError>),
     Silence,
@@ -73,7 +71,7 @@ enum FeedEvent {
 }
 
 impl Feed {
-    /// One thing that is new; false once nobody looks any more.
+    /// Handles one event. Returns false once the console has closed.
     async fn step(&mut self) -> bool {
         match self.next_event().await {
             FeedEvent::Reconnect => {
@@ -85,7 +83,7 @@ impl Feed {
                 let lags = matches!(*self.shown.borrow(), LinkState::Lagging(_));
                 lags || self.shown.send(LinkState::Lagging(self.last_contact)).is_ok()
             }
-            // The screen shows the present, whatever was missed.
+            // The console shows only the latest view, so a gap is harmless.
             FeedEvent::Seen(Ok(Seen::Gap(why))) => {
                 tracing::debug!(why, "the console missed changes");
                 true
@@ -93,7 +91,7 @@ impl Feed {
             FeedEvent::Seen(Ok(Seen::Alive)) => self.alive(),
             FeedEvent::Seen(Ok(Seen::View(view))) if view.schema != VIEW_SCHEMA => {
                 let why = format!(
-                    "its views have the form {}, this console reads {VIEW_SCHEMA}",
+                    "the driver sends schema {}, but this console reads schema {VIEW_SCHEMA}",
                     view.schema
                 );
                 self.retry(why, true, false).await
@@ -111,7 +109,7 @@ impl Feed {
     }
 
     async fn next_event(&mut self) -> FeedEvent {
-        // A driver in this process has no heart that beats beside it.
+        // An embedded driver sends no heartbeats.
         let lag = if matches!(self.link, DriverClient::Attached(_)) { LAG } else { Duration::MAX };
         tokio::select! {
             seen = timeout(lag, self.watcher.next()) => seen.map_or(FeedEvent::Silence, FeedEvent::Seen),
@@ -130,7 +128,7 @@ impl Feed {
         true
     }
 
-    /// It is there, and nothing is new: after a silence that is news.
+    /// Handles a heartbeat, which ends the lagging state.
     fn alive(&mut self) -> bool {
         self.last_contact = (self.clock)();
         let lags = matches!(*self.shown.borrow(), LinkState::Lagging(_));
@@ -140,7 +138,7 @@ impl Feed {
         }
     }
 
-    /// Says that the link is lost and when it is tried again, and waits for that.
+    /// Reports the lost connection and the time of the next try, then waits until then.
     async fn retry(&mut self, why: String, incompatible: bool, refused: bool) -> bool {
         let now = (self.clock)();
         let since = *self.lost.get_or_insert(now);
@@ -156,7 +154,7 @@ impl Feed {
             () = self.reconnect_now.notified() => self.backoff.reset(),
         }
         if incompatible {
-            // What it says is to be read from its beginning.
+            // Start a new stream, so that the next view is read in full.
             self.watcher = self.link.look();
         }
         true

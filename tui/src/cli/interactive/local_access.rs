@@ -1,4 +1,4 @@
-//! What a console may do on the machine where it runs, beside asking a driver: read the journal, write the file.
+//! Console actions that bypass the driver: reading the journal and writing the cluster file.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -15,14 +15,14 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Where the run's file and its journal are, if they are here.
+/// The paths of the cluster file and the state directory, if the run is local.
 #[derive(Clone, Debug)]
 pub(crate) struct LocalAccess {
     here: Option<(PathBuf, StatePaths)>,
 }
 
 impl LocalAccess {
-    /// That of a verb: nothing is here of a run whose driver was named.
+    /// With `--attach`, every action is refused.
     pub(crate) fn of(context: &Context) -> Self {
         let here = context.remote.is_none().then(|| (context.file.clone(), context.paths.clone()));
         Self { here }
@@ -31,20 +31,20 @@ impl LocalAccess {
     fn here(&self) -> Result<&(PathBuf, StatePaths), Refusal> {
         self.here.as_ref().ok_or_else(|| Refusal {
             kind: RefusalKind::Invalid,
-            message: "that is on the machine of the driver".to_owned(),
+            message: "this action is only available on the driver's machine".to_owned(),
             moved: Vec::new(),
             hint: Some("open the console there, without --attach".to_owned()),
         })
     }
 
-    /// The open operations, as the journal has them.
+    /// Reads the open operations from the journal.
     pub(crate) fn operations(&self) -> Result<Vec<RecoveryOperationView>, Refusal> {
         let (_, paths) = self.here()?;
         let offline = Offline::open(paths).map_err(|error| refused(error.into()))?;
         Ok(offline.recovery(true).operations)
     }
 
-    /// Writes counts into the file, with its comments kept; says which file.
+    /// Writes `counts` into the cluster file, keeping its comments. Returns the file's path.
     pub(crate) fn write_back(&self, counts: &BTreeMap<GroupId, u32>) -> Result<String, Refusal> {
         let (file, _) = self.here()?;
         let invalid = |message: String| Refusal {

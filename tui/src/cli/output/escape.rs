@@ -1,22 +1,22 @@
-//! Text as a terminal may be given it, whoever wrote it: a name, an argument and a path may hold anything.
+//! Makes untrusted text, such as names, arguments and paths, safe to print on a terminal.
 
 use std::borrow::Cow;
 
 use reconciler_core::redact::shows;
 use serde_json::Value;
 
-/// Characters of the longest line that a person is told; more than any command that works as it stands.
+/// Longer lines are shortened. The limit is above the length of any suggested command.
 const LINE_MAX: usize = 6_000;
-/// How many of them are kept of a longer one: its beginning says what it is about, its end what is wrong.
+/// Characters kept from the start and end of a long line, which give its subject and its error.
 const HEAD: usize = 2_000;
 const TAIL: usize = 400;
 
-/// Text with every sign that nobody sees, or that steers a terminal, as its code in JSON; lines and tabs stay.
+/// Replaces control and invisible characters with JSON escapes, except newlines and tabs.
 pub(crate) fn lines(text: &str) -> Cow<'_, str> {
     escaped(text, |c| matches!(c, ' ' | '\n' | '\t') || shows(c))
 }
 
-/// The same on one line, of a length that can be read.
+/// Like [`lines`], but also escapes newlines and tabs, and shortens a long line.
 pub(crate) fn line(text: &str) -> Cow<'_, str> {
     match short(text) {
         Cow::Borrowed(text) => escaped(text, |c| c == ' ' || shows(c)),
@@ -24,7 +24,7 @@ pub(crate) fn line(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Lines that were made for a terminal: their colours stay, and nothing else that steers one.
+/// Like [`lines`], but keeps colour sequences.
 pub(crate) fn styled(text: &str) -> String {
     let mut parts = text.split('\u{1b}');
     let mut out = lines(parts.next().unwrap_or_default()).into_owned();
@@ -35,7 +35,7 @@ pub(crate) fn styled(text: &str) -> String {
     out
 }
 
-/// True for what makes a colour of the escape before it.
+/// True if `text`, which follows an escape character, starts with a colour sequence.
 fn is_colour(text: &str) -> bool {
     let Some((numbers, _)) = text.strip_prefix('[').and_then(|rest| rest.split_once('m')) else {
         return false;
@@ -43,7 +43,7 @@ fn is_colour(text: &str) -> bool {
     numbers.chars().all(|c| c.is_ascii_digit() || c == ';')
 }
 
-/// The beginning and the end of what is far too long to be read.
+/// Cuts the middle out of a text that is too long to read.
 pub(crate) fn short(text: &str) -> Cow<'_, str> {
     let length = text.chars().count();
     if length <= LINE_MAX {
@@ -55,7 +55,7 @@ pub(crate) fn short(text: &str) -> Cow<'_, str> {
     Cow::Owned(format!("{head}… ({left_out} characters left out) …{tail}"))
 }
 
-/// The same of every text in a document.
+/// Applies [`short`] to every string in a JSON document.
 pub(crate) fn shortened(value: Value) -> Value {
     match value {
         Value::String(text) => Value::String(short(&text).into_owned()),
@@ -89,7 +89,7 @@ fn escaped(text: &str, is_safe: impl Fn(char) -> bool) -> Cow<'_, str> {
 mod tests {
     use super::*;
 
-    /// What steers a terminal or turns the reading direction is shown as its code; in JSON that is the same text.
+    /// The escapes are valid JSON for the same text.
     #[test]
     fn invisible_characters_are_escaped() {
         assert_eq!(line("plain ö text"), "plain ö text");

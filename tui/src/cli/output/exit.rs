@@ -1,4 +1,4 @@
-//! Exit codes, and failures that carry them to the end of the program.
+//! Exit codes, and the error type that carries one.
 
 use std::error::Error;
 
@@ -12,81 +12,80 @@ use driver::{
 
 use crate::command_hint::CommandHints;
 
-/// The documented exit codes. The final outcome counts, never the first.
+/// The documented exit codes. They report a command's final outcome, not its first error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub(crate) enum Exit {
-    /// Done.
     Done = 0,
-    /// A fault of the program itself.
+    /// A bug, or an unexpected system error.
     Internal = 1,
-    /// Changes are present (`plan --detailed-exitcode` alone).
+    /// The plan has changes. Used only by `plan --detailed-exitcode`.
     Changes = 2,
-    /// The command line makes no sense.
+    /// The command line is invalid.
     Usage = 64,
     /// The input is not valid; nothing was changed.
     Invalid = 65,
     /// The journal or the state directory cannot be used.
     Journal = 66,
-    /// A provider or the driver is not to be had.
+    /// A provider or the driver is unavailable.
     Unavailable = 69,
     /// The confirmation is stale; nothing was changed.
     Stale = 70,
     /// Refused by policy, fence or mode; nothing was changed.
     Refused = 71,
-    /// Partly done: something is held.
+    /// Partly done: something is on hold.
     Partial = 72,
-    /// Not as it should be.
+    /// The run has not reached the requested state.
     NotConverged = 73,
-    /// Out of time.
     TimedOut = 75,
-    /// Interrupted.
+    /// Ended by SIGINT.
     Interrupted = 130,
-    /// Terminated.
+    /// Ended by SIGTERM.
     Terminated = 143,
 }
 
 impl Exit {
-    /// What helps where nothing more is known than the code.
+    /// The hint for a failure that has none of its own.
     const fn help(self) -> Option<&'static str> {
         match self {
             Self::Done | Self::Changes | Self::Interrupted | Self::Terminated => None,
-            Self::Usage | Self::Invalid => Some("`levelhead --help` lists what can be given"),
-            Self::Internal => Some("`levelhead doctor` checks the surroundings"),
+            Self::Usage | Self::Invalid => {
+                Some("`levelhead --help` lists the commands and options")
+            }
+            Self::Internal => Some("`levelhead doctor` checks the local setup"),
             Self::Journal => Some("`levelhead journal verify` checks the journal"),
-            Self::Unavailable => Some("`levelhead doctor` shows what is to be had here"),
+            Self::Unavailable => Some("`levelhead doctor` checks the driver and providers"),
             Self::Stale | Self::Refused | Self::Partial | Self::NotConverged | Self::TimedOut => {
-                Some("`levelhead status` shows how it stands")
+                Some("`levelhead status` shows the current state")
             }
         }
     }
 }
 
-/// What helps a journal that cannot be written.
+/// The hint for a journal that cannot be written.
 pub(crate) const DISK_HINT: &str =
-    "free space on the disk or make the state directory writable, then start again";
+    "free up disk space or make the state directory writable, then try again";
 
-/// Why a verb failed: the code, the message, and what to do.
+/// A failed command: its exit code, message and suggested fix.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) exit: Exit,
-    /// A lower-case fragment with its causes.
+    /// Lower-case, with its causes.
     pub(crate) message: String,
-    /// What was quoted to show where it is wrong, ready for the terminal.
+    /// A rendered source excerpt that shows the error, possibly with colours.
     pub(crate) excerpt: Option<String>,
-    /// More lines, such as what moved.
+    /// Extra lines, such as the changes that made a plan stale.
     pub(crate) details: Vec<String>,
-    /// The command or deed that helps.
+    /// The command or action that fixes the problem, printed after `next:`.
     pub(crate) hint: Option<String>,
-    /// The same for programs, where there is more to say.
+    /// Structured details that replace `details` under `--json`.
     pub(crate) json: Option<Box<serde_json::Value>>,
 }
 
-/// What a verb comes to.
+/// The result of a verb.
 pub(crate) type Outcome = Result<Exit, Failure>;
 
 impl Failure {
-    /// A failure without more to say.
     pub(crate) fn new(exit: Exit, message: impl Into<String>) -> Self {
         Self {
             exit,
@@ -98,21 +97,20 @@ impl Failure {
         }
     }
 
-    /// Adds what helps.
     #[must_use]
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// The same, and in any case with something that helps.
+    /// Adds the exit code's default hint if there is no other.
     #[must_use]
     pub(crate) fn with_default_hint(self) -> Self {
         let hint = self.hint.or_else(|| self.exit.help().map(str::to_owned));
         Self { hint, ..self }
     }
 
-    /// The same with the commands in it as they are run from `place`.
+    /// Completes the suggested commands with the user's file, state directory and driver flags.
     #[must_use]
     pub(crate) fn with_run_flags(self, place: &CommandHints) -> Self {
         let this = self.with_default_hint();
@@ -122,19 +120,20 @@ impl Failure {
         Self { excerpt, details, hint, ..this }
     }
 
-    /// A failure of the program's own doing or of its surroundings.
+    /// An unexpected error that occurred while `doing` something.
     pub(crate) fn internal(doing: &str, error: &dyn Error) -> Self {
         Self::new(Exit::Internal, format!("{doing}: {}", chain(error)))
     }
 }
 
-/// An error with its causes, in one line.
+/// Formats an error and its causes on one line.
 pub(crate) fn chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut last = text.clone();
     let mut cause = error.source();
     while let Some(error) = cause {
-        // Some libraries tell their cause in their own words already, and some causes repeat what they caused.
+        // Some errors already include their cause in their message, and some causes repeat their
+        // parent.
         let more = error.to_string().trim_start_matches("I/O error: ").to_owned();
         if !text.ends_with(&more) && !more.ends_with(&last) {
             text.push_str(": ");
@@ -172,13 +171,14 @@ impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Refused(refusal) => refusal.into(),
-            CallError::Untrusted { .. } => Self::new(Exit::Unavailable, chain(&error))
-                .hint("see that its --tls-cert is for this host and signed by what --ca names"),
+            CallError::Untrusted { .. } => Self::new(Exit::Unavailable, chain(&error)).hint(
+                "check that the driver's --tls-cert is valid for this host and signed by --ca",
+            ),
             CallError::Socket { .. }
             | CallError::Broken(_)
             | CallError::Answer(_)
             | CallError::Call(_) => Self::new(Exit::Unavailable, chain(&error))
-                .hint("see that a driver runs there: `levelhead driver` starts one"),
+                .hint("check that a driver is running there; `levelhead driver` starts one"),
         }
     }
 }
@@ -194,7 +194,7 @@ impl From<StartError> for Failure {
         match &error {
             StartError::Journal(OpenError::Held { owner, .. }) => {
                 let since = owner.as_ref().map(|o| super::style::time(o.started));
-                let since = since.map_or_else(String::new, |at| format!(", driving since {at}"));
+                let since = since.map_or_else(String::new, |at| format!(", running since {at}"));
                 let message = format!("{}{since}; nothing was changed", failure.message);
                 Self { message, ..failure }.hint("use that driver: `levelhead status` shows it")
             }
@@ -202,7 +202,7 @@ impl From<StartError> for Failure {
                 let until = super::style::time(lease.lease.until);
                 let message = format!("{}, at {until}; nothing was changed", failure.message);
                 Self { message, ..failure }.hint(
-                    "stop that controller in good order, which gives its leases back, or wait",
+                    "shut that controller down gracefully to release its leases, or wait until they expire",
                 )
             }
             StartError::Journal(OpenError::Damaged { path, .. }) => {
@@ -216,26 +216,27 @@ impl From<StartError> for Failure {
     }
 }
 
-/// What helps a journal that cannot be opened, where nothing is to be said beside it.
+/// The hint for a journal that cannot be opened.
 pub(crate) fn open_error_hint(error: &OpenError) -> String {
     match error {
         OpenError::Missing { .. } => {
-            "`levelhead up` or `levelhead driver` begins the run".to_owned()
+            "`levelhead up` or `levelhead driver` starts the run".to_owned()
         }
         OpenError::OtherRun { .. } => {
-            "give this run's own directory with --state-dir DIR".to_owned()
+            "pass this run's own directory with --state-dir DIR".to_owned()
         }
-        OpenError::NewerSchema { .. } => "use the program that wrote it, or a newer one".to_owned(),
+        OpenError::NewerSchema { .. } => {
+            "upgrade levelhead to at least the version that wrote it".to_owned()
+        }
         OpenError::OlderSchema { .. } => {
-            "`levelhead up` or `levelhead driver` brings it up".to_owned()
+            "`levelhead up` or `levelhead driver` migrates it".to_owned()
         }
         OpenError::Unsafe { .. } => {
-            "see who put it there, and take it away, or give another --state-dir".to_owned()
+            "check where it came from and remove it, or use another --state-dir".to_owned()
         }
-        OpenError::Narrow { path, wanted, .. } => format!(
-            "`chmod {wanted:04o} {}` if it is to be used, or give another --state-dir",
-            path.display()
-        ),
+        OpenError::Narrow { path, wanted, .. } => {
+            format!("run `chmod {wanted:04o} {}`, or use another --state-dir", path.display())
+        }
         OpenError::Io { .. } if error.is_busy() => {
             "close the program that has locked the journal, such as an sqlite3 shell, and try again"
                 .to_owned()
@@ -262,7 +263,7 @@ impl From<DriveError> for Failure {
         let DriveError::Journal(cause) = &error;
         if let StoreError::Fenced { .. } = cause {
             return Self::new(Exit::Refused, chain(&error))
-                .hint("a newer driver has the run; `levelhead status` shows it");
+                .hint("a newer driver has taken over; `levelhead status` shows it");
         }
         Self::new(Exit::Journal, chain(&error)).hint(DISK_HINT)
     }
@@ -273,15 +274,15 @@ impl From<ConfigError> for Failure {
         let styled = super::style::stderr_is_styled();
         let (message, hint) = match &error {
             ConfigError::Read(_) => {
-                ("the desired-state file cannot be read", "`levelhead init` writes a starter file")
+                ("cannot read the cluster file", "`levelhead init` writes a starter file")
             }
             ConfigError::Invalid(problems) if problems.has_broken_syntax() => (
-                "the desired-state file is not valid",
-                "mend the places above, then `levelhead validate`: what stands behind broken syntax may hold more",
+                "the cluster file is not valid",
+                "fix the errors above, then run `levelhead validate`; a syntax error may hide others",
             ),
             ConfigError::Invalid(_) => (
-                "the desired-state file is not valid",
-                "mend the places above, then `levelhead validate`",
+                "the cluster file is not valid",
+                "fix the errors above, then run `levelhead validate`",
             ),
         };
         let excerpt = Some(error.render(styled).trim_end().to_owned());

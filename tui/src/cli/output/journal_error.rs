@@ -1,21 +1,17 @@
-//! What a person can do about a damaged journal; the verbs themselves stand in `journal`.
+//! Suggestions for a damaged journal.
 
 use std::path::Path;
 
 use crate::command_hint::quoted;
 
-/// The commands that go on from a damaged journal at `path`, for whoever met it.
+/// The commands that diagnose or replace the damaged journal at `path`.
 pub(crate) fn repair_commands(path: &Path) -> Vec<String> {
     let dir = path.parent().unwrap_or(path);
     let dir = quoted(dir);
     vec![
-        "the journal is left as it is; to go on, with no driver running:".to_owned(),
-        format!("  levelhead journal verify --state-dir {dir}            says what is wrong"),
-        format!(
-            "  levelhead journal restore BACKUP --state-dir {dir}    puts a backup in its place"
-        ),
-        format!(
-            "  levelhead journal quarantine --state-dir {dir}        sets it aside and begins anew"
-        ),
+        "the journal was not modified; stop any driver, then use one of:".to_owned(),
+        format!("  levelhead journal verify --state-dir {dir}            # list the damage"),
+        format!("  levelhead journal restore BACKUP --state-dir {dir}    # restore a backup"),
+        format!("  levelhead journal quarantine --state-dir {dir}        # start an empty journal"),
     ]
 }

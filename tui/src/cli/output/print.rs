@@ -1,5 +1,4 @@
-//! Printing: what goes to stdout and stderr, and nothing of it steers a terminal. How times and styles look stands in
-//! `style`, how text is made harmless in `visible`.
+//! Writes to stdout and stderr, escaping anything that could control a terminal.
 
 use std::{
     io::{self, Write as _},
@@ -14,26 +13,26 @@ use super::{
     exit::{Exit, Failure},
 };
 
-/// What became of stdout: it works, its reader went away, or it takes nothing more.
+/// The state of stdout: `WORKS`, `READER_GONE` or `LOST`.
 static STDOUT: AtomicU8 = AtomicU8::new(WORKS);
-/// True where stderr is a program's.
+/// Set when a program reads stderr, to suppress notes.
 static QUIET: AtomicBool = AtomicBool::new(false);
 const WORKS: u8 = 0;
 const READER_GONE: u8 = 1;
 const LOST: u8 = 2;
 
-/// Prints one line of data. A reader that went away ends the printing, not the program.
+/// Prints one line on stdout. A closed pipe is recorded, and does not end the program.
 pub(crate) fn line(text: impl AsRef<str>) {
     record_write(writeln!(io::stdout().lock(), "{}", escape::lines(text.as_ref())));
 }
 
-/// Prints data as it is.
+/// Prints on stdout without escaping.
 pub(crate) fn raw(bytes: &[u8]) {
     let mut stdout = io::stdout().lock();
     record_write(stdout.write_all(bytes).and_then(|()| stdout.flush()));
 }
 
-/// Notes what became of something that was printed.
+/// Records the result of a write to stdout.
 pub(crate) fn record_write(result: io::Result<()>) {
     if let Err(error) = result {
         let gone = error.kind() == io::ErrorKind::BrokenPipe;
@@ -41,29 +40,29 @@ pub(crate) fn record_write(result: io::Result<()>) {
     }
 }
 
-/// True if nobody reads what is printed any more: what only prints may end.
+/// True once a write to stdout has failed, so that a command that only prints can exit.
 pub(crate) fn is_stdout_closed() -> bool {
     STDOUT.load(Ordering::Relaxed) != WORKS
 }
 
-/// True if printed data was lost although somebody wanted it, as on a full disk.
+/// True if output was lost for a reason other than a closed pipe, such as a full disk.
 pub(crate) fn was_lost() -> bool {
     STDOUT.load(Ordering::Relaxed) == LOST
 }
 
-/// Prints one line for the person at the terminal; nothing once stderr is a program's.
+/// Prints one line on stderr, unless notes are suppressed.
 pub(crate) fn note(text: impl AsRef<str>) {
     if !QUIET.load(Ordering::Relaxed) {
         write_stderr(&escape::line(text.as_ref()));
     }
 }
 
-/// From now on stderr holds nothing but a failure: a program reads it.
+/// Suppresses notes, so that stderr carries only the final error.
 pub(crate) fn set_quiet() {
     QUIET.store(true, Ordering::Relaxed);
 }
 
-/// Tells the person at the terminal a text of several lines that somebody else made, such as an excerpt.
+/// Prints each line of `text` as a note.
 pub(crate) fn notes(text: &str) {
     for line in text.lines() {
         note(line);
@@ -77,12 +76,12 @@ fn write_stderr(text: &str) {
 /// Prints one JSON document on one line.
 pub(crate) fn json(value: &impl Serialize) -> Result<(), Failure> {
     let text = serde_json::to_string(value)
-        .map_err(|error| Failure::internal("the answer cannot be written", &error))?;
+        .map_err(|error| Failure::internal("cannot serialize the output", &error))?;
     line(text);
     Ok(())
 }
 
-/// Prints why a verb failed.
+/// Prints a failure on stderr.
 pub(crate) fn failure(failure: &Failure, as_json: bool) {
     if as_json {
         let short = |text: &String| escape::short(text).into_owned();
@@ -99,7 +98,7 @@ pub(crate) fn failure(failure: &Failure, as_json: bool) {
         write_stderr(&escape::lines(&value.to_string()));
         return;
     }
-    // It was made for a terminal, styles included.
+    // The excerpt may contain colours, which are kept.
     for line in failure.excerpt.iter().flat_map(|excerpt| excerpt.lines()) {
         write_stderr(&escape::styled(&escape::short(line)));
     }
@@ -112,7 +111,6 @@ pub(crate) fn failure(failure: &Failure, as_json: bool) {
     }
 }
 
-/// The exit code as the process ends with it.
 pub(crate) fn code(exit: Exit) -> std::process::ExitCode {
     std::process::ExitCode::from(exit as u8)
 }

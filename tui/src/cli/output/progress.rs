@@ -1,4 +1,4 @@
-//! Progress on stderr: capped bars that are overwritten on a terminal, one line per change elsewhere.
+//! Progress on stderr: bars that are redrawn on a terminal, and one line per change elsewhere.
 
 use std::{
     collections::BTreeMap,
@@ -10,12 +10,10 @@ use reconciler_core::id::GroupId;
 
 use super::print;
 
-/// Groups shown on a terminal at once; the others are counted.
+/// Maximum number of bars. Further groups are only counted.
 const BARS_MAX: usize = 12;
-/// Width of a bar.
 const BAR_WIDTH: usize = 24;
 
-/// Shows how far a run has come.
 pub(crate) struct Progress {
     terminal: bool,
     drawn: usize,
@@ -23,7 +21,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Chooses by what stderr is.
+    /// Uses bars if stderr is an interactive terminal.
     pub(crate) fn new() -> Self {
         let dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
         let ci = std::env::var_os("CI").is_some();
@@ -31,7 +29,6 @@ impl Progress {
         Self { terminal, drawn: 0, last_printed: BTreeMap::new() }
     }
 
-    /// Shows `view`.
     pub(crate) fn show(&mut self, view: &RunView) {
         if self.terminal { self.draw(view) } else { self.print_changes(view) }
     }
@@ -76,7 +73,7 @@ fn counts(group: &GroupView) -> String {
     format!("{}/{} ready{}", group.ready, running_target(group), more.concat())
 }
 
-/// How many nodes of a group are to run.
+/// The number of nodes that should be running.
 const fn running_target(group: &GroupView) -> u32 {
     group.want.saturating_sub(group.off)
 }

@@ -1,4 +1,4 @@
-//! How times look to a person, and whether styles are shown at all.
+//! Colour selection and time formatting.
 
 use std::{
     ffi::OsString,
@@ -10,23 +10,19 @@ use clap::{ColorChoice, ValueEnum};
 use jiff::SignedDuration;
 use reconciler_core::time::Timestamp;
 
-/// When to use colours.
+/// The value of `--color`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum When {
-    /// On a terminal.
     Auto,
-    /// Always.
     Always,
-    /// Never.
     Never,
 }
 
-/// What `--color` said.
 static COLOR: OnceLock<When> = OnceLock::new();
 
-/// From now on styles are shown as `when` says; the first word counts.
+/// Sets the colour mode for the rest of the process.
 pub(crate) fn set_color(when: When) {
-    // A process has one command line, so that a second word never comes.
+    // This is called once, so `set` cannot fail.
     let _first = COLOR.set(when);
 }
 
@@ -52,7 +48,8 @@ pub(crate) fn requested(words: &[OsString]) -> ColorChoice {
         })
 }
 
-/// True if stderr shows styles: by `--color`, else by `NO_COLOR`, else by `CLICOLOR_FORCE`, else on a terminal that has them.
+/// True if stderr should be coloured. `--color` takes precedence, then `NO_COLOR`, then
+/// `CLICOLOR_FORCE`, then whether stderr is a capable terminal.
 pub(crate) fn stderr_is_styled() -> bool {
     let set = |name| std::env::var(name).ok().filter(|value: &String| !value.is_empty());
     match COLOR.get().copied().unwrap_or(When::Auto) {
@@ -71,7 +68,7 @@ pub(crate) fn time(at: Timestamp) -> String {
     utc.map_or_else(|_far| format!("{ms} ms"), |at| format!("{at:.3}"))
 }
 
-/// A length of time as people say it.
+/// A duration in short form, such as `1m05s`.
 pub(crate) fn length(ms: u64) -> String {
     let whole = SignedDuration::from_millis(i64::try_from(ms).unwrap_or(i64::MAX));
     let secs = whole.as_secs();

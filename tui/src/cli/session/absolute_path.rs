@@ -1,10 +1,10 @@
-//! The whole path of a directory or file that the caller named.
+//! Resolves paths given on the command line.
 
 use std::path::{Path, PathBuf};
 
 use crate::cli::output::exit::{Exit, Failure};
 
-/// The directory with its whole path.
+/// Makes `dir` absolute without resolving symbolic links.
 pub(crate) fn absolute(dir: &Path) -> Result<PathBuf, Failure> {
     std::path::absolute(dir).map_err(|error| {
         Failure::new(Exit::Usage, format!("cannot use {}: {error}", dir.display()))

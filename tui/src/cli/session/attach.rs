@@ -1,4 +1,4 @@
-//! A driver for the length of one verb: the one that runs, or one of our own.
+//! Provides a driver for the duration of a verb: the running one, or an embedded one.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use tokio::task::{JoinError, JoinHandle};
 use super::context::Context;
 use crate::cli::output::exit::{Exit, Failure};
 
-/// A way to a driver, and the driver itself if it is ours.
+/// A client for the driver, and the driver itself if it is embedded.
 pub(crate) struct Session {
     pub(crate) link: DriverClient,
     pub(crate) own: OwnDriver,
 }
 
-/// The driver of this process, if there is one.
+/// The embedded driver, if there is one.
 pub(crate) struct OwnDriver(Option<Running>);
 
 struct Running {
@@ -23,7 +23,7 @@ struct Running {
 }
 
 impl Session {
-    /// Uses the driver that runs; starts one of our own where none does.
+    /// Connects to the running driver, or starts an embedded one.
     pub(crate) async fn open(
         context: &Context,
         begin: StartMode,
@@ -39,12 +39,12 @@ impl Session {
         Ok(Self { link, own: OwnDriver(Some(Running { handle, task })) })
     }
 
-    /// True if the driver ends with this verb.
+    /// True if the driver is embedded, and so exits with this verb.
     pub(crate) const fn is_own(&self) -> bool {
         self.own.0.is_some()
     }
 
-    /// Stops our own driver at a safe point; another one goes on.
+    /// Shuts the embedded driver down gracefully. Any other driver keeps running.
     pub(crate) async fn close(self, reason: StopReason) -> Result<Option<Ended>, Failure> {
         let Some(own) = self.own.0 else { return Ok(None) };
         own.handle.stop(reason);
@@ -54,7 +54,7 @@ impl Session {
 }
 
 impl OwnDriver {
-    /// Waits until our own driver ends although nobody told it to; for ever if there is none.
+    /// Resolves when the embedded driver exits unexpectedly, and never if there is none.
     pub(crate) async fn failed(&mut self) -> Failure {
         let Some(own) = &mut self.0 else { return std::future::pending().await };
         let ended = (&mut own.task).await;
@@ -68,5 +68,5 @@ impl OwnDriver {
 }
 
 fn crashed(error: &JoinError) -> Failure {
-    Failure::new(Exit::Internal, format!("the driver broke off: {error}"))
+    Failure::new(Exit::Internal, format!("the driver crashed: {error}"))
 }

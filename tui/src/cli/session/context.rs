@@ -1,4 +1,4 @@
-//! What a verb works with: the file, the state directory, and a way to the driver.
+//! The inputs of a verb: the cluster file, the state directory and access to the driver.
 
 use std::{
     collections::BTreeMap,
@@ -44,27 +44,26 @@ use crate::{
     command_hint::CommandHints,
 };
 
-/// How long a driver may have its lock without answering: as long as one that stops waits for what is under way and for
-/// who reads its last answer, and a good while more.
+/// How long a driver may hold the lock without accepting connections. Well above the time that a
+/// graceful shutdown takes.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(15);
-/// Time between two tries to reach it.
+/// Interval between connection attempts.
 const ATTACH_PERIOD: Duration = Duration::from_millis(25);
 
-/// A verb's surroundings.
 pub(crate) struct Context {
     pub(crate) global: Global,
     pub(crate) catalogue: ProviderRegistry,
     pub(crate) file: PathBuf,
     pub(crate) loaded: Loaded,
     pub(crate) paths: StatePaths,
-    /// Where the caller said that the run is.
+    /// Completes suggested commands with the user's file, state directory and driver flags.
     pub(crate) hints: CommandHints,
-    /// The driver that the caller named, if one was.
+    /// The driver given with `--attach`.
     pub(crate) remote: Option<Remote>,
 }
 
 impl Context {
-    /// Reads the file and finds the run's state.
+    /// Loads the file and locates the run's state.
     pub(crate) fn open(
         global: &Global,
         catalogue: &ProviderRegistry,
@@ -73,8 +72,9 @@ impl Context {
         Self::with(global, catalogue, file, read(global, catalogue, file)?)
     }
 
-    /// The same for a verb that only looks: a file that is not valid any more does not hide its run, and one that is
-    /// gone does not while a driver has the state directory that was named.
+    /// Like [`Self::open`], for verbs that only read. An invalid file is tolerated if it still
+    /// identifies the run. A missing one is tolerated while a driver runs on the given
+    /// `--state-dir`.
     pub(crate) fn open_lenient(
         global: &Global,
         catalogue: &ProviderRegistry,
@@ -89,8 +89,8 @@ impl Context {
         let Some((run, uuid)) = of_file.or_else(|| identity_from_journal(global)) else {
             return Err(failure);
         };
-        let what = if file.exists() { "is not valid" } else { "is not there" };
-        print::note(format!("warning: {} {what}; its run is shown as it is", file.display()));
+        let what = if file.exists() { "is not valid" } else { "does not exist" };
+        print::note(format!("warning: {} {what}; showing the run without it", file.display()));
         Self::with(global, catalogue, file, placeholder(file, (run, uuid)))
     }
 
@@ -103,7 +103,8 @@ impl Context {
         let paths = match &global.state_dir {
             Some(dir) => StatePaths::new(absolute(dir)?),
             None => StatePaths::of_run(&loaded.shape.run, loaded.shape.uuid).map_err(|error| {
-                Failure::new(Exit::Journal, chain(&error)).hint("give one with --state-dir DIR")
+                Failure::new(Exit::Journal, chain(&error))
+                    .hint("choose a state directory with --state-dir DIR")
             })?,
         };
         Ok(Self {
@@ -118,7 +119,7 @@ impl Context {
         })
     }
 
-    /// The command line that does `words`, as it is run from here.
+    /// The complete command line for `words`, a verb with its arguments.
     pub(crate) fn command(&self, words: &str) -> String {
         self.hints.command(words)
     }
@@ -126,10 +127,11 @@ impl Context {
     /// The edit that makes the file's content the desired shape.
     ///
     /// # Errors
-    /// The file was not read: a driver elsewhere was named, and there is none here.
+    ///
+    /// Fails if there is no file, which is possible with `--attach`.
     pub(crate) fn file_edit(&self) -> Result<Edit, Failure> {
         if self.loaded.digest.is_empty() {
-            let text = format!("there is no {}, which says what is wanted", self.file.display());
+            let text = format!("there is no {} to apply", self.file.display());
             let hint = "name the file, or change counts with `levelhead scale GROUP=N`";
             return Err(Failure::new(Exit::Invalid, text).hint(hint));
         }
@@ -139,19 +141,19 @@ impl Context {
         })
     }
 
-    /// What a driver, or a plan without one, waits for before `thing`: the first look at every provider.
+    /// Describes a wait for `thing`, which needs a first inspection of every provider.
     pub(crate) fn waiting_for(&self, thing: &str) -> String {
         let names: Vec<&str> = self.loaded.providers.keys().map(ProviderName::as_str).collect();
-        format!("{thing} (each provider is looked at before: {})", names.join(", "))
+        format!("{thing} (providers to inspect first: {})", names.join(", "))
     }
 
-    /// Where relative paths of the file start.
+    /// The directory against which relative paths in the file are resolved.
     pub(crate) fn base_dir(&self) -> PathBuf {
         let dir = self.file.parent().filter(|dir| !dir.as_os_str().is_empty());
         dir.unwrap_or(Path::new(".")).to_owned()
     }
 
-    /// What a driver of this run needs.
+    /// The options for a driver of this run.
     pub(crate) fn options(&self, begin: StartMode, pace: Duration) -> Options {
         Options {
             paths: self.paths.clone(),
@@ -170,7 +172,7 @@ impl Context {
         }
     }
 
-    /// The file as a driver follows it.
+    /// The watch through which a driver reloads the file.
     pub(crate) fn followed(&self) -> ConfigWatch {
         let (path, catalogue) = (self.file.clone(), self.catalogue.clone());
         let load = move || match config::load(&path, &catalogue) {
@@ -180,7 +182,7 @@ impl Context {
             }
             Err(error) => {
                 let first = error.to_views().into_iter().next();
-                // A file that could not be read has no place.
+                // Line 0 means that the file could not be read.
                 let describe = |view: ProblemView| match view.line {
                     0 => view.message,
                     line => format!("line {line}: {}", view.message),
@@ -191,7 +193,7 @@ impl Context {
         ConfigWatch { path: self.file.clone(), load: Arc::new(load) }
     }
 
-    /// Logs beside the run from now on; a run that is elsewhere has its log there.
+    /// Starts logging to the state directory, unless the driver is remote.
     pub(crate) fn log(&self) -> Result<Option<logging::Guard>, Failure> {
         if self.remote.is_some() {
             return Ok(None);
@@ -209,15 +211,16 @@ impl Context {
         ))
     }
 
-    /// True if a driver has the run.
+    /// True if a driver holds the run's lock, or `--attach` was given.
     pub(crate) fn is_driven(&self) -> Result<bool, Failure> {
         Ok(self.remote.is_some() || Offline::is_driven(&self.paths)?)
     }
 
-    /// The driver that has the run, if one has; it has answered once.
+    /// Connects to the run's driver and pings it. Returns `None` if no driver is running.
     ///
-    /// A driver that ends holds its lock longer than its socket, and one that is killed may hold both a moment longer,
-    /// in a process that it was just starting. Nothing is taken up there any more, so the lock is asked again.
+    /// A driver that is exiting holds its lock longer than its socket. After a kill, a child that
+    /// it was spawning may briefly hold both. A failed connection is therefore retried for as long
+    /// as the lock is held.
     pub(crate) async fn attached(&self) -> Result<Option<DriverClient>, Failure> {
         if let Some(Remote { client, .. }) = &self.remote {
             client.answers().await?;
@@ -237,8 +240,10 @@ impl Context {
         Ok(None)
     }
 
-    /// What the driver that has the run answers; nothing where none has it. Where one ends before it answers, whoever
-    /// has the run then is asked the same, so that only what changes nothing is asked for like this.
+    /// Sends a request to the driver. Returns `None` if no driver is running.
+    ///
+    /// If the driver exits before responding, the request goes to its successor, so it must be free
+    /// of side effects.
     pub(crate) async fn query_driver<T>(
         &self,
         ask: impl AsyncFn(&DriverClient) -> Result<T, CallError>,
@@ -254,7 +259,7 @@ impl Context {
         Ok(Some(ask(&link).await))
     }
 
-    /// Takes the run for a moment if its journal has an older schema, which nothing can be planned on; true if it had.
+    /// Migrates a journal with an older schema, which cannot be planned on. Returns true if it did.
     pub(crate) fn migrate_journal(&self) -> Result<bool, Failure> {
         if self.is_driven()? {
             return Ok(false);
@@ -264,11 +269,11 @@ impl Context {
             return Ok(false);
         };
         drop(self.take(StartMode::Waiting, Duration::ZERO)?);
-        print::note(format!("brought the journal from schema {found} to {known}"));
+        print::note(format!("migrated the journal from schema {found} to {known}"));
         Ok(true)
     }
 
-    /// Takes the run with a driver of this process.
+    /// Locks the run and creates an embedded driver.
     pub(crate) fn take(&self, begin: StartMode, pace: Duration) -> Result<Driver, Failure> {
         Ok(start(self.options(begin, pace))?)
     }
@@ -281,7 +286,7 @@ fn located(shape: &ClusterShape, file: &Path) -> ClusterShape {
     shape.with_origin(origin)
 }
 
-/// Reads the file; where a driver elsewhere was named there need be none.
+/// Loads the file. With `--attach` it may be missing.
 fn read(global: &Global, catalogue: &ProviderRegistry, file: &Path) -> Result<Loaded, Failure> {
     if file.exists() {
         return Ok(config::load(file, catalogue)?);
@@ -293,7 +298,7 @@ fn read(global: &Global, catalogue: &ProviderRegistry, file: &Path) -> Result<Lo
     Err(Failure::new(Exit::Invalid, message).hint("`levelhead init` writes a starter file"))
 }
 
-/// What stands for a file that is not read: no shape, and the run that it would be of.
+/// An empty configuration that replaces a file that could not be loaded.
 fn placeholder(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
     Loaded {
         path: file.to_owned(),
@@ -306,19 +311,19 @@ fn placeholder(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
     }
 }
 
-/// The run of a driver that was named: it knows itself which.
+/// A dummy identity for a remote run. The remote driver knows the real one.
 fn remote_identity() -> (RunName, Uuid) {
-    ("elsewhere".parse().expect("it is a name"), Uuid::from_bytes([0; 16]))
+    ("elsewhere".parse().expect("the literal is a valid run name"), Uuid::from_bytes([0; 16]))
 }
 
-/// The run in the state directory that was named, while a driver has it.
+/// The run in `--state-dir`, if a driver is running there.
 fn identity_from_journal(global: &Global) -> Option<(RunName, Uuid)> {
     let paths = StatePaths::new(absolute(global.state_dir.as_deref()?).ok()?);
     let is_driven = Offline::is_driven(&paths).ok()?;
     is_driven.then(|| Offline::open(&paths).ok()?.identity())?
 }
 
-/// Who changes things, for the journal.
+/// The user's name, as recorded in the journal.
 pub(crate) fn who() -> String {
     let name = std::env::var("USER").or_else(|_unset| std::env::var("LOGNAME"));
     name.map_or_else(

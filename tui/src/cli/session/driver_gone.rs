@@ -1,11 +1,11 @@
-//! How a driver that ended under a call is recognised, and how many more are asked then.
+//! Detects that a driver exited during a call.
 
 use driver::{api::CallError, view::RefusalKind};
 
-/// How many drivers are asked one after the other for the same, where each ends before it answers.
+/// The number of successive drivers to try when each exits before responding.
 pub(crate) const DRIVERS_TRIED: usize = 5;
 
-/// True if a call brought no answer because the driver has ended, or does so.
+/// True if the call failed because the driver has exited or is exiting.
 pub(crate) fn is_gone(error: &CallError) -> bool {
     match error {
         CallError::Broken(_) | CallError::Socket { .. } => true,

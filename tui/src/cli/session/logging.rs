@@ -1,4 +1,4 @@
-//! Where log lines go: rolling files in the state directory, and stderr for the headless driver.
+//! Sets up logging to daily files in the state directory and, for `levelhead driver`, to stderr.
 
 use std::{
     fs::{self, Permissions},
@@ -26,26 +26,25 @@ use crate::cli::{
     },
 };
 
-/// Log files that are kept, one a day.
+/// The number of daily log files to keep.
 const FILES_KEPT: usize = 7;
-/// How the name of each begins.
 const PREFIX: &str = "levelhead";
 const DAY_SECS: u64 = 86_400;
-/// Lines that may wait for the file; the room for them is taken at once, whether or not any ever wait.
+/// Capacity of the queue to the file writer. It is allocated up front, so it is kept small.
 const BUFFERED_LINES: usize = 8_192;
 
-/// Keeps the file writer alive; dropping it writes what is left.
+/// Keeps the file writer alive. Dropping it flushes the log.
 pub(crate) struct Guard {
     _files: WorkerGuard,
 }
 
-/// Begins to log into `paths`, and to stderr in `stderr`'s format if that is given. `RUST_LOG` is honoured.
+/// Starts logging to `paths`, and to stderr if a format is given. Honours `RUST_LOG`.
 pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Guard, Failure> {
     let dir = paths.logs();
     let fail = |error: &dyn std::error::Error| {
-        let text = format!("cannot log into {}: {error}", dir.display());
+        let text = format!("cannot write logs to {}: {error}", dir.display());
         Failure::new(Exit::Journal, text)
-            .hint("make the state directory writable, or give --state-dir DIR")
+            .hint("make the state directory writable, or use another --state-dir")
     };
     make_dir(paths.dir()).map_err(StartError::Journal)?;
     make_dir(&dir).map_err(StartError::Journal)?;
@@ -75,7 +74,7 @@ pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Gua
     Ok(Guard { _files: guard })
 }
 
-/// Stderr, as a terminal may be given what paths and names hold; each line comes whole.
+/// Writes whole lines to stderr, with control characters escaped.
 struct EscapedStderr;
 
 impl Write for EscapedStderr {
@@ -90,7 +89,7 @@ impl Write for EscapedStderr {
     }
 }
 
-/// Log files that only their user may read: the appender makes one a day, with the mode of the umask.
+/// Keeps log files private. The appender creates each day's file with the umask's mode.
 struct PrivateFiles {
     files: RollingFileAppender,
     dir: PathBuf,
@@ -120,13 +119,13 @@ impl Write for PrivateFiles {
     }
 }
 
-/// Takes everybody else's rights on the log files in `dir`.
+/// Sets mode 0600 on the log files in `dir`.
 fn restrict(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let ours = entry.file_name().to_str().is_some_and(|name| name.starts_with(PREFIX));
         let wide = |found: fs::Metadata| found.permissions().mode() & 0o077 != 0;
-        // One that is gone was pruned by another process.
+        // A file that has disappeared was pruned by another process.
         if ours && entry.metadata().is_ok_and(wide) {
             match fs::set_permissions(entry.path(), Permissions::from_mode(0o600)) {
                 // Another process may have pruned it.
@@ -138,7 +137,7 @@ fn restrict(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The day in UTC, as the appender counts them.
+/// The number of the day in UTC, by which the appender rotates.
 fn today() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_secs() / DAY_SECS

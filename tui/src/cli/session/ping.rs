@@ -1,4 +1,4 @@
-//! Asks a driver for a sign of life, and says why none comes.
+//! Pings the driver, and diagnoses one that does not respond.
 
 use std::{fs, time::Duration};
 
@@ -13,14 +13,14 @@ use crate::cli::output::{
     print,
 };
 
-/// How long a driver may be silent before somebody is told.
+/// A ping that takes longer than this is reported on stderr.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Waits for the driver that has the run to answer.
+/// Waits for the driver to respond to a ping. The inner result is that of the ping.
 ///
 /// # Errors
-/// Fails at once where its process is stopped, since it answers nobody before it goes on; the answer itself may be an
-/// error too.
+///
+/// Fails without further waiting if the driver's process is suspended.
 pub(crate) async fn answer(
     paths: &StatePaths,
     client: &Client,
@@ -32,8 +32,8 @@ pub(crate) async fn answer(
     match driver_of(paths) {
         Some(pid) if is_stopped(pid) => {
             let text =
-                format!("the driver of this run, process {pid}, is stopped and answers nobody");
-            let hint = format!("`kill -CONT {pid}` lets it go on");
+                format!("the driver of this run, process {pid}, is stopped and cannot respond");
+            let hint = format!("resume it with `kill -CONT {pid}`");
             return Err(Failure::new(Exit::Unavailable, text).hint(hint));
         }
         Some(pid) => print::note(format!("waiting for the driver, process {pid}, to answer")),
@@ -47,10 +47,10 @@ fn driver_of(paths: &StatePaths) -> Option<u32> {
     recovery.owner.filter(|owner| owner.drives).map(|owner| owner.pid)
 }
 
-/// True if a process of this machine is stopped, as by `SIGSTOP` or a debugger; it answers nobody until it goes on.
+/// True if a local process is suspended, for example by `SIGSTOP` or a debugger.
 pub(crate) fn is_stopped(pid: u32) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    // The name stands in parentheses and may hold anything, also parentheses.
+    // The command name is in parentheses, and may itself contain parentheses.
     let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
     matches!(state, Some('T' | 't'))
 }

@@ -1,4 +1,4 @@
-//! The driver that `--attach` names, and what is shown to it.
+//! Builds the client for `--attach`, with its credentials.
 
 use std::{fs, io::Read as _, path::Path};
 
@@ -10,17 +10,16 @@ use crate::cli::{
     output::exit::{Exit, Failure, chain},
 };
 
-/// Bytes of the longest token file.
+/// Maximum length of a token, in bytes.
 const TOKEN_MAX: usize = 4_096;
 
-/// A driver that was named.
+/// The driver given with `--attach`.
 #[derive(Clone, Debug)]
 pub(crate) struct Remote {
-    /// The way there.
     pub(crate) client: Client,
 }
 
-/// The driver that was named, if one was.
+/// Returns `None` without `--attach`.
 pub(crate) fn from_flags(attach: &Attach) -> Result<Option<Remote>, Failure> {
     let Some(address) = &attach.attach else { return Ok(None) };
     if !address.contains("://") {
@@ -28,8 +27,9 @@ pub(crate) fn from_flags(attach: &Attach) -> Result<Option<Remote>, Failure> {
         return Ok(Some(Remote { client }));
     }
     let Some(ca) = attach.ca.clone() else {
-        let failure = Failure::new(Exit::Usage, "whose certificate is the driver to show?");
-        return Err(failure.hint("give it with --ca FILE"));
+        let failure =
+            Failure::new(Exit::Usage, "a CA certificate is required to verify the driver");
+        return Err(failure.hint("pass it with --ca FILE"));
     };
     let cert = attach.client_cert.clone().zip(attach.client_key.clone());
     let credentials = Credentials { ca, token: token(attach)?, cert };
@@ -48,7 +48,7 @@ fn token(attach: &Attach) -> Result<Option<String>, Failure> {
         return Ok(std::env::var("LEVELHEAD_TOKEN").ok().filter(|token| !token.is_empty()));
     };
     let mut text = String::new();
-    // One byte more than the longest token and its line end: what is longer is none, and need not be read.
+    // Read just enough to detect a file that is longer than a token and its newline.
     let read = fs::File::open(path)
         .and_then(|file| file.take(TOKEN_MAX as u64 + 2).read_to_string(&mut text));
     read.map_err(|error| {
@@ -57,7 +57,7 @@ fn token(attach: &Attach) -> Result<Option<String>, Failure> {
     })?;
     let token = text.trim().to_owned();
     if token.is_empty() || token.len() > TOKEN_MAX {
-        let text = format!("{} holds no token", path.display());
+        let text = format!("{} does not contain a token", path.display());
         return Err(Failure::new(Exit::Invalid, text));
     }
     Ok(Some(token))

@@ -1,6 +1,6 @@
-//! The file of a person's own settings: where it stands, and the keys that it binds.
+//! Locates and parses the user's settings file, which holds the console's key bindings.
 //!
-//! It says how this person works and nothing about a run, so that no run depends on it.
+//! Settings are personal preferences. No run depends on them.
 
 use std::{
     fs::File,
@@ -23,22 +23,22 @@ use crate::{
     },
 };
 
-/// Largest file that is read.
+/// Size limit of the file.
 const BYTES_MAX: u64 = 64 << 10;
 
-/// Where settings come from.
+/// The location of the settings file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// The file that was named.
+    /// Given with `--config`, and required to exist.
     Named(PathBuf),
-    /// The usual place, where none need be.
+    /// The default path, where the file is optional.
     Standard(PathBuf),
-    /// There is no usual place: neither `XDG_CONFIG_HOME` nor `HOME` is set.
+    /// Neither `XDG_CONFIG_HOME` nor `HOME` is set.
     Nowhere,
 }
 
 impl Origin {
-    /// The file that counts if `named` was given.
+    /// Uses `named` if given, and otherwise the default path.
     pub(crate) fn of(named: Option<&Path>) -> Self {
         if let Some(path) = named {
             return Self::Named(path.to_owned());
@@ -51,7 +51,6 @@ impl Origin {
         })
     }
 
-    /// The file.
     pub(crate) fn path(&self) -> Option<&Path> {
         match self {
             Self::Named(path) | Self::Standard(path) => Some(path),
@@ -60,16 +59,15 @@ impl Origin {
     }
 }
 
-/// What a person set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
-    /// Which key means what in the console.
+    /// The console's key bindings.
     pub(crate) keys: Keymap,
-    /// The line of the file that each change of them stands in, in the order of the changes.
+    /// The line number of each remap in `keys`, in the same order.
     pub(crate) lines: Vec<usize>,
 }
 
-/// Reads the settings; those that nobody made are the usual ones.
+/// Reads the settings, with defaults for everything that is not set.
 pub(crate) fn read(origin: &Origin) -> Result<Settings, Failure> {
     let Some(path) = origin.path() else { return Ok(Settings::default()) };
     let mut bytes = Vec::new();
@@ -81,7 +79,7 @@ pub(crate) fn read(origin: &Origin) -> Result<Settings, Failure> {
         (Err(error), _) => {
             let failure =
                 Failure::new(Exit::Invalid, format!("cannot read {}: {error}", path.display()));
-            return Err(failure.hint("`levelhead config path` says which file counts"));
+            return Err(failure.hint("`levelhead config path` shows which file is used"));
         }
         (Ok(read), _) if u64::try_from(read).is_ok_and(|read| read >= BYTES_MAX) => {
             let text = format!("{} is larger than {BYTES_MAX} bytes", path.display());
@@ -100,7 +98,7 @@ pub(crate) fn read(origin: &Origin) -> Result<Settings, Failure> {
         Failure {
             details,
             ..failure.hint(
-                "mend the places above; then `levelhead config show` lists every key and its name",
+                "fix the errors above; `levelhead config show` then lists all actions and keys",
             )
         }
     })
@@ -114,7 +112,7 @@ fn not_utf8(path: &Path, bad: &FromUtf8Error) -> Failure {
     Failure::new(Exit::Invalid, text).hint("save the file as UTF-8")
 }
 
-/// Line and column of a byte, both from one; columns are characters.
+/// The 1-based line and character column of a byte offset.
 fn line_and_column(text: &str, at: usize) -> (usize, usize) {
     let before = text.get(..at).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
@@ -134,14 +132,17 @@ fn parse(text: &str) -> Result<Settings, Vec<Problem>> {
         match (name.get_ref().as_ref(), value.get_ref().as_table()) {
             ("keys", Some(scopes)) => keys(scopes, &mut bound, &mut problems),
             ("keys", None) => {
-                problems.push((value.span(), "`keys` is a table: [keys.panes]".to_owned()));
+                problems.push((
+                    value.span(),
+                    "`keys` must be a table, such as [keys.panes]".to_owned(),
+                ));
             }
             (other, _) => {
-                problems.push((name.span(), format!("unknown setting `{other}`; known is: keys")));
+                problems.push((name.span(), format!("unknown setting `{other}`; expected `keys`")));
             }
         }
     }
-    // In the order of the file, so that the later of two that clash is the one that is told.
+    // Sort by position, so that a conflict is reported on the later binding.
     bound.sort_by_key(|(span, _): &(Range<usize>, Remap)| span.start);
     let (spans, remaps): (Vec<_>, Vec<_>) = bound.into_iter().unzip();
     let line = |span: &Range<usize>| line_and_column(text, span.start).0;
@@ -155,7 +156,7 @@ fn parse(text: &str) -> Result<Settings, Vec<Problem>> {
             (span, error.to_string())
         })),
     }
-    // What else seems wrong in a line that is no TOML only follows from that.
+    // On a line with a syntax error, other errors are only consequences of it.
     problems.retain(|(span, _)| broken.iter().all(|(at, _)| line(at) != line(span)));
     problems.extend(broken);
     problems.sort_by_key(|(span, _)| span.start);
@@ -166,7 +167,8 @@ fn keys(scopes: &DeTable<'_>, bound: &mut Vec<(Range<usize>, Remap)>, problems: 
     for (scope, actions) in scopes {
         let Some(actions) = actions.get_ref().as_table() else {
             let name = scope.get_ref();
-            problems.push((scope.span(), format!("`{name}` is a table: [keys.{name}]")));
+            problems
+                .push((scope.span(), format!("`{name}` must be a table, such as [keys.{name}]")));
             continue;
         };
         for (action, value) in actions {
@@ -185,14 +187,14 @@ fn keys(scopes: &DeTable<'_>, bound: &mut Vec<(Range<usize>, Remap)>, problems: 
             if problems.len() == known {
                 bound.push((action.span(), Remap { scope, action: name, keys }));
             } else if let Err(error) = Keymap::knows(&scope, &name) {
-                // Keys that could not be read say nothing of the rest.
+                // Report an unknown action even though its keys are invalid too.
                 problems.push((action.span(), error.to_string()));
             }
         }
     }
 }
 
-/// One text, or a list of them.
+/// Reads a string or a list of strings.
 fn words<'d>(
     value: &'d Spanned<DeValue<'_>>,
     problems: &mut Vec<Problem>,
@@ -212,7 +214,7 @@ fn words<'d>(
             Some(word) => words.push((item.span(), word)),
             None => problems.push((
                 item.span(),
-                "a key is written in quotes: \"z\", \"Ctrl-R\", or a list of them".to_owned(),
+                "a key must be in quotes: \"z\", \"Ctrl-R\", or a list of them".to_owned(),
             )),
         }
     }
@@ -262,7 +264,6 @@ mod tests {
         }
     }
 
-    /// Mistakes of every kind are told at once, in the order of the file; none of them hides another.
     #[test]
     fn all_errors_are_reported_together() {
         let text = "colour = true\n[keys.panes]\nproblems = \"p\"\nplam = \"z\"\nzone = \"alt-p\"\n\

@@ -1,18 +1,17 @@
-//! Requests to stop: an interrupt from the terminal, or a termination.
+//! Handles SIGINT and SIGTERM.
 
 use driver::StopReason;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::output::exit::{Exit, Failure};
 
-/// Listens for requests to stop.
 pub(crate) struct StopSignals {
     interrupt: Signal,
     terminate: Signal,
 }
 
 impl StopSignals {
-    /// Begins to listen; from now on neither signal ends the process by itself.
+    /// Installs the handlers. From then on, neither signal terminates the process by itself.
     pub(crate) fn listen() -> Result<Self, Failure> {
         let listen = |kind| {
             signal(kind).map_err(|error| Failure::internal("cannot listen for signals", &error))
@@ -23,10 +22,11 @@ impl StopSignals {
         })
     }
 
-    /// Waits for a request.
+    /// Waits for a signal.
     ///
     /// # Cancel safety
-    /// A request that comes while nobody waits is kept for the next call.
+    ///
+    /// A signal that arrives between calls is kept for the next one.
     pub(crate) async fn requested(&mut self) -> StopReason {
         tokio::select! {
             _ = self.interrupt.recv() => StopReason::Interrupted,
@@ -35,7 +35,7 @@ impl StopSignals {
     }
 }
 
-/// The exit code of a verb that was told to stop.
+/// The exit code of a verb that was stopped for `reason`.
 pub(crate) const fn exit_of(reason: StopReason) -> Exit {
     match reason {
         StopReason::Interrupted => Exit::Interrupted,

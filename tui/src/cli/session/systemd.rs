@@ -1,7 +1,7 @@
-//! Tells a service manager how the driver stands, over the socket that it named in `NOTIFY_SOCKET` (the protocol of
-//! `sd_notify`, of which this is the sending half). Without such a socket nothing is told.
+//! Reports readiness, status and watchdog pings to systemd through `NOTIFY_SOCKET`, if it is set.
 //!
-//! The watchdog is fed with what the loop published or answered, so a loop that hangs is noticed.
+//! The `sd-notify` crate is not used because it supports no abstract sockets, and because its
+//! blocking send could stall the driver, which shares this thread.
 
 use std::{
     env, io,
@@ -17,33 +17,33 @@ use std::{
 
 use driver::view::RunState;
 
-/// The way to the service manager.
+/// A sender for the `sd_notify` protocol.
 #[derive(Debug)]
 pub(crate) struct Notifier {
     socket: Option<(UnixDatagram, SocketAddr)>,
     watchdog: Option<Duration>,
-    /// The status that was told last: one that does not change is told once.
+    /// Remembered so that an unchanged status is not sent again.
     last_status: String,
-    /// True if the last message did not arrive: that is logged once, not with each message.
+    /// True if the last send failed. A series of failures is logged once.
     is_lost: bool,
 }
 
-/// What of a run is worth a line.
+/// The data of the status line.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunSummary {
-    /// How the run stands.
     pub(crate) state: RunState,
-    /// Nodes that are ready, wanted, and held.
+    /// The numbers of ready, desired and held nodes.
     pub(crate) counts: (u32, u32, u32),
-    /// How long until the first node that backs off is tried again.
+    /// Time until the next retry of a node in backoff.
     pub(crate) retry: Option<Duration>,
 }
 
 impl Notifier {
-    /// Reads what the service manager asked for.
+    /// Reads `NOTIFY_SOCKET` and the watchdog variables.
     ///
     /// # Errors
-    /// Fails if a socket is named that cannot be one.
+    ///
+    /// Fails if `NOTIFY_SOCKET` is not a valid socket address.
     pub(crate) fn from_env() -> io::Result<Self> {
         let named = env::var_os("NOTIFY_SOCKET").filter(|name| !name.is_empty());
         let socket = match named {
@@ -61,23 +61,23 @@ impl Notifier {
         Ok(Self { socket, watchdog: watchdog(), last_status: String::new(), is_lost: false })
     }
 
-    /// True if there is a service manager to be told.
+    /// True if `NOTIFY_SOCKET` is set.
     pub(crate) const fn is_active(&self) -> bool {
         self.socket.is_some()
     }
 
-    /// How often the watchdog wants to hear of us; half of its patience.
+    /// The interval between watchdog pings: half the watchdog's timeout.
     pub(crate) fn period(&self) -> Option<Duration> {
         self.watchdog.filter(|_| self.socket.is_some()).map(|timeout| timeout / 2)
     }
 
-    /// Everything is taken, looked at and served.
+    /// Reports that the driver has inspected every provider and is serving requests.
     pub(crate) fn ready(&mut self, summary: RunSummary) {
         self.send(&format!("READY=1\nMAINPID={}", std::process::id()));
         self.status(summary);
     }
 
-    /// How it stands, if that is news.
+    /// Sends the status line if it has changed.
     pub(crate) fn status(&mut self, summary: RunSummary) {
         let text = line(summary);
         if text != self.last_status {
@@ -86,14 +86,14 @@ impl Notifier {
         }
     }
 
-    /// The loop is alive.
+    /// Pings the watchdog.
     pub(crate) fn alive(&mut self) {
         self.send("WATCHDOG=1");
     }
 
-    /// It stops at its next safe point.
+    /// Reports that a graceful shutdown has begun.
     pub(crate) fn stopping(&mut self) {
-        self.send("STOPPING=1\nSTATUS=stopping at a safe point; the nodes keep running");
+        self.send("STOPPING=1\nSTATUS=shutting down; the nodes keep running");
     }
 
     fn send(&mut self, text: &str) {
@@ -103,15 +103,15 @@ impl Notifier {
         match sent {
             Err(error) if !was_lost => {
                 let what = text.lines().next().unwrap_or_default();
-                tracing::warn!(%error, what, "the service manager cannot be told; the run is driven all the same");
+                tracing::warn!(%error, what, "cannot notify the service manager; continuing without it");
             }
-            Ok(_sent) if was_lost => tracing::info!("the service manager can be told again"),
+            Ok(_sent) if was_lost => tracing::info!("the service manager is reachable again"),
             Ok(_) | Err(_) => {}
         }
     }
 }
 
-/// How patient the watchdog is, if there is one and it is for this process.
+/// The watchdog's timeout, if one is enabled for this process.
 fn watchdog() -> Option<Duration> {
     let number = |name| env::var(name).ok()?.parse::<u64>().ok();
     let ours = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
@@ -119,12 +119,12 @@ fn watchdog() -> Option<Duration> {
     Some(Duration::from_micros(micros))
 }
 
-/// One line for people: never success while something is held, failed or waits.
+/// The line that `systemctl status` shows.
 fn line(RunSummary { state, counts: (ready, want, held), retry }: RunSummary) -> String {
     let word = match state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
-        RunState::Held => "held, waits for a person",
+        RunState::Held => "held, needs an operator",
         RunState::Unattended => "unattended",
     };
     let held = if held > 0 { format!(", {held} held") } else { String::new() };
@@ -142,7 +142,6 @@ mod tests {
 
     use super::{RunSummary, line};
 
-    /// R186: held and backing off are said, and are not success.
     #[test]
     fn status_shows_holds_and_the_next_retry() {
         let retry = Some(Duration::from_secs(12));

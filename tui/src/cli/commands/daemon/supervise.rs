@@ -1,5 +1,5 @@
-//! `levelhead driver`: the headless mode; drives until it is told to stop. In the foreground and under a service manager
-//! it is the same loop (R182).
+//! `levelhead driver`: supervises the run without a screen until SIGINT or SIGTERM. It behaves the
+//! same in a terminal and under systemd.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,10 +21,10 @@ use crate::cli::{
     },
 };
 
-/// How often the status is told, where it is another.
+/// Interval between status updates to systemd.
 const STATUS_PERIOD: Duration = Duration::from_secs(1);
 
-/// Drives the run and follows its file.
+/// Supervises the run, and reloads its file on change.
 pub(crate) async fn run(
     context: &Context,
     pace: Duration,
@@ -37,8 +37,8 @@ pub(crate) async fn run(
     }
     let mut stops = StopSignals::listen()?;
     let mut notifier = Notifier::from_env()
-        .map_err(|error| Failure::internal("NOTIFY_SOCKET cannot be used", &error))?;
-    // Before the run is taken: a listener that is refused leaves no trace.
+        .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
+    // Bind before locking the run, so that a bad listener changes nothing.
     let listen = listen(context, listening)?;
     crate::cli::commands::repair::provider::check(context).await?;
     let mut options = context.options(StartMode::Driving, pace);
@@ -47,11 +47,11 @@ pub(crate) async fn run(
     if let Some(listen) = listen {
         let address = listen.address();
         let address = address.map_or_else(|error| error.to_string(), |at| at.to_string());
-        tracing::info!(%address, "the control API is served over TLS");
+        tracing::info!(%address, "serving the control API over TLS");
         driver = driver.listening(listen);
     }
     let handle = driver.handle();
-    tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "driving");
+    tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
     let mut driving = std::pin::pin!(driver.run());
     let mut published = handle.published();
     let period = notifier.period().map_or(STATUS_PERIOD, |period| period.min(STATUS_PERIOD));
@@ -62,11 +62,11 @@ pub(crate) async fn run(
         tokio::select! {
             ended = &mut driving => break ended?,
             reason = stops.requested() => {
-                tracing::info!(?reason, "stopping at a safe point; the nodes keep running");
+                tracing::info!(?reason, "shutting down; the nodes keep running");
                 notifier.stopping();
                 handle.stop(reason);
             }
-            // How the run stands costs as much as a view of it: nobody computes it for nobody, or more often than is read.
+            // A summary costs as much as a full view, so compute it only if systemd is listening.
             Ok(()) = published.changed(), if !is_ready && notifier.is_active() => {
                 let latest = published.borrow_and_update().clone();
                 if latest.has_looked() {
@@ -87,17 +87,17 @@ pub(crate) async fn run(
     if ended.unfinished > 0 {
         tracing::warn!(
             n = ended.unfinished,
-            "effects were still under way; the next start looks for them"
+            "provider calls were still in flight; the next driver will check their outcome"
         );
     }
     Ok(exit_of(ended.reason))
 }
 
-/// Has the loop itself answer: one that hangs feeds no watchdog.
+/// Pings the event loop, so that a hung loop stops feeding the watchdog.
 fn ping_event_loop(handle: Handle, pong_tx: mpsc::Sender<()>) {
     drop(tokio::spawn(async move {
         if handle.ping().await.is_ok() {
-            // One that is waiting to be told says the same.
+            // If the channel is full, a pong is already pending.
             pong_tx.try_send(()).unwrap_or_default();
         }
     }));
@@ -112,7 +112,7 @@ fn summary(published: &Arc<Snapshot>) -> RunSummary {
     }
 }
 
-/// The address on which the API is served, if one was asked for.
+/// Binds the TLS listener, if `--listen` was given.
 fn listen(context: &Context, listening: &ListenFlags) -> Result<Option<Listen>, Failure> {
     let (Some(address), Some(cert), Some(key)) =
         (listening.listen, listening.tls_cert.clone(), listening.tls_key.clone())
@@ -124,7 +124,7 @@ fn listen(context: &Context, listening: &ListenFlags) -> Result<Option<Listen>, 
         let failure = |exit| Failure::new(exit, chain(&error));
         match &error {
             ListenError::Nobody => failure(Exit::Refused)
-                .hint("`levelhead token add NAME` makes a token; or give --client-ca FILE"),
+                .hint("create a token with `levelhead token add NAME`, or pass --client-ca FILE"),
             ListenError::OpenKey { path } => {
                 failure(Exit::Refused).hint(format!("chmod 600 {}", path.display()))
             }

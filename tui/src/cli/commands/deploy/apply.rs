@@ -1,4 +1,4 @@
-//! `levelhead apply`: does what a plan showed, if what it was made from still holds.
+//! `levelhead apply`: applies a reviewed plan, unless it has become stale.
 
 use std::{
     fs::File,
@@ -16,16 +16,15 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Largest kept plan that is read: that of some hundred thousand steps.
+/// Size limit for a saved plan, enough for several hundred thousand steps.
 const PLAN_BYTES_MAX: u64 = 256 << 20;
 
-/// What says which plan is meant: its hash, or the plan itself as it was kept.
+/// Identifies the plan to apply: by hash, or by the path of a saved plan.
 pub(crate) struct Confirm {
     pub(crate) hash: Option<PlanHash>,
     pub(crate) plan: Option<PathBuf>,
 }
 
-/// Applies the file's shape under the plan that is meant.
 pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
     let (hash, saved) = match (confirm.hash, confirm.plan) {
         (Some(hash), None) => (hash, None),
@@ -33,7 +32,9 @@ pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags)
             let plan = read_saved(&path)?;
             (plan.hash, Some((path, plan)))
         }
-        (None, None) => return Err(Failure::new(Exit::Usage, "no plan is confirmed")),
+        (None, None) => {
+            return Err(Failure::new(Exit::Usage, "either --confirm or --plan is required"));
+        }
     };
     let request = ChangeRequest::new(context, flags);
     let edit = context.file_edit()?;
@@ -44,7 +45,7 @@ pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags)
     let present = request.planned(&edit).await?;
     if present.hash == hash && !saved.is_shown_as(&present) {
         return Err(invalid_saved_plan(format!(
-            "{}: it does not show what its hash stands for",
+            "{}: the plan's contents do not match its hash",
             path.display()
         )));
     }
@@ -59,13 +60,13 @@ pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags)
     })
 }
 
-/// What is said of a kept plan that is not as it was made.
+/// The failure for a saved plan that cannot be used.
 fn invalid_saved_plan(message: String) -> Failure {
-    let hint = "make it again with `levelhead plan --json`; a kept plan is not edited";
+    let hint = "save a new plan with `levelhead plan --json`, and do not edit it";
     Failure::new(Exit::Invalid, message).hint(hint)
 }
 
-/// A kept plan, if it still is the one that has its hash.
+/// Reads a saved plan and checks it against its hash.
 fn read_saved(path: &Path) -> Result<PlanView, Failure> {
     let shown = path.display();
     let mut text = String::new();
@@ -73,20 +74,20 @@ fn read_saved(path: &Path) -> Result<PlanView, Failure> {
         File::open(path).and_then(|file| file.take(PLAN_BYTES_MAX).read_to_string(&mut text));
     if let Err(error) = read {
         let failure = Failure::new(Exit::Invalid, format!("cannot read {shown}: {error}"));
-        return Err(failure.hint("`levelhead plan --json` prints a plan that can be kept"));
+        return Err(failure.hint("save the output of `levelhead plan --json` to a file"));
     }
     let plan: PlanView = serde_json::from_str(&text).map_err(|error| {
-        invalid_saved_plan(format!("{shown} is no plan of this version: {error}"))
+        invalid_saved_plan(format!("{shown} is not a plan that this version can read: {error}"))
     })?;
     if plan.schema != VIEW_SCHEMA {
         return Err(invalid_saved_plan(format!(
-            "{shown} has form {}, not {VIEW_SCHEMA}",
+            "{shown} has schema {}, not {VIEW_SCHEMA}",
             plan.schema
         )));
     }
     if plan.offline {
         return Err(invalid_saved_plan(format!(
-            "{shown} was made without a look: it confirms nothing"
+            "{shown} was made with --offline and cannot be applied"
         )));
     }
     plan.check().map_err(|error| invalid_saved_plan(format!("{shown}: {}", chain(&error))))?;

@@ -22,7 +22,6 @@ pub(crate) struct Down {
     flags: ApplyFlags,
 }
 
-/// Takes everything down.
 pub(crate) async fn run(context: &Context, args: &Down) -> Outcome {
     entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.flags).await
 }

@@ -1,4 +1,4 @@
-//! `levelhead init`: a commented starter file with a fresh identity.
+//! `levelhead init`: writes a commented starter file with a new run UUID.
 
 use std::{fs::OpenOptions, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
 
@@ -16,7 +16,7 @@ use crate::{
     command_hint::CommandHints,
 };
 
-/// Writes a starter file to `file`, never over one that is there; with `uuid_only`, prints a UUID instead.
+/// Writes a starter file unless `file` exists. With `uuid_only`, prints a UUID instead.
 pub(crate) fn run(file: &Path, run: &str, uuid_only: bool, global: &Global) -> Outcome {
     let uuid = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
     if uuid_only {
@@ -37,7 +37,7 @@ pub(crate) fn run(file: &Path, run: &str, uuid_only: bool, global: &Global) -> O
         let failure =
             Failure::new(Exit::Invalid, format!("cannot write {}: {error}", file.display()));
         if error.kind() == std::io::ErrorKind::AlreadyExists {
-            return failure.hint("give another name, or edit the file that is there");
+            return failure.hint("choose another file name, or edit the existing file");
         }
         failure
     })?;

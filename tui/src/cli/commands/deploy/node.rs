@@ -11,7 +11,7 @@ use crate::cli::output::{
     print,
 };
 
-/// How long one request may take.
+/// Read and write timeout of a connection.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Serves until it is killed.
@@ -22,9 +22,9 @@ pub(crate) fn run(port: u16) -> Outcome {
     let name = std::env::var("LEVELHEAD_SLOT").unwrap_or_else(|_unset| "node".to_owned());
     print::line(format!("{name} listens on 127.0.0.1:{port}"));
     for stream in listener.incoming() {
-        // A client that breaks off is no reason to stop.
+        // A failed request must not stop the server.
         if let Err(error) = stream.and_then(|stream| answer(stream, &name)) {
-            print::note(format!("a request broke off: {error}"));
+            print::note(format!("a request failed: {error}"));
         }
     }
     Ok(Exit::Done)

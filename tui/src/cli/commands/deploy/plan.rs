@@ -1,4 +1,4 @@
-//! `levelhead plan`: what would be done, and the hash that confirms it.
+//! `levelhead plan`, and the planning helpers that other verbs use.
 
 use std::path::Path;
 
@@ -17,8 +17,7 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Shows the plan towards the file's shape; `offline`, as the journal alone leads to it, and says that nobody looked
-/// (R83).
+/// Shows the plan for the file. With `offline`, no provider is contacted.
 pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
     let edit = context.file_edit()?;
     let plan =
@@ -32,14 +31,15 @@ pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Out
     Ok(if detailed && !plan.empty { Exit::Changes } else { Exit::Done })
 }
 
-/// Plans `edit` on what the journal says.
+/// Plans `edit` from the journal alone.
 fn plan_offline(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
     let plan = Offline::open(&context.paths)?.plan_unseen(&options, edit)?;
     Ok(context.hints.plan(plan))
 }
 
-/// Plans `edit` without changing anything: by the driver that runs, or on a look of our own.
+/// Plans `edit` without changing anything: through the running driver, or else by inspecting the
+/// providers directly.
 pub(crate) async fn dry_run(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
     // Without a driver, the plan below makes this check.
     if context.is_driven()? {
@@ -52,20 +52,21 @@ pub(crate) async fn dry_run(context: &Context, edit: &Edit) -> Result<PlanView, 
     Ok(context.hints.plan(Offline::open(&context.paths)?.plan(&options, edit).await?))
 }
 
-/// True if `hash` is of a plan that succeeded, and `edit` asks for nothing more: doing it again is done already (R106).
+/// True if the plan `hash` has succeeded and `edit` has nothing left to do, which makes repeating a
+/// confirmation idempotent.
 pub(crate) async fn is_done(
     context: &Context,
     edit: &Edit,
     hash: PlanHash,
 ) -> Result<bool, Failure> {
-    // Elsewhere the journal is the driver's to ask, and it knows that the plan was used.
+    // A remote driver's journal is not readable here. That driver refuses a used plan itself.
     if context.remote.is_some() || !Offline::has_succeeded(&context.paths, hash)? {
         return Ok(false);
     }
     Ok(dry_run(context, edit).await.is_ok_and(|present| present.empty))
 }
 
-/// Checks without taking the run that `hash` still is the plan of `edit`, and gives that.
+/// Returns the current plan for `edit` if its hash is `hash`. Does not lock the run.
 pub(crate) async fn check_current(
     context: &Context,
     edit: &Edit,
@@ -77,9 +78,9 @@ pub(crate) async fn check_current(
     }
     let used = Offline::was_used(&context.paths, hash)?;
     let message = if used {
-        "this plan was confirmed before; a plan is good for one use"
+        "this plan was confirmed before; a plan can be applied only once"
     } else {
-        "what the plan was made from has changed"
+        "the hash does not match the current plan"
     };
     let mut moved = vec![
         format!("the live generation is {}", present.base),
@@ -87,7 +88,8 @@ pub(crate) async fn check_current(
         format!("the plan would now be {}", present.hash),
     ];
     if !used {
-        // Nobody kept what the plan was made from: the file knows its age, the journal what happened lately.
+        // The old plan's inputs were not stored, so list likely causes: the file's age and recent
+        // events.
         moved.extend(file_age(context, edit));
         moved.extend(Offline::open(&context.paths)?.news());
     }
@@ -95,12 +97,12 @@ pub(crate) async fn check_current(
         kind: RefusalKind::Stale,
         message: message.to_owned(),
         moved,
-        hint: Some("make the plan again, look at it, and confirm its new hash".to_owned()),
+        hint: Some("plan again, review the result and confirm the new hash".to_owned()),
     }
     .into())
 }
 
-/// When the file was written last, where the plan is made from it.
+/// Says when the file was last modified, if the plan is made from it.
 fn file_age(context: &Context, edit: &Edit) -> Option<String> {
     if !matches!(edit, Edit::File { .. }) {
         return None;
@@ -138,7 +140,7 @@ struct PlanJson<'a> {
     last_applied_from: Option<String>,
 }
 
-/// Prints a plan as data, with the command that carries it out.
+/// Prints a plan on stdout, with the command that applies it.
 pub(crate) fn show(context: &Context, plan: &PlanView, next: &str) -> Result<(), Failure> {
     let applied_from = applied_elsewhere(context);
     if context.global.json {
@@ -148,7 +150,7 @@ pub(crate) fn show(context: &Context, plan: &PlanView, next: &str) -> Result<(),
     for line in plan_text::lines(plan) {
         print::line(line);
     }
-    // A pause has no step, and is worth carrying out all the same.
+    // A pause has no steps but is not an empty plan.
     if !plan.empty {
         print::line(format!("next: {next}"));
     }

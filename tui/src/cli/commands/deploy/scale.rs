@@ -1,4 +1,4 @@
-//! `levelhead scale`: other counts, live; the file is not touched.
+//! `levelhead scale`: changes node counts without editing the file.
 
 use driver::view::Edit;
 use reconciler_core::id::GroupId;
@@ -10,7 +10,6 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Sets `counts`.
 pub(crate) async fn run(
     context: &Context,
     counts: Vec<(GroupId, u32)>,

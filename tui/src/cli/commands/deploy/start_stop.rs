@@ -1,4 +1,4 @@
-//! `levelhead stop`, `start`, `restart`, `run` and `rm`: what operators ask of workloads and groups.
+//! `levelhead stop`, `start`, `restart`, `run` and `rm`.
 
 use driver::view::Edit;
 use reconciler_core::id::GroupId;
@@ -10,21 +10,15 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// What is asked for.
+/// A verb with the groups or slots that it names.
 pub(crate) enum Action {
-    /// Workloads end, leases stay.
     Stop(Vec<String>),
-    /// They run again.
     Start(Vec<String>),
-    /// They begin anew, in turn.
     Restart(Vec<String>),
-    /// Jobs run again.
     Run(Vec<GroupId>),
-    /// Groups go.
     Remove(Vec<GroupId>, Volumes),
 }
 
-/// Shows it, or carries it out.
 pub(crate) async fn run(context: &Context, action: Action, change: &ChangeFlags) -> Outcome {
     let (words, edit) = match action {
         Action::Stop(subjects) => (words("stop", &subjects), Edit::Stop { subjects }),

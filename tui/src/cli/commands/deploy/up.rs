@@ -1,4 +1,4 @@
-//! `levelhead up`: plan, ask, go, and wait until everything is as the file says.
+//! `levelhead up`: applies the file and waits until the run matches it.
 
 use crate::cli::{
     args::flags::{ApplyFlags, ConfirmFlags},
@@ -7,7 +7,6 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Brings everything up.
 pub(crate) async fn run(context: &Context, how: &ConfirmFlags, flags: &ApplyFlags) -> Outcome {
     entry::run(context, context.file_edit()?, "up", how, flags).await
 }

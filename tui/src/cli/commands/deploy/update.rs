@@ -1,4 +1,4 @@
-//! `levelhead update`, `resume` and `rollback`: pause an update that is under way, let it go on, or take it back.
+//! `levelhead update`, `resume` and `rollback`: control a rolling update.
 
 use driver::view::Edit;
 use reconciler_core::id::GroupId;
@@ -10,7 +10,6 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Does `action` to the updates of `groups`.
 pub(crate) async fn run(
     context: &Context,
     action: UpdateAction,

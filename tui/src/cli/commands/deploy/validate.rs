@@ -1,4 +1,4 @@
-//! `levelhead validate`: checks a file, and names everything that is wrong with it.
+//! `levelhead validate`: reports every error in a file.
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
@@ -13,7 +13,6 @@ use crate::cli::{
     },
 };
 
-/// Checks `file`.
 pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let loaded = config::load(file, catalogue)?;
     let nodes: u64 = loaded.shape.groups().map(|group| u64::from(group.count)).sum();
@@ -37,7 +36,7 @@ pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) ->
     Ok(Exit::Done)
 }
 
-/// The hooks of a group by their points, if it declares any.
+/// The names of a group's hooks, if it declares any.
 fn hooks_of(group: &Arc<RunNodeGroupSpec>) -> Option<(GroupId, Vec<&'static str>)> {
     let points: Vec<_> = group.policy.hooks.declared().map(|(point, _)| point.as_str()).collect();
     (!points.is_empty()).then(|| (group.group.clone(), points))

@@ -79,7 +79,7 @@ impl Deletion {
         lines
     }
 
-    /// Prints a plan that was bound, with the command that carries it out.
+    /// Prints a plan that was bound, with the command that applies it.
     pub(crate) fn show(&self, context: &Context, plan: &PlanView, next: &str) -> Outcome {
         if context.global.json {
             let env = |(slot, location)| json!({ "slot": slot, "location": location });

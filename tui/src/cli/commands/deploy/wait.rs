@@ -1,4 +1,4 @@
-//! `levelhead wait`: returns once the run is as it is waited for, or says why it does not come to it.
+//! `levelhead wait`: blocks until a condition holds, or reports why it cannot.
 
 use std::time::Duration;
 
@@ -24,10 +24,9 @@ use crate::cli::{
     },
 };
 
-/// Time between two tries to reach a driver that is away.
+/// Interval between attempts to reach the driver.
 const RETRY_PERIOD: Duration = Duration::from_millis(100);
 
-/// Waits for `condition`, at most as long as `deadline`.
 pub(crate) async fn run(
     context: &Context,
     condition: &WaitCondition,
@@ -43,11 +42,11 @@ pub(crate) async fn run(
 
 async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadline) -> Outcome {
     let until = deadline.until();
-    let link = match deadline.wait("the driver's answer", context.attached()).await? {
+    let link = match deadline.wait("the driver's response", context.attached()).await? {
         Ok(Some(link)) => link,
         _ if *condition == WaitCondition::Driver => {
             let found = timeout_at(until, driver(context)).await;
-            found.map_err(|_late| timed_out("no driver came", None))?
+            found.map_err(|_late| timed_out("no driver started", None))?
         }
         Ok(None) => {
             let view = status::journaled(context)?;
@@ -56,7 +55,7 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
             if whole_run && view.outstanding.iter().any(OutstandingView::is_rollback) {
                 return Err(held(&view));
             }
-            let failure = Failure::new(Exit::Unavailable, "no driver runs, so nothing happens");
+            let failure = Failure::new(Exit::Unavailable, "no driver is running");
             return Err(failure.hint("levelhead driver"));
         }
         Err(failure) => return Err(failure),
@@ -67,7 +66,7 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
         let seen = tokio::select! {
             seen = watcher.next() => seen,
             () = sleep_until(until) => {
-                return Err(timed_out("it did not come to it", last.as_deref()));
+                return Err(timed_out("the condition was not met", last.as_deref()));
             }
         };
         match seen {
@@ -77,19 +76,19 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
                 }
                 last = Some(view);
             }
-            // What is there now is what counts.
+            // Only the latest view matters.
             Ok(Seen::Gap(_) | Seen::Alive) => {}
-            // A driver that was there may come back.
+            // The driver may be restarting.
             Err(error) if is_gone(&error) => sleep(RETRY_PERIOD).await,
             Err(error) => return Err(error.into()),
         }
     }
 }
 
-/// The driver, once there is one.
+/// Waits for a driver to appear.
 async fn driver(context: &Context) -> DriverClient {
     loop {
-        // Why it cannot be reached yet is of no interest while there is time.
+        // Connection errors are expected until the driver is up.
         if let Ok(Some(link)) = context.attached().await {
             return link;
         }
@@ -97,14 +96,14 @@ async fn driver(context: &Context) -> DriverClient {
     }
 }
 
-/// What is to be said of `view`; nothing while it is waited on.
+/// The outcome that `view` decides, or `None` to keep waiting.
 fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Option<Outcome> {
     let converged = view.state == RunState::Converged;
     let done = match condition {
         WaitCondition::Driver => view.driver.is_some(),
         WaitCondition::Converged => converged,
         WaitCondition::Generation(wanted) if view.generation > *wanted => {
-            let text = format!("generation {wanted} gave way to {}", view.generation);
+            let text = format!("generation {wanted} was superseded by {}", view.generation);
             return Some(Err(Failure::new(Exit::NotConverged, text).hint("levelhead status")));
         }
         WaitCondition::Generation(wanted) => converged && view.generation == *wanted,
@@ -151,7 +150,7 @@ fn held(view: &RunView) -> Failure {
     Failure { details, ..failure }.hint(hint)
 }
 
-/// That time is up, with what is not as it should be.
+/// A timeout failure that lists the outstanding work.
 fn timed_out(text: &str, last: Option<&RunView>) -> Failure {
     let outstanding = last.map(|view| view.outstanding.as_slice()).unwrap_or_default();
     let details = outstanding.iter().map(OutstandingView::line).collect();

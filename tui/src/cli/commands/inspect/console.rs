@@ -1,4 +1,4 @@
-//! `levelhead console`: the full screen, on the driver that runs or on one of our own.
+//! `levelhead console`: opens the dashboard on the running driver, or on an embedded one.
 
 use std::{
     fs::File,
@@ -45,7 +45,6 @@ use crate::{
     },
 };
 
-/// Opens the console.
 pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
     let read_only = flags.read_only || (context.remote.is_some() && !flags.write);
     if flags.accessible || is_set(std::env::var_os("ACCESSIBLE")) {
@@ -53,7 +52,7 @@ pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
     }
     if !std::io::stdout().is_terminal() || std::env::var_os("TERM").is_none_or(|t| t == "dumb") {
         let failure = Failure::new(Exit::Usage, "the console needs a terminal");
-        return Err(failure.hint("`levelhead watch` prints the same, a line each"));
+        return Err(failure.hint("`levelhead watch` prints changes as plain lines"));
     }
     let keys = settings::read(&flags.settings.origin())?.keys;
     let record = flags.record.as_deref().map(create_recording).transpose()?;
@@ -81,13 +80,13 @@ pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
     let outcome = tokio::select! {
         outcome = shown(link, local, options(true), record) => outcome,
         ended = &mut task => {
-            let ended = ended.map_err(|error| Failure::internal("the driver broke off", &error))?;
+            let ended = ended.map_err(|error| Failure::internal("the driver crashed", &error))?;
             ended?;
             return Err(Failure::new(Exit::Unavailable, "the driver has stopped"));
         }
     };
     handle.stop(StopReason::Done);
-    task.await.map_err(|error| Failure::internal("the driver broke off", &error))??;
+    task.await.map_err(|error| Failure::internal("the driver crashed", &error))??;
     outcome
 }
 
@@ -99,12 +98,12 @@ fn own_driver(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Resul
     Ok(if read_only { driver } else { driver.reapplying_after_down() })
 }
 
-/// True for a variable that says yes.
+/// True if an environment variable is set to anything but the empty string or `0`.
 fn is_set(value: Option<std::ffi::OsString>) -> bool {
     value.is_some_and(|value| !value.is_empty() && value != "0")
 }
 
-/// The console without a screen: the same driver, a line for each change, and numbered questions.
+/// The accessible console: one line per change, and numbered menus.
 async fn run_accessible(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Outcome {
     let _guard = context.log()?;
     if let Some(link) = context.attached().await? {
@@ -118,16 +117,16 @@ async fn run_accessible(context: &Context, flags: &ConsoleFlags, read_only: bool
     let outcome = tokio::select! {
         outcome = lines(context, &link, read_only) => outcome,
         ended = &mut task => {
-            ended.map_err(|error| Failure::internal("the driver broke off", &error))??;
+            ended.map_err(|error| Failure::internal("the driver crashed", &error))??;
             return Err(Failure::new(Exit::Unavailable, "the driver has stopped"));
         }
     };
     handle.stop(StopReason::Done);
-    task.await.map_err(|error| Failure::internal("the driver broke off", &error))??;
+    task.await.map_err(|error| Failure::internal("the driver crashed", &error))??;
     outcome
 }
 
-/// Prints what changes, and answers who asks.
+/// Prints changes while serving the menu on stdin.
 async fn lines(context: &Context, link: &DriverClient, read_only: bool) -> Outcome {
     tokio::select! {
         outcome = watch_lines::follow(context, link) => outcome,
@@ -135,13 +134,13 @@ async fn lines(context: &Context, link: &DriverClient, read_only: bool) -> Outco
     }
 }
 
-/// Where a record goes: a file that was not there, and that nobody else reads.
+/// Creates the file for `--record`, readable only by its owner. Never overwrites.
 fn create_recording(path: &Path) -> Result<File, Failure> {
     let made = File::options().write(true).create_new(true).mode(0o600).open(path);
     made.map_err(|error| {
         let shown = path.display();
         if error.kind() == ErrorKind::AlreadyExists {
-            let failure = Failure::new(Exit::Invalid, format!("{shown} exists, and is kept"));
+            let failure = Failure::new(Exit::Invalid, format!("{shown} already exists"));
             return failure.hint("name a file that does not exist");
         }
         let failure = Failure::new(Exit::Invalid, format!("cannot record into {shown}: {error}"));
@@ -149,7 +148,7 @@ fn create_recording(path: &Path) -> Result<File, Failure> {
     })
 }
 
-/// Shows what a record holds; no driver is asked.
+/// Plays back a recording, without a driver.
 pub(crate) async fn replay(
     global: &Global,
     file: &Path,
@@ -164,7 +163,7 @@ pub(crate) async fn replay(
         offset: offset(),
         who: who(),
         place: CommandHints::new(file, global.state_dir.as_deref()),
-        // Those of the record count.
+        // The recording has its own key bindings.
         keys: Keymap::default(),
         sync: !flags.no_sync,
     };
@@ -179,7 +178,7 @@ pub(crate) async fn replay(
     ended(played)
 }
 
-/// How far from Greenwich times of day are told here, in seconds.
+/// The local time zone's offset from UTC, in seconds.
 fn offset() -> i32 {
     jiff::tz::TimeZone::system().to_offset(jiff::Timestamp::now()).seconds()
 }
@@ -228,7 +227,7 @@ async fn shown(
     let ended = console::run(console_link, options, record).await;
     feed.abort();
     serve.abort();
-    // Both were told to end; that they did so early is no error.
+    // Both tasks were aborted, so their results do not matter.
     drop(((&mut feed).await, (&mut serve).await));
     self::ended(ended)
 }
@@ -239,14 +238,14 @@ fn ended(ended: Result<(), ConsoleError>) -> Outcome {
         Err(ConsoleError::Signalled(number)) if number == Signal::INT.as_raw() => {
             Ok(Exit::Interrupted)
         }
-        // A terminal that hung up and a request to stop both end a console that did its work.
+        // A hangup and SIGTERM are both normal ways for the console to end.
         Err(ConsoleError::Signalled(_) | ConsoleError::HungUp) => Ok(Exit::Terminated),
         Err(error @ ConsoleError::NotATerminal) => Err(Failure::new(Exit::Usage, chain(&error))),
         Err(error @ ConsoleError::Terminal(_)) => Err(Failure::new(Exit::Internal, chain(&error))),
     }
 }
 
-/// Answers what the console asks, in order.
+/// Serves the console's requests in order.
 async fn serve(
     link: DriverClient,
     local: LocalAccess,
@@ -281,7 +280,7 @@ async fn explain(link: &DriverClient, slot: &LogicalNodeId) -> Result<Box<Explai
     let views = link.explain(&slot.to_string()).await.map_err(refusal)?;
     let missing = || Refusal {
         kind: RefusalKind::Invalid,
-        message: format!("nothing is said of {slot}"),
+        message: format!("the driver has no information about {slot}"),
         moved: Vec::new(),
         hint: None,
     };
@@ -299,7 +298,7 @@ fn refusal(error: CallError) -> Refusal {
             kind: RefusalKind::Unavailable,
             message: chain(&error),
             moved: Vec::new(),
-            hint: Some("look again before you try again".to_owned()),
+            hint: Some("check the status before you retry".to_owned()),
         },
     }
 }

@@ -1,4 +1,4 @@
-//! `levelhead doctor`: checks the surroundings, or puts a provider through the conformance battery.
+//! `levelhead doctor`: checks the local setup, or runs the conformance suite on a provider.
 
 use std::{io, path::Path};
 
@@ -24,10 +24,9 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Bytes that must be free: less does not hold a new journal with its log.
+/// The space that a new journal and its write-ahead log need.
 const MIN_FREE_BYTES: u64 = 256 * 1024;
 
-/// Checks the run's surroundings, or one provider.
 pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
     if let Some(name) = provider {
         return run_conformance(context, name).await;
@@ -36,13 +35,13 @@ pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
     crate::cli::commands::repair::provider::check(context).await.map(|()| exit)
 }
 
-/// Whether something could be written in `dir`, or where it would be made; asked without writing.
+/// Checks, without writing, that `dir` or its nearest existing ancestor is writable and not full.
 fn check_writable(dir: &Path) -> io::Result<()> {
     let existing = dir.ancestors().find(|dir| dir.exists()).unwrap_or(dir);
     access(existing, Access::WRITE_OK)?;
     let disk = statvfs(existing)?;
     let free = if rustix::process::geteuid().is_root() { disk.f_bfree } else { disk.f_bavail };
-    // A file system without a bound tells none.
+    // A file system without a limit reports a total of zero.
     let is_full = (disk.f_blocks > 0 && free.saturating_mul(disk.f_frsize) < MIN_FREE_BYTES)
         || (disk.f_files > 0 && disk.f_ffree == 0);
     if is_full { Err(Errno::NOSPC.into()) } else { Ok(()) }
@@ -97,16 +96,12 @@ fn check_environment(context: &Context) -> Outcome {
             format!("{} records", offline.records().len())
         }
     ));
-    print::line(format!("driver    {}", if driven { "runs" } else { "none runs" }));
+    print::line(format!("driver    {}", if driven { "running" } else { "not running" }));
     for (name, decl) in &context.loaded.providers {
         let address = address(context, name).map(|it| format!(": {it}")).unwrap_or_default();
         print::line(format!("provider  {name} of kind {}{address}", decl.kind));
     }
-    print::line(
-        context
-            .hints
-            .text("next: `levelhead doctor --provider NAME` puts a provider through its battery"),
-    );
+    print::line(context.hints.text("next: `levelhead doctor --provider NAME` tests a provider"));
     Ok(Exit::Done)
 }
 
@@ -125,7 +120,7 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
             format!("this build has no provider of kind `{}`", decl.kind),
         )
     })?;
-    // A place of its own: the battery must not meet the run's fence or leases.
+    // Use a separate directory, so that the suite cannot touch the run's fence or leases.
     let scratch = context.paths.dir().join("doctor").join(name.as_str());
     let (base_dir, secrets) = (context.base_dir(), Secrets::default());
     let place = ProviderEnv { state_dir: scratch, base_dir, secrets };
@@ -137,7 +132,8 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
     let image = groups.find_map(|group| group.spec.shape.image.clone());
     let (mut options, mut declared) = (SuiteOptions::new(name, group, run), decl.options.clone());
     if image.is_some() {
-        // Another revision each time, so that no earlier trial has locked its image.
+        // Use a new revision each time, so that an earlier run of the suite has not locked the
+        // image.
         options.shape.labels.insert("trial".to_owned(), run.to_string());
     }
     options.shape.image = image;
@@ -146,11 +142,11 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
         Failure::new(Exit::Unavailable, crate::cli::output::exit::chain(&error))
     })?;
     let report = conformance::run(provider, options).await;
-    // The volumes of the trial's image would outlive its nodes.
+    // Volumes that the image declares would outlive the test nodes.
     if let Ok(Some(store)) = factory.data_store(&declared, &place, run)
         && let Err(error) = async { store.delete(&store.list().await?).await }.await
     {
-        print::note(format!("warning: cannot delete the data of the trial: {error}"));
+        print::note(format!("warning: cannot delete the data of the test nodes: {error}"));
     }
     show(context, &report)
 }
@@ -170,12 +166,12 @@ fn show(context: &Context, report: &Report) -> Outcome {
             let line = serde_json::json!({"check": check.name, "cites": check.cites, "outcome": word, "why": why.trim_start_matches(": ")});
             print::json(&line)?;
         } else {
-            print::line(format!("{word:<8} {} ({}){why}", check.name, check.cites.join(", ")));
+            print::line(format!("{word:<8} {}{why}", check.name));
         }
     }
     if failed > 0 {
         return Err(Failure::new(Exit::Unavailable, format!("{failed} checks failed")));
     }
-    print::note("the provider passes the battery");
+    print::note("the provider passed the conformance checks");
     Ok(Exit::Done)
 }

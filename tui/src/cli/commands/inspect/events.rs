@@ -1,4 +1,4 @@
-//! `levelhead events`: what the journal tells, oldest first.
+//! `levelhead events`: prints the journal's events, oldest first.
 
 use std::time::Duration;
 
@@ -15,12 +15,11 @@ use crate::cli::{
     },
 };
 
-/// Time between two looks at the journal.
+/// Poll interval for `--follow`.
 const PERIOD: Duration = Duration::from_millis(250);
 /// Events read at once while following.
 const PAGE: u32 = 1_000;
 
-/// Prints events.
 pub(crate) async fn run(
     context: &Context,
     after: Option<u64>,
@@ -29,9 +28,10 @@ pub(crate) async fn run(
 ) -> Outcome {
     if let Some(named) = &context.remote {
         if after.is_some() {
-            let failure =
-                Failure::new(Exit::Usage, "--after counts in the journal of this machine");
-            return Err(failure.hint("leave out --attach where the driver is, or --after"));
+            let failure = Failure::new(Exit::Usage, "--after cannot be used with --attach");
+            return Err(
+                failure.hint("leave out --after, or run the command on the driver's machine")
+            );
         }
         return run_remote(context, &named.client, limit, follow).await;
     }
@@ -60,7 +60,7 @@ pub(crate) async fn run(
     }
 }
 
-/// Prints events of a driver that was named: its journal is not here.
+/// Prints the events of a remote driver through its API.
 async fn run_remote(context: &Context, client: &Client, limit: u32, follow: bool) -> Outcome {
     let mut stops = StopSignals::listen()?;
     let mut page = client.events(None, limit, false).await?;
@@ -119,7 +119,6 @@ fn print_page(
     Ok(())
 }
 
-/// Prints one event.
 pub(crate) fn print(context: &Context, event: &EventView) -> Result<(), Failure> {
     let event = &EventView { text: context.hints.text(&event.text), ..event.clone() };
     if context.global.json {

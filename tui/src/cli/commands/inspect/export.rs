@@ -1,4 +1,4 @@
-//! `levelhead export`: the live counts, written into the file with its comments kept.
+//! `levelhead export`: writes the live node counts into the file, keeping its comments.
 
 use std::{collections::BTreeMap, fs, io::Write as _, path::Path};
 
@@ -45,7 +45,7 @@ pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// Puts `text` in the place of `file` in one step, so that a reader sees the old or the new one.
+/// Replaces the contents of `file` atomically.
 pub(crate) fn replace(file: &Path, text: &str) -> std::io::Result<()> {
     // A link stays a link: the file that it points to is replaced.
     let file = &fs::canonicalize(file)?;

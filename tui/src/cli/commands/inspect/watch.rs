@@ -1,4 +1,4 @@
-//! `levelhead watch`: what happens, a line each, for people, screen readers and programs.
+//! `levelhead watch`: prints one line per status change.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -17,7 +17,7 @@ use crate::cli::{
     },
 };
 
-/// Least time between two looks.
+/// Minimum time between two views.
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// Prints changes until interrupted, or until the driver is gone.
@@ -26,7 +26,7 @@ pub(crate) async fn run(context: &Context) -> Outcome {
     follow(context, &link).await
 }
 
-/// The same of the driver at `link`.
+/// Like [`run`], on an existing connection.
 pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
     let mut watcher = link.look();
     let mut stops = StopSignals::listen()?;

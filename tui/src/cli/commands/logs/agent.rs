@@ -1,4 +1,4 @@
-//! The output of a node as its agent tells it to the driver: where its provider keeps none, it is what there is.
+//! Prints the output that a node's agent has sent to the driver, for providers that keep no logs.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Time between two looks; agents tell of something new no more often than this.
+/// Poll interval. Agents report new output no more often than this.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Prints what the agent of `slot` told last, and goes on with what it tells if that is wished for; true if there is
-/// such an agent.
+/// Prints, and optionally follows, the output from the agent of `slot`. Returns false if there is
+/// no such agent.
 pub(crate) async fn run(
     context: &Context,
     slot: &LogicalNodeId,
@@ -28,7 +28,7 @@ pub(crate) async fn run(
     show(context, name.as_ref(), &text(last), true);
     while options.follow && !print::is_stdout_closed() {
         tokio::time::sleep(PERIOD).await;
-        // One that is not heard now may come back, and so may its driver's next attempt.
+        // The agent may reconnect, or the next attempt may bring a new one.
         let Some(lines) = fetch(&link, slot).await? else { continue };
         show(context, name.as_ref(), &text(lines.iter().skip(overlap(&known, &lines))), false);
         known = lines;
@@ -48,7 +48,7 @@ fn text<'a>(lines: impl Iterator<Item = &'a String>) -> String {
     lines.flat_map(|line| [line.as_str(), "\n"]).collect()
 }
 
-/// How many lines at the end of `known` are those at the beginning of `lines`.
+/// The length of the longest suffix of `known` that is a prefix of `lines`.
 fn overlap(known: &[String], lines: &[String]) -> usize {
     let most = known.len().min(lines.len());
     let is_same = |n: &usize| known.ends_with(lines.get(..*n).unwrap_or_default());
@@ -59,7 +59,6 @@ fn overlap(known: &[String], lines: &[String]) -> usize {
 mod tests {
     use super::*;
 
-    /// What was printed is not printed again; what is quite new is printed whole.
     #[test]
     fn overlap_counts_lines_already_printed() {
         let lines = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();

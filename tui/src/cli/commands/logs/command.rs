@@ -1,5 +1,5 @@
-//! `levelhead logs`: a node's own output, from files of this machine or, where its provider keeps it elsewhere, from
-//! there (`logs_elsewhere`); where it keeps none, from the node's agent (`logs_agent`).
+//! `levelhead logs`: prints a node's output from local files, or else from its provider, or else
+//! from its agent.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -25,7 +25,7 @@ use crate::cli::{
     },
 };
 
-/// Time between two looks at the files.
+/// Poll interval for `--follow`.
 const PERIOD: Duration = Duration::from_millis(200);
 
 /// Prints the output of `slot`, without the secrets of its group.
@@ -85,7 +85,8 @@ pub(crate) async fn run(
     }
 }
 
-/// Prints new output until nobody reads it. The last lines of a replaced attempt are read from the archive.
+/// Prints new output until stdout is closed. The last lines of a replaced attempt are read from the
+/// archive.
 async fn follow_files(
     context: &Context,
     slot: &LogicalNodeId,
@@ -105,16 +106,18 @@ async fn follow_files(
     Ok(())
 }
 
-/// What the nodes of `slot`'s group may have been given; refuses where that cannot be known here.
+/// The secrets to redact from the output of `slot`. Fails if one of them cannot be resolved here.
 fn known_secrets(context: &Context, slot: &LogicalNodeId) -> Result<Secrets, Failure> {
     let secrets = Secrets::new(context.base_dir());
     Offline::open(&context.paths)?.expect_secrets(&secrets);
     match secrets.withheld(&slot.group) {
         None => Ok(secrets),
         Some(why) => {
-            let text = format!("the output of {slot} may show a secret that is not known here");
+            let text = format!(
+                "the output of {slot} may contain a secret that cannot be read here, so it cannot be redacted"
+            );
             let failure = Failure { details: vec![why], ..Failure::new(Exit::Refused, text) };
-            Err(failure.hint("run this command where the secret can be had"))
+            Err(failure.hint("run this command where the secret is available"))
         }
     }
 }

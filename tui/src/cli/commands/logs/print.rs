@@ -1,4 +1,4 @@
-//! Output of a node as it is printed: cleaned, and named by its source.
+//! Prints a node's output, sanitized and labelled with its source.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use reconciler_core::id::LogicalNodeId;
 
 use crate::cli::{output::print, session::context::Context};
 
-/// Prints text of a file or another source; its name comes before the first of it.
+/// Prints `text` from the source `path`, after a heading if it is the `first` text from there.
 pub(crate) fn show(context: &Context, path: &Path, text: &str, first: bool) {
     if context.global.json {
         for line in plain(text).lines() {
@@ -20,12 +20,12 @@ pub(crate) fn show(context: &Context, path: &Path, text: &str, first: bool) {
     print::raw(plain(text).as_bytes());
 }
 
-/// Says that a node is there and wrote nothing, so that silence is not taken for a fault.
+/// Reports that a node has no output yet, so that silence does not seem like an error.
 pub(crate) fn nothing_written(slot: &LogicalNodeId) {
     print::note(format!("{slot} has written nothing"));
 }
 
-/// Text that cannot move a cursor or colour a terminal; line ends and tabs stay.
+/// Removes control and invisible characters, except newlines and tabs.
 fn plain(text: &str) -> String {
     let is_invisible = |c: char| matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
     text.chars()

@@ -1,4 +1,4 @@
-//! The output of a node whose provider keeps it elsewhere than on this machine.
+//! Prints output that a provider stores, such as a container's log.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -15,14 +15,13 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// How much is asked for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogOptions {
     pub(crate) follow: bool,
     pub(crate) lines: usize,
 }
 
-/// Prints what the providers of the file hold of `slot`; true if that was anything.
+/// Prints the output that the providers have for `slot`. Returns false if none has any.
 pub(crate) async fn run(
     context: &Context,
     slot: &LogicalNodeId,
@@ -41,7 +40,7 @@ pub(crate) async fn run(
     Ok(printed)
 }
 
-/// One provider that may hold output.
+/// One provider that may have output.
 struct Source<'a> {
     context: &'a Context,
     name: &'a ProviderName,
@@ -88,15 +87,14 @@ impl Source<'_> {
             nothing_written(slot);
         }
         read.map(|()| !sources.is_empty()).map_err(|why| {
-            Failure::new(Exit::Unavailable, format!("the output of {slot} cannot be read: {why}"))
+            Failure::new(Exit::Unavailable, format!("cannot read the output of {slot}: {why}"))
         })
     }
 }
 
-/// What was printed of one source so far.
+/// The printing state of one output stream.
 struct SourceState {
     cleaner: Lines,
-    /// True once its name stands before its text.
     has_heading: bool,
 }
 

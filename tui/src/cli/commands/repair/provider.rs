@@ -18,10 +18,7 @@ use crate::cli::{
 /// The subcommands of `levelhead provider`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProviderVerb {
-    /// Confirm that a provider still points to the backend on which its nodes were created.
-    ///
-    /// Use this after a change of the provider's program, arguments or engine that kept the nodes where they are.
-    /// Afterwards, a node that this backend does not know counts as gone.
+    /// Confirm that a provider still points to the backend that has its nodes.
     Confirm {
         /// The provider, as in `[provider.NAME]`.
         name: ProviderName,
@@ -34,7 +31,6 @@ pub(crate) enum ProviderVerb {
 }
 
 impl ProviderVerb {
-    /// The desired-state file.
     pub(crate) fn file(&self) -> &Path {
         let Self::Confirm { file, .. } = self;
         &file.file
@@ -58,7 +54,7 @@ pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// Refuses to go on while a provider with leases is missing from the file or points to another backend.
+/// Fails if a provider with leases is missing from the file or points to another backend.
 pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
     // A remote driver checks for itself, and a file that could not be read declares nothing.
     if context.remote.is_some() || context.loaded.digest.is_empty() {
@@ -69,7 +65,7 @@ pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
     Ok(offline.check_backends(&context.options(StartMode::Waiting, Duration::ZERO)).await?)
 }
 
-/// The same check for a command that only reads, and so goes on after a warning.
+/// Like [`check`], but only warns. For commands that only read.
 pub(crate) async fn warn(context: &Context) {
     if let Err(failure) = check(context).await {
         let message = failure.message.trim_end_matches("; nothing was changed");

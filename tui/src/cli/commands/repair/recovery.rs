@@ -1,4 +1,4 @@
-//! `levelhead recovery`: what is open, and what a person does with it.
+//! `levelhead recovery`: lists unfinished operations, and resumes, rolls back or closes one.
 
 use driver::{
     Offline,
@@ -19,7 +19,7 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Carries out what was typed; without a verb it lists.
+/// Runs the subcommand, or lists the operations if there is none.
 pub(crate) async fn run(context: &Context, verb: Option<RecoveryCommand>) -> Outcome {
     match verb {
         None => list(context),
@@ -63,11 +63,10 @@ fn list(context: &Context) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// The list as text.
 fn listed(view: &RecoveryView) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(owner) = &view.owner {
-        let drives = if owner.drives { "drives since" } else { "is gone; drove since" };
+        let drives = if owner.drives { "running since" } else { "has exited; started" };
         lines.push(format!(
             "owner: process {} on {} {drives} {}, fence {}",
             owner.pid,
@@ -82,7 +81,7 @@ fn listed(view: &RecoveryView) -> Vec<String> {
     for one in &view.unread {
         lines.extend(unread(one));
     }
-    // What cannot be read of an operation stands with it.
+    // Problems of an operation were already printed with that operation.
     let reported: Vec<&String> = view
         .unread
         .iter()
@@ -91,25 +90,25 @@ fn listed(view: &RecoveryView) -> Vec<String> {
         .collect();
     lines.extend(view.unreadable.iter().filter(|line| !reported.contains(line)).cloned());
     if view.operations.is_empty() && view.unreadable.is_empty() {
-        lines.push("nothing is open".to_owned());
+        lines.push("no unfinished operations".to_owned());
     }
     lines
 }
 
-/// An operation that cannot be read.
+/// Describes an operation that cannot be parsed.
 fn unread(one: &UnreadOperationView) -> Vec<String> {
     let mut lines =
-        vec![format!("operation {} of {}: nobody can tell how far it came", one.id, one.group)];
+        vec![format!("operation {} of {}: its progress cannot be read", one.id, one.group)];
     lines.extend(one.problems.iter().map(|problem| format!("  {problem}")));
     lines.extend(one.columns.iter().map(|(name, text)| format!("  {name}: {text}")));
     lines.extend(modes(&one.modes));
     lines
 }
 
-/// What can be done with an operation.
+/// Lists the subcommands that apply to an operation.
 fn modes(modes: &[RecoveryVerb]) -> Option<String> {
     let names: Vec<&str> = modes.iter().map(|mode| mode.as_str()).collect();
-    (!names.is_empty()).then(|| format!("  can be: {}", names.join(", ")))
+    (!names.is_empty()).then(|| format!("  actions: {}", names.join(", ")))
 }
 
 fn head(one: &RecoveryOperationView) -> Vec<String> {
@@ -119,15 +118,15 @@ fn head(one: &RecoveryOperationView) -> Vec<String> {
         format!("  goal: {}", one.goals),
         format!("  checkpoint {}", checkpoint(&one.checkpoint)),
     ];
-    lines.extend(one.rollback_plan.map(|plan| format!("  turned back by plan {plan}")));
-    lines.extend(one.back_to.iter().map(|to| format!("  can be taken back to: {to}")));
+    lines.extend(one.rollback_plan.map(|plan| format!("  rolled back by plan {plan}")));
+    lines.extend(one.back_to.iter().map(|to| format!("  rollback target: {to}")));
     lines.extend(one.restored.map(|proven| {
-        let word = if proven { "serves again" } else { "does not serve" };
-        format!("  what was before {word}")
+        let word = if proven { "is healthy again" } else { "is not healthy" };
+        format!("  the previous revision {word}")
     }));
     lines.extend(one.holds.iter().map(|hold| format!("  hold {hold}")));
     let open = one.steps.iter().filter(|step| step.finished_at.is_none()).count();
-    lines.push(format!("  {} steps, {open} of them in doubt or on their way", one.steps.len()));
+    lines.push(format!("  {} steps, {open} of them unfinished", one.steps.len()));
     lines.extend(one.problems.iter().map(|problem| format!("  {problem}")));
     lines.extend(modes(&one.modes));
     lines

@@ -22,7 +22,7 @@ pub(crate) async fn run(
 ) -> Outcome {
     if confirm.is_some() && subjects.len() > 1 {
         let failure =
-            Failure::new(Exit::Usage, "--confirm takes the hash of a single slot or group");
+            Failure::new(Exit::Usage, "--confirm takes the hash of a single node or group");
         return Err(failure.hint(context.command(&format!("release {} --yes", subjects.join(" ")))));
     }
     if confirm.is_some() || yes {
@@ -137,6 +137,6 @@ fn show(context: &Context, view: &ReleaseView, own: bool) {
     } else if own {
         print::line(format!("released {}", view.subject));
     } else {
-        print::line(format!("released {}; the driver goes on with it", view.subject));
+        print::line(format!("released {}; the driver will retry it", view.subject));
     }
 }

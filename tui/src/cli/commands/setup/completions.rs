@@ -1,4 +1,4 @@
-//! `levelhead completions`: a completion script for a shell, which asks for live names.
+//! `levelhead completions`: prints a completion script that also completes live names.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,6 @@ use clap_complete::Shell;
 
 use crate::cli::{args::commands::Cli, output::print};
 
-/// Prints the script.
 pub(crate) fn run(shell: Shell) {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut without_hidden(&Cli::command()), "levelhead", &mut script);
@@ -18,7 +17,7 @@ pub(crate) fn run(shell: Shell) {
     print::raw(&script);
 }
 
-/// The options that take a value: the word behind one is neither a verb nor a name.
+/// The options that take a value. The script must not mistake that value for a verb or a name.
 fn options_with_value(command: &Command) -> BTreeSet<String> {
     let args = command.get_arguments().filter(|arg| arg.get_action().takes_values());
     let names = args.filter(|arg| !arg.is_hide_set()).flat_map(|arg| {
@@ -27,7 +26,7 @@ fn options_with_value(command: &Command) -> BTreeSet<String> {
     names.flatten().chain(command.get_subcommands().flat_map(options_with_value)).collect()
 }
 
-/// The command without what its help hides: a shell offers what a person is told of.
+/// A copy of `command` without hidden verbs and flags, which `clap_complete` would offer.
 fn without_hidden(command: &Command) -> Command {
     let verbs = command.get_subcommands().filter(|verb| !verb.is_hide_set()).map(without_hidden);
     let args = command.get_arguments().filter(|arg| !arg.is_hide_set()).cloned();
@@ -42,7 +41,7 @@ fn without_hidden(command: &Command) -> Command {
     }
 }
 
-/// What asks the run for its names; shells without it complete verbs and options alone.
+/// The part of the script that completes live names. Other shells complete only verbs and flags.
 fn live(shell: Shell) -> &'static str {
     let own = [
         (Shell::Bash, include_str!("live.bash")),

@@ -1,4 +1,4 @@
-//! `levelhead config`: which settings count, and where each comes from.
+//! `levelhead config`: shows the user's settings and where each comes from.
 
 use std::path::{Path, PathBuf};
 
@@ -12,37 +12,34 @@ use crate::cli::{
     session::{settings, settings::Origin},
 };
 
-/// What there is to see of the settings.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigVerb {
-    /// Print the path of the file of settings that counts, whether or not it exists.
+    /// Print the path of the settings file, whether or not it exists.
     Path {
         #[command(flatten)]
         from: SettingsFile,
     },
-    /// Print every setting as it counts, and where it comes from.
+    /// Print every setting with its value and source.
     Show {
         #[command(flatten)]
         from: SettingsFile,
     },
 }
 
-/// The file of settings.
+/// Selects the settings file.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct SettingsFile {
-    /// Read settings from this file instead of the usual place.
+    /// Read settings from this file instead of `~/.config/levelhead/config.toml`.
     #[arg(long, value_name = "FILE", env = "LEVELHEAD_CONFIG")]
     pub(crate) config: Option<PathBuf>,
 }
 
 impl SettingsFile {
-    /// Where settings come from.
     pub(crate) fn origin(&self) -> Origin {
         Origin::of(self.config.as_deref())
     }
 }
 
-/// Shows settings.
 pub(crate) fn run(verb: &ConfigVerb, as_json: bool) -> Outcome {
     match verb {
         ConfigVerb::Path { from } => path(from.origin().path(), as_json),
@@ -52,7 +49,7 @@ pub(crate) fn run(verb: &ConfigVerb, as_json: bool) -> Outcome {
 
 fn path(path: Option<&Path>, as_json: bool) -> Outcome {
     let Some(path) = path else {
-        let failure = Failure::new(Exit::Invalid, "there is no usual place for settings");
+        let failure = Failure::new(Exit::Invalid, "cannot determine the path of the settings file");
         return Err(failure.hint("set XDG_CONFIG_HOME or HOME, or name a file with --config"));
     };
     if as_json {
@@ -94,7 +91,7 @@ fn show(origin: &Origin, as_json: bool) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// A text as TOML quotes it.
+/// Quotes `text` as a TOML string.
 fn toml_text(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }

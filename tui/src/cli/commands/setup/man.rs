@@ -1,4 +1,4 @@
-//! `levelhead man`: the manual pages, made from what can be typed.
+//! `levelhead man`: generates man pages from the help.
 
 use std::{
     fs::{self, OpenOptions},
@@ -16,7 +16,7 @@ use crate::cli::{
     },
 };
 
-/// Prints the page of the whole; with `dir`, writes one for it and for each verb there.
+/// Prints the main page or, with `dir`, writes one page per verb there.
 pub(crate) fn run(dir: Option<&Path>) -> Outcome {
     let mut command = Cli::command();
     command.build();
@@ -37,11 +37,14 @@ pub(crate) fn run(dir: Option<&Path>) -> Outcome {
         file.and_then(|mut file| file.write_all(&text)).map_err(cannot)?;
         written += 1;
     }
-    print::note(format!("{written} pages; `man -l {}/levelhead.1` shows the first", dir.display()));
+    print::note(format!(
+        "wrote {written} pages; start with `man -l {}/levelhead.1`",
+        dir.display()
+    ));
     Ok(Exit::Done)
 }
 
-/// A command and all of its verbs that are to be known, by the names of their pages.
+/// `command` and its visible subcommands, each with the name of its page.
 fn pages(name: &str, command: &Command) -> Vec<(String, Command)> {
     let mut all = vec![(name.to_owned(), command.clone())];
     let shown = |verb: &&Command| !verb.is_hide_set() && verb.get_name() != "help";
@@ -54,6 +57,6 @@ fn pages(name: &str, command: &Command) -> Vec<(String, Command)> {
 fn page(command: Command, title: &str) -> Result<Vec<u8>, Failure> {
     let mut text = Vec::new();
     let made = clap_mangen::Man::new(command).title(title).render(&mut text);
-    made.map_err(|error| Failure::internal("the page cannot be made", &error))?;
+    made.map_err(|error| Failure::internal("cannot render the man page", &error))?;
     Ok(text)
 }

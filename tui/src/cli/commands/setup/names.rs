@@ -1,4 +1,4 @@
-//! `levelhead names`: what there is, for a shell that completes a word.
+//! `levelhead names`: prints names for shell completion.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// How long a driver may take to tell: somebody waits for the key that was pressed.
+/// Short, because the user is waiting after pressing Tab.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Prints the names, as the driver that runs knows them, else as the journal and the file do.
+/// Prints the names from the running driver, or else from the journal and the file.
 pub(crate) async fn run(context: &Context, what: NameKind) -> Outcome {
     let view = tokio::time::timeout(TIMEOUT, status::view(context)).await;
     let view = match view {
@@ -31,7 +31,7 @@ pub(crate) async fn run(context: &Context, what: NameKind) -> Outcome {
         NameKind::Nodes => nodes.collect(),
         NameKind::Subjects => groups.chain(nodes).collect(),
         NameKind::Holds => view.holds.iter().map(|hold| hold.subject.clone()).collect(),
-        // The journal here says nothing of a driver that was named.
+        // The local journal does not describe a remote driver's run.
         NameKind::Operations if context.remote.is_some() => Vec::new(),
         NameKind::Operations => {
             let open = Offline::open(&context.paths)?.recovery(false);

@@ -1,4 +1,4 @@
-//! `levelhead token`: who may call the driver over the network.
+//! `levelhead token`: manages access tokens for the network API.
 
 use std::{io::ErrorKind, path::Path};
 
@@ -17,27 +17,26 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// What happens to tokens.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenVerb {
-    /// Make a token, and print it once.
+    /// Create a token and print it once.
     Add {
-        /// What it is called; stands in the journal beside what it changed.
+        /// Name of the token. Changes made with it are recorded under this name.
         name: String,
-        /// It may look and plan, and change nothing.
+        /// Allow reading and planning, but no changes.
         #[arg(long)]
         read_only: bool,
         #[command(flatten)]
         file: FileFlag,
     },
-    /// List the tokens, without themselves.
+    /// List the names and permissions of all tokens.
     List {
         #[command(flatten)]
         file: FileFlag,
     },
-    /// Take a token back at once.
+    /// Revoke a token immediately.
     Revoke {
-        /// What it is called.
+        /// Name of the token.
         name: String,
         #[command(flatten)]
         file: FileFlag,
@@ -45,7 +44,6 @@ pub(crate) enum TokenVerb {
 }
 
 impl TokenVerb {
-    /// The desired-state file.
     pub(crate) fn file(&self) -> &Path {
         match self {
             Self::Add { file, .. } | Self::List { file } | Self::Revoke { file, .. } => &file.file,
@@ -53,7 +51,6 @@ impl TokenVerb {
     }
 }
 
-/// Makes, lists or takes back tokens of the run.
 pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {
     let tokens = Tokens::of(&context.paths);
     match verb {
@@ -68,7 +65,7 @@ pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {
                 print::json(&token)?;
             } else {
                 print::line(secret);
-                print::note("this is shown once; only its hash is kept");
+                print::note("save this token now: it is shown once, and only its hash is stored");
             }
         }
         TokenVerb::List { .. } => {
@@ -85,13 +82,13 @@ pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {
         }
         TokenVerb::Revoke { name, .. } => {
             tokens.revoke(name).map_err(|error| failure(&error))?;
-            print::note(format!("`{name}` is of no use from now on"));
+            print::note(format!("revoked token `{name}`"));
         }
     }
     Ok(Exit::Done)
 }
 
-/// A token that nobody can guess: 244 random bits.
+/// A new token with 244 random bits.
 fn secret() -> String {
     format!("lh_{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple())
 }
@@ -104,7 +101,7 @@ fn failure(error: &TokenError) -> Failure {
     let hint = match source.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(of_directory) => open_error_hint(of_directory),
         None if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {
-            "remove that file, which takes every token back, and add them anew".to_owned()
+            "remove that file, which revokes all tokens, and add them again".to_owned()
         }
         None => DISK_HINT.to_owned(),
     };

@@ -1,4 +1,4 @@
-//! What can be typed after `levelhead journal`.
+//! The subcommands of `levelhead journal`.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -7,29 +7,28 @@ use reconciler_core::id::PlanHash;
 
 use crate::cli::args::values::duration;
 
-/// Which journal.
+/// Selects the journal.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct JournalFlags {
-    /// The desired-state file that names the run; needed only without --state-dir.
+    /// Path to the cluster file, by default `cluster.toml`. Not needed with --state-dir.
     #[arg(short, long, value_name = "FILE", env = "LEVELHEAD_FILE")]
     pub(crate) file: Option<PathBuf>,
 }
 
-/// Whether something is shown or done.
+/// Chooses between a preview and the change itself.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct JournalConfirmFlags {
-    /// Show what would be done and its hash, and change nothing; so it is without --confirm.
+    /// Preview the change and print its hash. This is the default.
     #[arg(long, conflicts_with = "confirm")]
     pub(crate) dry_run: bool,
-    /// Do what a dry run with this hash showed.
+    /// Make the change that was previewed with this hash (at least its first 12 digits).
     #[arg(long, value_name = "HASH")]
     pub(crate) confirm: Option<PlanHash>,
 }
 
-/// A verb on a journal.
 #[derive(Debug, Subcommand)]
 pub(crate) enum JournalVerb {
-    /// Check pages, schema, every row, and what they say of each other. Writes nothing.
+    /// Check the journal or a backup for corruption.
     Verify {
         /// A backup to check instead of the journal.
         #[arg(value_name = "BACKUP")]
@@ -37,17 +36,17 @@ pub(crate) enum JournalVerb {
         #[command(flatten)]
         at: JournalFlags,
     },
-    /// Copy the journal to a new file, beside a driver or without one.
+    /// Copy the journal to a new backup file.
     Backup {
-        /// The file to make; one that exists is refused.
+        /// The file to create. It must not exist.
         #[arg(value_name = "BACKUP")]
         target: PathBuf,
         #[command(flatten)]
         at: JournalFlags,
     },
-    /// Put a backup in the journal's place; the present journal is set aside. Needs that no driver runs.
+    /// Replace the journal with a backup.
     Restore {
-        /// The backup.
+        /// A file written by `levelhead journal backup`.
         #[arg(value_name = "BACKUP")]
         backup: PathBuf,
         #[command(flatten)]
@@ -55,22 +54,23 @@ pub(crate) enum JournalVerb {
         #[command(flatten)]
         at: JournalFlags,
     },
-    /// Set the journal aside and begin an empty one whose fence goes on. Needs that no driver runs.
+    /// Move a damaged journal aside and start an empty one.
     Quarantine {
         #[command(flatten)]
         how: JournalConfirmFlags,
         #[command(flatten)]
         at: JournalFlags,
     },
-    /// Drop history and give the room back, after a backup. Needs that no driver runs.
+    /// Delete old history to free disk space.
     Compact {
-        /// Drop what is older than this.
+        /// Delete history older than this.
         #[arg(long, value_name = "TIME", default_value = "7d", value_parser = age)]
         older_than: Duration,
-        /// Keep at most this many of the newest rows of each kind.
+        /// Keep at most this many history rows of each kind.
         #[arg(long, value_name = "N", default_value_t = 100)]
         keep: u64,
-        /// A backup of the journal as it is; without one it is made in the state directory.
+        /// An existing backup of the current journal. Without it, one is made in the state
+        /// directory.
         #[arg(long, value_name = "BACKUP")]
         backup: Option<PathBuf>,
         #[command(flatten)]
@@ -78,20 +78,20 @@ pub(crate) enum JournalVerb {
         #[command(flatten)]
         at: JournalFlags,
     },
-    /// Write everything as JSON, one row a line; what looks like a secret is left out.
+    /// Dump the journal as JSON lines, with secrets redacted.
     Export {
-        /// A new file instead of stdout.
+        /// Write to this new file instead of stdout.
         #[arg(value_name = "TARGET")]
         target: Option<PathBuf>,
         #[command(flatten)]
         at: JournalFlags,
     },
-    /// Show rows: operations, steps, events, passes, records, or all about one slot.
+    /// Show the journal's rows as tables.
     Inspect {
-        /// One of these words, or a slot such as `web-0`.
+        /// `operations`, `steps`, `events`, `passes`, `records`, or a node such as `web-0`.
         #[arg(value_name = "WHAT", default_value = "records")]
         what: String,
-        /// At most this many of each kind.
+        /// Maximum number of rows of each kind.
         #[arg(long, value_name = "N", default_value_t = 100)]
         limit: u32,
         #[command(flatten)]
@@ -99,7 +99,7 @@ pub(crate) enum JournalVerb {
     },
 }
 
-/// Reads a length of time; days are written `7d`.
+/// Parses a duration, and also whole days such as `7d`.
 fn age(text: &str) -> Result<Duration, String> {
     let days = text.strip_suffix('d').and_then(|days| days.parse::<u64>().ok());
     match days {

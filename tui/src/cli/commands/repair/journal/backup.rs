@@ -1,4 +1,4 @@
-//! `levelhead journal backup`: the journal in one file that vouches for itself.
+//! `levelhead journal backup`: copies the journal to one file with an embedded checksum.
 
 use std::path::Path;
 
@@ -13,7 +13,6 @@ use crate::{
     command_hint::quoted,
 };
 
-/// Makes a backup.
 pub(crate) fn run(journal: &JournalLocation, target: &Path) -> Outcome {
     let manifest = backup::make(journal.paths.dir(), target, now())?;
     if journal.global.json {
@@ -30,7 +29,7 @@ pub(crate) fn run(journal: &JournalLocation, target: &Path) -> Outcome {
     ));
     print::line(format!("sha256 {}", manifest.sha256));
     let words = format!("restore {}", quoted(target));
-    print::note("should the journal be lost, this puts the backup in its place");
+    print::note("if the journal is ever lost, restore it with the following command");
     print::note(format!("next: {}", journal.command(&words)));
     Ok(Exit::Done)
 }

@@ -1,4 +1,4 @@
-//! `levelhead journal compact`: history dropped and room given back, once that is confirmed.
+//! `levelhead journal compact`: deletes old history and frees its disk space.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -17,18 +17,18 @@ use crate::{
     command_hint::quoted,
 };
 
-/// What is to go.
+/// The history to delete, and the backup that protects it.
 pub(crate) struct Scope {
     pub(crate) older_than: Duration,
     pub(crate) keep: u64,
     pub(crate) backup: Option<PathBuf>,
 }
 
-/// Shows what would go, or drops it.
+/// Previews the compaction, or performs it if `confirm` is given.
 pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<PlanHash>) -> Outcome {
     if let Some(missing) = what.backup.as_deref().filter(|backup| !backup.exists()) {
         let file = quoted(missing);
-        let message = format!("{file} does not exist, and --backup names one that was made before");
+        let message = format!("{file} does not exist; --backup takes an existing backup");
         let failure = Failure::new(Exit::Journal, format!("{message}; nothing was changed"));
         return Err(failure.hint(journal.command(&format!("backup {file}"))));
     }
@@ -64,7 +64,7 @@ pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<PlanH
         show(&done.preview);
         print::line(format!("the backup is {}", done.backup.display()));
         print::line(format!(
-            "the journal is {}, and has {} bytes",
+            "the journal is {} and now takes {} bytes",
             done.integrity.as_str(),
             done.bytes
         ));
@@ -74,8 +74,8 @@ pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<PlanH
 
 fn show(preview: &Preview) {
     let drops: Vec<String> = preview.drops.iter().map(|(kind, n)| format!("{n} {kind}")).collect();
-    print::line(format!("drops {}", drops.join(", ")));
-    print::line(format!("of a journal of {} bytes", preview.bytes));
+    print::line(format!("rows to delete: {}", drops.join(", ")));
+    print::line(format!("journal size: {} bytes", preview.bytes));
 }
 
 fn failure(error: CompactError, journal: &JournalLocation, again: &str) -> Failure {
@@ -85,11 +85,11 @@ fn failure(error: CompactError, journal: &JournalLocation, again: &str) -> Failu
         CompactError::Unsound(report) => integrity_failure(&report),
         CompactError::OtherContent(_) => {
             let message = format!("{}; nothing was changed", chain(&error));
-            Failure::new(Exit::Refused, message).hint("make a new one, or leave --backup out")
+            Failure::new(Exit::Refused, message).hint("make a new backup, or leave out --backup")
         }
         CompactError::Stale { .. } => {
             let message = format!("{}; nothing was changed", chain(&error));
-            Failure::new(Exit::Stale, message).hint(format!("{again} shows what it is now"))
+            Failure::new(Exit::Stale, message).hint(format!("{again}"))
         }
     }
 }

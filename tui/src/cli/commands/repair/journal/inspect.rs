@@ -1,4 +1,4 @@
-//! `levelhead journal inspect` and `export`: rows as tables for people, and as JSON.
+//! `levelhead journal inspect` and `export`: print the journal's rows as tables or JSON.
 
 use std::path::Path;
 
@@ -38,7 +38,6 @@ pub(crate) fn export(journal: &JournalLocation, target: Option<&Path>) -> Outcom
     Ok(Exit::Done)
 }
 
-/// Shows rows.
 pub(crate) fn run(journal: &JournalLocation, what: &str, limit: u32) -> Outcome {
     let rows = inspect::rows(journal.paths.dir(), &which(what, limit)?).map_err(read_failure)?;
     let mut table = "";
@@ -55,12 +54,12 @@ pub(crate) fn run(journal: &JournalLocation, what: &str, limit: u32) -> Outcome 
         print::line(columns.line(row));
     }
     if rows.is_empty() {
-        print::note("there are no such rows");
+        print::note("no rows found");
     }
     Ok(Exit::Done)
 }
 
-/// The rows that `what` names: a kind, or a slot.
+/// Parses a table name or a slot.
 fn which(what: &str, limit: u32) -> Result<Which, Failure> {
     let kind = match what {
         "operations" => Kind::Operations,
@@ -71,9 +70,9 @@ fn which(what: &str, limit: u32) -> Result<Which, Failure> {
         slot => {
             let slot: Result<LogicalNodeId, IdError> = slot.parse();
             let slot = slot.map_err(|error| {
-                let message = format!("`{what}` is no kind of row, and no slot: {error}");
+                let message = format!("`{what}` is neither a table nor a node: {error}");
                 Failure::new(Exit::Invalid, message)
-                    .hint("say operations, steps, events, passes, records, or a slot such as web-0")
+                    .hint("use operations, steps, events, passes, records, or a node such as web-0")
             })?;
             return Ok(Which::Slot(slot.to_string(), limit));
         }
@@ -81,13 +80,13 @@ fn which(what: &str, limit: u32) -> Result<Which, Failure> {
     Ok(Which::Newest(kind, limit))
 }
 
-/// How one kind of row is shown.
+/// The table layout for one kind of row.
 struct Columns {
     table: &'static str,
     columns: &'static [Column],
 }
 
-/// A column: its head, where its value stands in the row, its width, and how it looks.
+/// A column's heading, JSON pointer into the row, width and format.
 type Column = (&'static str, &'static str, usize, Format);
 
 #[derive(Clone, Copy)]

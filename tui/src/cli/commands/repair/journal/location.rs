@@ -1,4 +1,4 @@
-//! Where the journal is, and how the verbs name each other.
+//! Locates the journal, and turns journal errors into failures with hints.
 
 use std::{
     error::Error,
@@ -28,21 +28,21 @@ use crate::{
     command_hint::quoted,
 };
 
-/// What helps a copy that finds no room.
-const DISK_FULL_HINT: &str = "free space on the disk of that file, or name one on another disk";
+const DISK_FULL_HINT: &str = "free up disk space, or choose a path on another disk";
 
-/// A journal, and what is known of it without reading it.
+/// The state directory that a `journal` subcommand works on.
 pub(crate) struct JournalLocation {
     pub(crate) global: Global,
     pub(crate) paths: StatePaths,
-    /// The run, if a file says it.
+    /// The run's UUID, if a cluster file was read.
     pub(crate) run: Option<Uuid>,
-    /// The file, if one was given.
+    /// The value of `--file`.
     file: Option<PathBuf>,
 }
 
 impl JournalLocation {
-    /// Finds the state directory. With `--state-dir` no file is needed: it may be lost as well.
+    /// Finds the state directory. With `--state-dir` no cluster file is needed, since it may have
+    /// been lost too.
     pub(crate) fn find(at: JournalFlags, global: &Global) -> Result<Self, Failure> {
         let global = global.clone();
         if let (Some(dir), None) = (&global.state_dir, &at.file) {
@@ -50,21 +50,23 @@ impl JournalLocation {
             return Ok(Self { global, paths, run: None, file: None });
         }
         let file = at.file.clone().unwrap_or_else(|| PathBuf::from("cluster.toml"));
-        let hint = "name the run's file with --file FILE, or its state with --state-dir DIR";
+        let hint =
+            "pass the cluster file with --file FILE, or the state directory with --state-dir DIR";
         let invalid = |message: String| Failure::new(Exit::Invalid, message).hint(hint);
         let source = config::read(&file).map_err(|error| invalid(chain(&error)))?;
         let (name, run) = config::identify(&source)
-            .ok_or_else(|| invalid(format!("{} names no run", file.display())))?;
+            .ok_or_else(|| invalid(format!("{} does not declare a run", file.display())))?;
         let paths = match &global.state_dir {
             Some(dir) => StatePaths::new(absolute(dir)?),
             None => StatePaths::of_run(&name, run).map_err(|error| {
-                Failure::new(Exit::Journal, chain(&error)).hint("give one with --state-dir DIR")
+                Failure::new(Exit::Journal, chain(&error))
+                    .hint("choose a state directory with --state-dir DIR")
             })?,
         };
         Ok(Self { global, paths, run: Some(run), file: at.file })
     }
 
-    /// A command line on the same journal that works when it is pasted.
+    /// A complete `levelhead journal` command line for this journal.
     pub(crate) fn command(&self, words: &str) -> String {
         let file = self.file.as_deref().map(|file| format!(" --file {}", quoted(file)));
         let dir = self.global.state_dir.as_deref();
@@ -76,26 +78,25 @@ impl JournalLocation {
     /// The highest fence that the providers have seen.
     pub(crate) fn fence_seen(&self) -> Result<Fence, Failure> {
         highest_fence(&self.paths.providers()).map_err(|error| {
-            let message = format!("it is not known which fences the providers saw: {error}");
+            let message = format!("cannot read the providers' fence files: {error}");
             Failure::new(Exit::Journal, message)
-                .hint("look at the file; a restore must not bring an old fence back")
+                .hint("repair that file; the new journal's fence must be higher than the one in it")
         })
     }
 }
 
-/// The failure of a journal that cannot be taken, with commands that work from here.
+/// The failure for a journal that cannot be locked or opened for writing.
 pub(crate) fn lock_failure(error: OpenError, journal: &JournalLocation) -> Failure {
     let file = journal.file.as_deref().unwrap_or(Path::new("cluster.toml"));
     let here = crate::command_hint::CommandHints::new(file, journal.global.state_dir.as_deref());
     Failure::from(driver::StartError::Journal(error)).with_run_flags(&here)
 }
 
-/// The time.
 pub(crate) fn now() -> Timestamp {
     (driver::system_clock())()
 }
 
-/// The failure of a file that is not whole.
+/// The failure for a corrupt journal or backup.
 pub(crate) fn integrity_failure(report: &Report) -> Failure {
     let file = report.file.display();
     let message = format!("{file} is {}; nothing was changed", report.integrity.as_str());
@@ -104,20 +105,21 @@ pub(crate) fn integrity_failure(report: &Report) -> Failure {
     Failure { details, ..Failure::new(Exit::Journal, message) }
 }
 
-/// The failure of a file that cannot be read; damage of a backup leads on to another one.
+/// The failure for a journal or backup that cannot be read.
 pub(crate) fn read_failure(error: OpenError) -> Failure {
     let failed = |text: String| Failure::new(Exit::Journal, format!("{text}; nothing was changed"));
     match &error {
         OpenError::Damaged { .. } => failed(error.to_string()),
-        OpenError::Missing { .. } => failed(error.to_string())
-            .hint("name the run's file with --file FILE, or its state with --state-dir DIR"),
+        OpenError::Missing { .. } => failed(error.to_string()).hint(
+            "pass the cluster file with --file FILE, or the state directory with --state-dir DIR",
+        ),
         OpenError::Io { path, source } if is_absent(source.as_ref()) => {
             failed(format!("{} does not exist", path.display()))
                 .hint("name a file that `levelhead journal backup` wrote")
         }
-        // A log that a killed driver left is read through an index, which is a file beside it.
+        // Reading the write-ahead log of a killed driver creates an index file next to it.
         OpenError::Io { path, .. } => failed(chain(&error)).hint(format!(
-            "see that {} is a file that can be read, and that its directory is writable",
+            "check that {} is a readable file and that its directory is writable",
             path.display()
         )),
         OpenError::Held { .. }
@@ -145,7 +147,7 @@ impl From<BackupError> for Failure {
             BackupError::Unsound(report) => integrity_failure(&report),
             BackupError::OtherRun { .. } => {
                 Self::new(Exit::Journal, format!("{error}; nothing was changed"))
-                    .hint("name a backup of this run, or the state directory of the other one")
+                    .hint("use a backup of this run, or the other run's state directory")
             }
         }
     }
@@ -156,11 +158,13 @@ impl From<PartError> for Failure {
         let failure = Self::new(Exit::Invalid, chain(&error));
         match error {
             PartError::Exists(_) => failure.hint("name a file that does not exist yet"),
-            PartError::Swapped(_) => failure.hint("see who else writes there"),
+            PartError::Swapped(_) => {
+                failure.hint("check whether another process writes to that path")
+            }
             PartError::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
                 Self { exit: Exit::Journal, ..failure }.hint(DISK_FULL_HINT)
             }
-            PartError::Io { .. } => failure.hint("name a file in a directory that can be written"),
+            PartError::Io { .. } => failure.hint("name a file in a writable directory"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `levelhead journal`: one file per verb, and where they find their journal.
+//! `levelhead journal`, with one file per subcommand.
 
 mod args;
 mod backup;

@@ -1,4 +1,4 @@
-//! `levelhead journal restore` and `quarantine`: something else in the journal's place, once that is confirmed.
+//! `levelhead journal restore` and `quarantine`: replace the journal with a backup or an empty one.
 
 use std::path::Path;
 
@@ -20,7 +20,6 @@ use crate::{
     command_hint::quoted,
 };
 
-/// Puts a backup in the journal's place.
 pub(crate) fn restore(
     journal: &JournalLocation,
     file: &Path,
@@ -30,7 +29,6 @@ pub(crate) fn restore(
     replace(journal, Source::Backup(absolute(file)?), &words, confirm)
 }
 
-/// Sets the journal aside for an empty one.
 pub(crate) fn quarantine(journal: &JournalLocation, confirm: Option<PlanHash>) -> Outcome {
     replace(journal, Source::Nothing, "quarantine", confirm)
 }
@@ -68,33 +66,31 @@ fn replace(
         return Ok(Exit::Done);
     }
     if let Some(aside) = &replaced.aside {
-        print::line(format!("the old journal lies in {}", aside.display()));
+        print::line(format!("the old journal was moved to {}", aside.display()));
     }
-    print::line(format!("the journal has fence {} now", replaced.preview.fence));
-    print::note("next: start a driver; it looks at every provider before it does anything");
+    print::line(format!("the journal now has fence {}", replaced.preview.fence));
+    print::note("next: start a driver; it inspects every provider before changing anything");
     Ok(Exit::Done)
 }
 
 fn show(preview: &Preview, journal: &JournalLocation) {
     let present = match (preview.present, &preview.present_is) {
-        (None, _) => "there is none".to_owned(),
-        (Some(integrity), None) => format!("{}; what it holds is not known", integrity.as_str()),
+        (None, _) => "none".to_owned(),
+        (Some(integrity), None) => format!("{}; its contents cannot be read", integrity.as_str()),
         (Some(integrity), Some(is)) => format!("{}; {}", integrity.as_str(), described(is)),
     };
     print::line(format!("journal   {present}"));
     match &preview.backup {
         Some(backup) => {
             let made = style::time(backup.made_at);
-            print::line(format!("becomes   {}, as it was at {made}", described(backup)));
+            print::line(format!("becomes   {}, backed up at {made}", described(backup)));
         }
-        None => print::line(
-            "becomes   empty: every node of the run is an orphan then, and none is destroyed",
-        ),
+        None => print::line("becomes   empty; existing nodes keep running as orphans"),
     }
     if preview.present.is_some() {
-        print::line(format!("set aside to {}", journal.paths.quarantine().display()));
+        print::line(format!("moved to  {}", journal.paths.quarantine().display()));
     }
-    print::line(format!("fence     {}, above all that are known", preview.fence));
+    print::line(format!("fence     {}, higher than any used so far", preview.fence));
 }
 
 fn described(is: &Manifest) -> String {
@@ -109,10 +105,9 @@ fn failure(error: ReplaceError, journal: &JournalLocation, again: &str) -> Failu
         ReplaceError::File(error) => error.into(),
         ReplaceError::Stale { .. } => {
             let message = format!("{}; nothing was changed", chain(&error));
-            Failure::new(Exit::Stale, message).hint(format!("{again} shows what it is now"))
+            Failure::new(Exit::Stale, message).hint(format!("{again}"))
         }
-        ReplaceError::UnknownRun(_) => {
-            Failure::new(Exit::Journal, chain(&error)).hint("name the run's file with --file FILE")
-        }
+        ReplaceError::UnknownRun(_) => Failure::new(Exit::Journal, chain(&error))
+            .hint("pass the cluster file with --file FILE"),
     }
 }

@@ -1,11 +1,10 @@
-//! From a verb on the journal to its file.
+//! Dispatches the subcommands of `levelhead journal`.
 
 use super::{
     args::JournalVerb, backup, compact, inspect, location::JournalLocation, replace, verify,
 };
 use crate::cli::{args::global::Global, output::exit::Outcome};
 
-/// Runs one verb on a journal.
 pub(crate) fn run(verb: JournalVerb, global: &Global) -> Outcome {
     let find = |at| JournalLocation::find(at, global);
     match verb {

@@ -1,4 +1,4 @@
-//! `levelhead journal verify`: how whole a journal or a backup is, and what is wrong with it.
+//! `levelhead journal verify`: checks a journal or a backup for corruption.
 
 use std::path::Path;
 
@@ -11,18 +11,16 @@ use crate::cli::output::{
     print,
 };
 
-/// This verb, which is no way on from its own failure.
+/// This command, which must not be suggested as the fix for its own failure.
 const ITSELF: &str = "levelhead journal verify";
 
-/// Checks the journal.
 pub(crate) fn journal(journal: &JournalLocation) -> Outcome {
-    let hint = "`levelhead journal restore BACKUP` puts a backup in its place";
+    let hint = "restore a backup with `levelhead journal restore BACKUP`";
     check_journal(journal).map_err(|failure| with_hint(failure, hint))
 }
 
-/// Checks a backup.
 pub(crate) fn backup(file: &Path, json: bool) -> Outcome {
-    check_backup(file, json).map_err(|failure| with_hint(failure, "take another backup"))
+    check_backup(file, json).map_err(|failure| with_hint(failure, "use another backup"))
 }
 
 fn with_hint(failure: Failure, hint: &str) -> Failure {
@@ -36,7 +34,9 @@ fn check_journal(journal: &JournalLocation) -> Outcome {
     match report.integrity {
         Integrity::Healthy => Ok(Exit::Done),
         Integrity::Degraded => {
-            print::note("a driver goes on with it: what is bad is held, or was history");
+            print::note(
+                "a driver can still use it: the damage affects only history or puts its subject on hold",
+            );
             Ok(Exit::NotConverged)
         }
         Integrity::Unrecoverable => {

@@ -1,4 +1,4 @@
-//! What can be typed after `levelhead ownership`.
+//! The subcommands of `levelhead ownership`.
 
 use std::path::Path;
 
@@ -10,22 +10,18 @@ use reconciler_core::{
 
 use crate::cli::args::flags::FileFlag;
 
-/// What to do with ownership.
 #[derive(Debug, Subcommand)]
 pub(crate) enum OwnershipVerb {
-    /// Show the lease on each open operation, and what every attempt owns.
+    /// Show the owner of each unfinished operation and each node.
     Status {
         #[command(flatten)]
         file: FileFlag,
     },
-    /// Take an operation whose lease ran out from its controller, with everything attached to it.
-    ///
-    /// Every part is to be named as `ownership status` shows it; whatever moved since changes nothing.
+    /// Take over an operation whose owner's lease has expired.
     Handoff(HandoffArgs),
 }
 
 impl OwnershipVerb {
-    /// The desired-state file.
     pub(crate) fn file(&self) -> &Path {
         match self {
             Self::Status { file } | Self::Handoff(HandoffArgs { file, .. }) => &file.file,
@@ -33,28 +29,28 @@ impl OwnershipVerb {
     }
 }
 
-/// The operation that is meant, and who gets it.
+/// Identifies an operation exactly, so that a handoff fails if anything has changed.
 #[derive(Debug, Args)]
 pub(crate) struct HandoffArgs {
-    /// The operation.
+    /// The operation's number.
     #[arg(value_name = "OPERATION")]
     pub(crate) operation: u64,
-    /// The hash of the plan that opened it.
+    /// Hash of the plan that started the operation (at least its first 12 digits).
     #[arg(long, value_name = "HASH")]
     pub(crate) plan: PlanHash,
-    /// The fence of its lease.
+    /// Fence number of the expired lease.
     #[arg(long, value_name = "NUMBER")]
     pub(crate) fence: u64,
-    /// Who holds it.
+    /// The current owner.
     #[arg(long, value_name = "CONTROLLER")]
     pub(crate) owner: ControllerId,
-    /// When its lease ended, in milliseconds since 1970.
+    /// Expiry time of the lease, in milliseconds since 1970.
     #[arg(long, value_name = "MS")]
     pub(crate) until: u64,
-    /// What for: `resume`, or `rollback`, which the driver that takes the run next then does.
-    #[arg(long, value_name = "WHAT")]
+    /// Action for the next driver to take on the operation: `resume` or `rollback`.
+    #[arg(long, value_name = "ACTION")]
     pub(crate) to: HandoffTarget,
-    /// How long the new lease is, in seconds, from 1 to 900.
+    /// Length of the new lease in seconds, from 1 to 900.
     #[arg(long, value_name = "SECONDS", default_value_t = 900)]
     pub(crate) lease: u64,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `levelhead ownership handoff`: takes an operation over, exactly as it was named.
+//! `levelhead ownership handoff`: takes over an operation whose lease has expired.
 
 use checkpoint::sqlite::{
     handoff::{Handoff, HandoffError},
@@ -20,23 +20,22 @@ use crate::cli::{
     session::context::{Context, who},
 };
 
-/// What helps whoever names what moved.
-const STATUS_HINT: &str = "`levelhead ownership status` shows how it stands";
+const STATUS_HINT: &str = "`levelhead ownership status` shows the current owners";
 
-/// Hands the operation over.
 pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
     let refused = |message: String| {
         Failure::new(Exit::Refused, format!("{message}; nothing was changed")).hint(STATUS_HINT)
     };
     let length = LeaseLength::from_secs(args.lease).ok_or_else(|| {
-        Failure::new(Exit::Usage, format!("a lease of {} s is not possible", args.lease))
-            .hint("give 1 to 900 seconds")
+        Failure::new(Exit::Usage, format!("--lease {} is out of range", args.lease))
+            .hint("use 1 to 900 seconds")
     })?;
     let operation = OperationId::new(args.operation);
     let reader = Reader::open(context.paths.dir()).map_err(StartError::Journal)?;
     let leases = reader.leases().map_err(StartError::Journal)?;
     drop(reader);
-    // The group is the journal's to say; all that moves was named.
+    // An operation's group never changes, so it is read from the journal. Everything that can
+    // change comes from the flags.
     let Some(found) = leases.into_iter().find(|row| row.operation == operation) else {
         return Err(refused(format!("operation {operation} is not open")));
     };
@@ -73,15 +72,15 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
         return Ok(Exit::Done);
     }
     print::line(format!(
-        "operation {operation} is {}'s under fence {}, to {}; {} attempts went with it",
+        "operation {operation} now belongs to {} (fence {}, action {}), with {} attempts",
         done.lease.owner, done.lease.fence, done.target, done.attached
     ));
-    // The driver that takes the run does what it was handed over for.
+    // The next driver performs the requested action.
     print::line(format!("next: {}", context.command("driver")));
     Ok(Exit::Done)
 }
 
-/// The name under which a person takes something over.
+/// The current user as a controller ID.
 fn new_owner() -> Result<ControllerId, IdError> {
     who().replace(' ', ":").parse()
 }

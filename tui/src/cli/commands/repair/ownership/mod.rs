@@ -1,4 +1,4 @@
-//! `levelhead ownership`: who answers for what, and how it goes to somebody else.
+//! `levelhead ownership`: shows and transfers the ownership of operations.
 
 mod args;
 mod handoff;

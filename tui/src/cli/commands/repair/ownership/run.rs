@@ -1,9 +1,8 @@
-//! From what was typed to what is done.
+//! Dispatches the subcommands of `levelhead ownership`.
 
 use super::{args::OwnershipVerb, handoff, status};
 use crate::cli::{output::exit::Outcome, session::context::Context};
 
-/// Carries out what was typed.
 pub(crate) fn run(context: &Context, verb: &OwnershipVerb) -> Outcome {
     match verb {
         OwnershipVerb::Status { .. } => status::run(context),

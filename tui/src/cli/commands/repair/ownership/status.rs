@@ -1,4 +1,4 @@
-//! `levelhead ownership status`: leases on open operations, and what attempts own, from the journal.
+//! `levelhead ownership status`: lists operation leases and the resources that attempts own.
 
 use checkpoint::{
     model::{
@@ -24,7 +24,6 @@ use crate::cli::{
     session::context::Context,
 };
 
-/// Shows who answers for what.
 pub(crate) fn run(context: &Context) -> Outcome {
     let now = system_clock()();
     let (leases, owned) = match Reader::open(context.paths.dir()) {
@@ -32,7 +31,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
             reader.leases().map_err(StartError::Journal)?,
             reader.ownership().map_err(StartError::Journal)?,
         ),
-        // A run that nobody drove yet owns nothing.
+        // A run that was never started owns nothing.
         Err(OpenError::Missing { .. }) => (Vec::new(), Owned::default()),
         Err(error) => return Err(Failure::from(StartError::Journal(error))),
     };
@@ -50,16 +49,16 @@ pub(crate) fn run(context: &Context) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// Names what cannot be read, and the command that leads on: a driver makes it anew from the records.
+/// Reports unreadable ownership rows. A driver rebuilds them from the node records on startup.
 fn show_unreadable(context: &Context, unreadable: &[Unreadable]) -> Result<(), Failure> {
     for bad in unreadable {
-        print::line(format!("{}: what it owns cannot be read: {}", bad.key, bad.why));
+        print::line(format!("{}: cannot read its ownership record: {}", bad.key, bad.why));
     }
     if unreadable.is_empty() {
         return Ok(());
     }
     if context.is_driven()? {
-        print::line("a driver makes it anew from the records as it takes the run: start it again");
+        print::line("restart the driver to rebuild the record");
     } else {
         print::line(format!("next: {}", context.command("driver")));
     }
@@ -74,7 +73,7 @@ fn show(context: &Context, leases: &[LeaseRow], owned: &[Ownership], now: Timest
     for row in leases {
         let left = row.lease.ends(now).since(now).get();
         let lease = if row.lease.is_over(now) {
-            "over".to_owned()
+            "expired".to_owned()
         } else {
             format!("{} left", style::length(left))
         };
@@ -108,7 +107,7 @@ fn show(context: &Context, leases: &[LeaseRow], owned: &[Ownership], now: Timest
             .filter(|resource| taken.get(*resource) > 0)
             .map(|resource| format!("{} {}", resource.text(taken.get(resource)), resource.as_str()))
             .collect();
-        print::line(format!("{provider}: {} taken", parts.join(", ")));
+        print::line(format!("{provider}: {} in use", parts.join(", ")));
     }
     for row in leases.iter().filter(|row| row.lease.is_over(now)) {
         for target in targets(row) {
@@ -117,7 +116,7 @@ fn show(context: &Context, leases: &[LeaseRow], owned: &[Ownership], now: Timest
     }
 }
 
-/// What an operation can be taken over for; what it was handed over for before comes first.
+/// The possible handoff actions, with the one of an earlier handoff first.
 fn targets(row: &LeaseRow) -> Vec<HandoffTarget> {
     let mut all = vec![HandoffTarget::Resume];
     if row.way_back {
@@ -127,7 +126,7 @@ fn targets(row: &LeaseRow) -> Vec<HandoffTarget> {
     all
 }
 
-/// How far the deletion of an attempt has come; one word where nothing is deleted.
+/// The states of an attempt's finalizers, or a single state if it is not being deleted.
 fn states(row: &Ownership) -> String {
     if row.tenure.deleting_at.is_none() {
         return row.tenure.finalizers.of(Finalizer::RuntimeAbsence).as_str().to_owned();
@@ -137,7 +136,7 @@ fn states(row: &Ownership) -> String {
     Finalizer::ALL.map(state).join(", ")
 }
 
-/// The command that takes an operation over, exactly as it stands.
+/// The complete command that takes the operation over.
 fn handoff(context: &Context, row: &LeaseRow, target: HandoffTarget) -> String {
     context.command(&format!(
         "ownership handoff {} --plan {} --fence {} --owner {} --until {} --to {target}",
