@@ -184,6 +184,14 @@ impl Reader {
         recovered::is_used(&self.conn, &hash.to_string()).map_err(|error| self.named(error))
     }
 
+    /// The hashes of the confirmed plans that the journal still records.
+    ///
+    /// # Errors
+    /// Fails if the file is damaged or cannot be read.
+    pub fn used_plans(&self) -> Result<Vec<PlanHash>, OpenError> {
+        recovered::used_plans(&self.conn).map_err(|error| self.named(error))
+    }
+
     /// True if a plan was confirmed, opened operations that history still has, and each of them succeeded.
     ///
     /// # Errors

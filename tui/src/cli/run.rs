@@ -7,7 +7,7 @@ use std::{
     process::ExitCode,
 };
 
-use clap::{CommandFactory as _, FromArgMatches as _, error::ErrorKind};
+use clap::{FromArgMatches as _, error::ErrorKind};
 use driver::config::ProviderRegistry;
 use reconciler_core::redact::excerpt;
 
@@ -16,6 +16,7 @@ use super::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
         flags::{ChangeFlags, UpdateArgs},
         global::Global,
+        help,
         recovery::RecoveryCommand,
         values::{ConsoleFlags, LogFormat, UpdateAction},
     },
@@ -29,7 +30,7 @@ use super::{
         inspect::{console, doctor, events, explain, export, status, status_all, watch},
         logs::command,
         repair::{journal, ownership, provider, recovery, release},
-        setup::{completions, config, man, names, token},
+        setup::{completions, config, man, names, token, version},
     },
     output::{
         escape,
@@ -58,9 +59,10 @@ pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
     ended(run(verb, &cli.global, catalogue), as_json)
 }
 
-/// Parses a command line. Help and usage errors come from the parser, so it gets `--color` beforehand.
+/// Parses a command line. Help and usage errors come from the parser, so it gets `--color`
+/// beforehand.
 fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
-    let mut command = Cli::command().color(style::requested(&words));
+    let mut command = help::command().color(style::requested(&words));
     let matches = command.try_get_matches_from_mut(words)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
@@ -140,6 +142,7 @@ fn standalone(verb: StandaloneVerb, global: &Global, catalogue: &ProviderRegistr
             Ok(Exit::Done)
         }
         StandaloneVerb::Man { dir } => man::run(dir.as_deref()),
+        StandaloneVerb::Version => version::run(global.json),
         StandaloneVerb::Node { port } => node::run(port),
     }
 }

@@ -78,8 +78,8 @@ fn the_overview_shows_every_node_and_the_worst_where_there_is_no_room() {
 fn every_verb_is_known_behind_the_colon() {
     let help = std::process::Command::new(env!("CARGO_BIN_EXE_levelhead")).arg("--help").output();
     let help = String::from_utf8(help.unwrap().stdout).unwrap();
-    let verbs = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let verbs = verbs.map_while(|line| line.strip_prefix("  "));
+    let verbs = help.lines().take_while(|line| *line != "Options:");
+    let verbs = verbs.filter_map(|line| line.strip_prefix("  "));
     let verbs: Vec<&str> =
         verbs.filter(|line| !line.starts_with(' ')).filter_map(|it| it.split(' ').next()).collect();
     assert!(verbs.contains(&"logs") && verbs.contains(&"stop"), "{help}");

@@ -85,7 +85,7 @@ fn a_driver_that_cannot_be_understood_is_said_to_be_incompatible() {
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     let far = Far::says(world.dir(), snapshot(|view| view.schema += 1));
     attach(&terminal, &far);
-    terminal.shows(&["INCOMPATIBLE", "its views have the form", "(R now)"]);
+    terminal.shows(&["INCOMPATIBLE", "the driver sends schema", "(R now)"]);
     terminal.press(&["q"]);
     terminal.shows(&["ended=0"]);
 }

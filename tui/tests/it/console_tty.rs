@@ -130,7 +130,7 @@ fn a_record_is_played_again() {
     terminal.enter("clear");
     // What was recorded before is never written over.
     terminal.console(&world, &format!("--record {}", record.display()));
-    terminal.shows(&["record exists, and is kept", "ended=65"]);
+    terminal.shows(&["record already exists", "ended=65"]);
     terminal.enter("clear");
     terminal.console(&world, &format!("--ascii --replay {}", record.display()));
     // Before the driver had looked at anything, nothing was as it should be.

@@ -27,7 +27,7 @@ fn a_second_driver_is_refused_and_told_who_drives() {
     let before = world.pids();
     let refused = world.expect(71, &["driver", "FILE"]);
     assert!(refused.err.contains(&pid.to_string()), "{refused:?}");
-    assert!(refused.err.contains("driving since 20"), "{refused:?}");
+    assert!(refused.err.contains("running since 20"), "{refused:?}");
     assert_eq!(world.pids(), before);
     assert_eq!(world.status()["driver"]["pid"], pid);
 }
@@ -80,7 +80,7 @@ fn a_plan_is_confirmed_by_its_hash_and_only_once() {
     let (pids, written) = (world.pids(), counters(&world));
     let up = ["scale", "web=2", "--confirm", &hash, "--file", "FILE"];
     let used = world.expect(70, &up);
-    assert!(used.err.contains("good for one use"), "{used:?}");
+    assert!(used.err.contains("applied only once"), "{used:?}");
     assert_eq!((world.pids(), counters(&world)), (pids, written));
 }
 

@@ -27,7 +27,7 @@ fn a_yes_gets_through_however_fast_the_nodes_end() {
         let count = format!("web={count}");
         let scaled = world.expect(0, &["scale", &count, "--yes", "--detach", "--file", "FILE"]);
         assert!(scaled.err.contains("accepted as generation"), "{scaled:?}");
-        instead += u32::from(scaled.err.contains("this is done instead:\nweb"));
+        instead += u32::from(scaled.err.contains("applying this plan instead:\nweb"));
     }
     assert!(instead > 0, "nothing moved, so nothing was shown");
     world.expect(0, &["restart", "web", "--yes", "--detach", "--file", "FILE"]);
@@ -66,7 +66,7 @@ fn a_timeout_bounds_the_first_look_as_well() {
         assert!(done.err.contains(told), "{done:?}");
         assert!(done.err.contains("within --timeout 2s"), "{done:?}");
     };
-    let silent = "waiting for a plan (each provider is looked at before: ";
+    let silent = "waiting for a plan (providers to inspect first: ";
     late(&world, &["up", "--yes", "--timeout", "2s", "FILE"], silent);
     late(&world, &["down", "--dry-run", "--timeout", "2s", "FILE"], silent);
     world.drive();

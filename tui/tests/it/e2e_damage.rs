@@ -45,7 +45,7 @@ fn an_unreadable_operation_is_led_out_of_by_what_is_printed() {
         for words in [&["recovery"][..], &["recovery", "show", "2"]] {
             let shown = world.expect(0, &[words, &["--file", "FILE"]].concat()).out;
             assert!(shown.contains(why), "{shown}");
-            assert!(shown.contains("  can be: release\n"), "nothing else: {shown}");
+            assert!(shown.contains("  actions: release\n"), "nothing else: {shown}");
         }
         let shown = world.json(&["recovery", "show", "2", "--file", "FILE"]);
         assert_eq!(shown["modes"], serde_json::json!(["release"]), "{shown}");

@@ -61,7 +61,7 @@ fn a_driver_that_ends_keeps_nobody_from_looking() {
     let lock = fs::File::open(world.state().join("lock")).unwrap();
     flock(&lock, FlockOperation::LockExclusive).unwrap();
     let late = world.expect(75, &["wait", "FILE", "--timeout", "1s"]);
-    assert!(late.err.contains("answer did not come within --timeout 1s"), "{late:?}");
+    assert!(late.err.contains("response did not arrive within --timeout 1s"), "{late:?}");
     let mut looks: Vec<_> =
         [&["status", "FILE"][..], &["explain", "web-0", "--file", "FILE"], &["plan", "FILE"]]
             .into_iter()

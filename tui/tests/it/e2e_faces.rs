@@ -41,7 +41,7 @@ fn waiting_ends_with_what_it_came_to() {
     let told: Value = serde_json::from_str(&printed(&world, "waits")).unwrap();
     assert_eq!((&told["ready"], &told["state"]), (&3.into(), &"converged".into()));
     let past = world.expect(73, &["wait", "FILE", "--for", &format!("generation={generation}")]);
-    assert!(past.err.contains("gave way"), "{}", past.err);
+    assert!(past.err.contains("was superseded by"), "{}", past.err);
 
     let mut world = World::new(&format!(
         "{}[group.web.policy.restart]\nattempts = 2\ninitial = \"50ms\"\n",
@@ -101,7 +101,7 @@ fn what_happens_is_told_to_all_who_follow() {
     for (name, mut child) in followers {
         until_true(&format!("{name} tells of web-1"), || {
             let text = printed(&world, name);
-            let state = if name == "status" { "Running" } else { "handed-off" };
+            let state = if name.ends_with("json") { "handed-off" } else { "Running" };
             text.contains("web-1") && (text.contains(state) || name == "events")
         });
         send(&child, Signal::INT);
@@ -125,10 +125,10 @@ fn an_accessible_console_is_lines() {
     let mut console = console.env("ACCESSIBLE", "1").stdout(out).spawn().unwrap();
     until_true("it says that the node is ready", || {
         let said = printed(&world, "lines");
-        said.contains("web-0 handed-off") && said.contains("run converged")
+        said.contains("web-0 Running") && said.contains("run converged")
     });
     world.expect(0, &["scale", "web=2", "--yes", "--file", "FILE"]);
-    until_true("it says of the next", || printed(&world, "lines").contains("web-1 handed-off"));
+    until_true("it says of the next", || printed(&world, "lines").contains("web-1 Running"));
     send(&console, Signal::INT);
     assert_eq!(code(ended(&mut console)), 130);
     let said = printed(&world, "lines");
@@ -157,7 +157,7 @@ fn a_driver_that_is_named_by_its_socket_is_called_from_anywhere() {
     assert!(logs.err.contains("without --attach"), "{}", logs.err);
     // What is not here is not planned, and what a face prints is run from here.
     let unread = away.expect(65, &["plan", "FILE", "--attach", &socket]);
-    assert!(unread.err.contains("which says what is wanted"), "{}", unread.err);
+    assert!(unread.err.contains("to apply"), "{}", unread.err);
     let dry = away.expect(0, &["scale", "web=3", "--dry-run", "--attach", &socket]).out;
     assert!(dry.contains(&format!("--attach {socket}")), "{dry}");
     let gone = away.dir().join("gone.sock").display().to_string();

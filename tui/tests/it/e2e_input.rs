@@ -70,9 +70,9 @@ fn a_kept_plan_is_done_and_a_changed_one_refused() {
 fn what_the_next_look_may_find_is_said() {
     let world = World::new("[group.web]\ncount = \n");
     let broken = world.expect(65, &["validate", "FILE"]);
-    assert!(broken.err.contains("may hold more"), "{broken:?}");
+    assert!(broken.err.contains("may hide others"), "{broken:?}");
     let gone = world.expect(65, &["validate", "gone.toml"]);
-    assert!(!gone.err.contains("places above"), "{gone:?}");
+    assert!(!gone.err.contains("errors above"), "{gone:?}");
     assert!(gone.err.contains("next: `levelhead init"), "{gone:?}");
 }
 

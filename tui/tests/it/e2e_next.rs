@@ -27,6 +27,21 @@ fn the_bare_program_says_what_to_do_next() {
     assert!(next(&world).contains("levelhead driver cluster.toml"), "{}", next(&world));
 }
 
+#[test]
+fn help_and_version_are_verbs() {
+    let world = World::new("");
+    let out = |words: &[&str]| world.expect(0, words).out;
+    assert_eq!(out(&["version"]), out(&["--version"]));
+    assert_eq!(out(&["help"]), out(&["-h"]));
+    assert_eq!(out(&["help", "token", "add"]), out(&["token", "add", "--help"]));
+    world.expect(64, &["help", "no-such-verb"]);
+    // After a verb, these words are still file names.
+    for name in ["help", "version"] {
+        out(&["init", name]);
+        assert!(out(&["validate", name]).contains("is valid"));
+    }
+}
+
 /// There is a page for the whole and for each verb that is to be known, and `man` can read it.
 #[test]
 fn every_verb_has_a_manual_page() {
@@ -41,6 +56,7 @@ fn every_verb_has_a_manual_page() {
     }
     assert!(!named("-node").exists(), "a hidden verb has no page");
     let wait = fs::read_to_string(named("-wait")).unwrap();
+    assert!(wait.contains(".SH EXAMPLES\n"), "{wait}");
     assert!(wait.contains("generation=N") && wait.contains("timeout"), "{wait}");
     match Command::new("man").args(["-l", named("-wait").to_str().unwrap()]).output() {
         Ok(read) => assert!(read.status.success(), "{read:?}"),
@@ -62,7 +78,7 @@ fn a_shell_completes_live_names() {
         let script = world.expect(0, &["completions", shell]).out;
         assert!(script.contains("levelhead names"), "{shell}");
         // What the help hides is not offered.
-        for hidden in ["a tiny HTTP page", "what a shell completes with", "fixture"] {
+        for hidden in ["a tiny HTTP page", "names for shell completion", "fixture"] {
             assert!(!script.contains(hidden), "{shell} offers {hidden}");
         }
         let offers = script.lines().filter(|line| line.contains("opts=\""));

@@ -39,7 +39,8 @@ fn an_abandoned_operation_is_handed_over_by_the_printed_command() {
     let shown = world.expect(0, &["ownership", "status", "--file", "FILE"]);
     let next = shown.out.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
     assert!(next.contains("ownership handoff"), "{shown:?}");
-    let done = world.paste(next);
+    let short: String = plan.chars().take(12).collect();
+    let done = world.paste(&next.replace(&plan, &short));
     assert_eq!(done.code, 0, "{done:?}");
     let again = world.paste(next);
     assert_eq!(again.code, 70, "{again:?}");

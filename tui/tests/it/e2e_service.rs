@@ -66,7 +66,7 @@ fn a_service_manager_that_is_gone_is_logged_once() {
         .spawn()
         .unwrap();
     world.until_state("converged");
-    let said = || fs::read_to_string(&log).unwrap().matches("cannot be told").count();
+    let said = || fs::read_to_string(&log).unwrap().matches("cannot notify").count();
     until_true("it is said", || said() > 0);
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);

@@ -79,7 +79,7 @@ fn a_printed_command_steers_nothing() {
     assert!(!shown.stderr.contains(&0x1b), "{shown:?}");
 }
 
-/// What was asked for and could not be written is no success, whatever prints it; a reader that left had enough.
+/// What was asked for and cannot write to stdout is no success, whatever prints it; a reader that left had enough.
 #[test]
 fn what_is_lost_on_its_way_out_is_told() {
     let world = World::new(&servers("web", 1));
@@ -102,7 +102,7 @@ fn what_is_lost_on_its_way_out_is_told() {
         let lost = world.command(words).stdout(full).output().unwrap();
         assert_eq!(code(lost.status), 1, "{words:?}: {lost:?}");
         let told = String::from_utf8_lossy(&lost.stderr).into_owned();
-        assert!(told.contains("could not be written"), "{words:?}: {told}");
+        assert!(told.contains("cannot write to stdout"), "{words:?}: {told}");
     }
     for words in [&["--help"][..], &["completions", "bash"], &["man"]] {
         let mut child = world.command(words).stdout(Stdio::piped()).spawn().unwrap();

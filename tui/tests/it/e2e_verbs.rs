@@ -31,7 +31,7 @@ fn confirmed(world: &World, words: &[&str], file: &[&str]) -> Value {
     let plan = world.json(&with(&["--dry-run"]));
     let shown = world.expect(0, &with(&["--dry-run"]));
     let wrong = world.expect(70, &with(&["--confirm", NO_PLAN]));
-    assert!(wrong.err.contains("what the plan was made from has changed"), "{wrong:?}");
+    assert!(wrong.err.contains("the hash does not match the current plan"), "{wrong:?}");
     let asked = world.expect(71, &with(&[]));
     assert_eq!(standing(world), before, "{words:?} changed something before it was confirmed");
 
@@ -181,7 +181,7 @@ fn an_offline_plan_looks_at_nothing_and_says_so() {
     fs::write(world.dir().join("kept.json"), wider.to_string()).unwrap();
     let kept = world.dir().join("kept.json").display().to_string();
     let refused = world.expect(65, &["apply", "--plan", &kept, "FILE"]);
-    assert!(refused.err.contains("made without a look"), "{refused:?}");
+    assert!(refused.err.contains("made with --offline"), "{refused:?}");
     world.expect(64, &["plan", "--offline", "--attach", "nowhere.sock", "FILE"]);
     assert_eq!(standing(&world), before);
 }

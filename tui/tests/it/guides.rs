@@ -106,7 +106,7 @@ fn the_guide_for_exec_does_what_it_says() {
     let nodes = || fs::read_dir(world.dir().join("exec-state").join(world.uuid())).unwrap().count();
     follow(&world, EXEC, |line, text| match line {
         "levelhead doctor --provider mine" => {
-            assert!(text.contains("the provider passes the battery"), "{text}");
+            assert!(text.contains("the provider passed the conformance checks"), "{text}");
         }
         "levelhead up --yes" => {
             assert!(text.contains("converged: 2 of 2"), "{text}");

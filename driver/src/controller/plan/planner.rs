@@ -244,7 +244,7 @@ impl Controller {
             if let Edit::Recover { operation, .. } = edit {
                 self.still_open(*operation)?;
             }
-            return Err(stale("this plan was confirmed before; a plan is good for one use"));
+            return Err(stale("this plan was confirmed before; a plan can be applied only once"));
         }
         self.backends.check(&self.cluster)?;
         let mut planner = self.planner(edit, now)?;
@@ -255,7 +255,7 @@ impl Controller {
         if !consent.covers(&plan) {
             let present = planner.view_of(&plan);
             let moved = self.shown.moved(consent.hash, &present, self.history.events());
-            return Err(Refusal { moved, ..stale("what the plan was made from has changed") });
+            return Err(Refusal { moved, ..stale("the hash does not match the current plan") });
         }
         guardrails::check(planner.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         let instead = (!consent.is_to(&plan)).then(|| Box::new(planner.view_of(&plan)));

@@ -45,7 +45,8 @@ impl RecentPlans {
             format!("the plan would now be {}", present.hash),
         ];
         let plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
-        match plans.iter().find(|(known, _)| *known == hash) {
+        // A client that was given an abbreviated hash of a stale plan knows only its first digits.
+        match plans.iter().find(|(known, _)| known.short() == hash.short()) {
             Some((_, basis)) => lines.extend(basis.moved(&present.basis())),
             None => lines.extend(news(events)),
         }

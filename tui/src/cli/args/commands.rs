@@ -4,11 +4,12 @@
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Parser, Subcommand};
-use reconciler_core::id::{GroupId, PlanHash};
+use reconciler_core::id::GroupId;
 
 use super::{
     flags::{ApplyFlags, ChangeFlags, ConfirmFlags, FileArg, FileFlag, UpdateArgs, Volumes},
     global::Global,
+    hash::HashPrefix,
     recovery::RecoveryCommand,
     values::{
         ConsoleFlags, ListenFlags, LogFormat, NameKind, UpdateAction, WaitCondition, count,
@@ -22,10 +23,7 @@ use crate::cli::commands::{
 
 /// Run processes and containers declared in one TOML file, and keep them running.
 #[derive(Debug, Parser)]
-#[command(name = "levelhead", version, about, long_about = None, disable_help_subcommand = true)]
-#[command(
-    after_help = "Begin with `levelhead init`, look with `levelhead plan`, go with `levelhead up`."
-)]
+#[command(name = "levelhead", version, about, long_about = None)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,
@@ -86,6 +84,8 @@ pub(crate) enum StandaloneVerb {
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
     },
+    /// Print the version.
+    Version,
     /// Serve a tiny HTTP page, as an example workload.
     #[command(hide = true)]
     Node {
@@ -120,7 +120,7 @@ pub(crate) enum RunVerb {
             required_unless_present = "plan",
             conflicts_with = "plan"
         )]
-        confirm: Option<PlanHash>,
+        confirm: Option<HashPrefix>,
         /// A file with the unedited output of `levelhead plan --json`.
         #[arg(long, value_name = "PLAN_FILE")]
         plan: Option<PathBuf>,
@@ -297,7 +297,7 @@ pub(crate) enum RunVerb {
         file: FileFlag,
         /// Release only the holds shown with this hash (at least its first 12 digits).
         #[arg(long, value_name = "HASH")]
-        confirm: Option<PlanHash>,
+        confirm: Option<HashPrefix>,
     },
     /// List, resume, roll back or close unfinished operations.
     #[command(args_conflicts_with_subcommands = true)]

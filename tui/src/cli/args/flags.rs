@@ -3,9 +3,9 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use reconciler_core::id::{GroupId, PlanHash};
+use reconciler_core::id::GroupId;
 
-use super::values::duration;
+use super::{hash::HashPrefix, values::duration};
 
 /// The cluster file as a positional argument.
 #[derive(Clone, Debug, Args)]
@@ -65,7 +65,7 @@ pub(crate) struct ConfirmFlags {
     pub(crate) dry_run: bool,
     /// Apply only the plan with this hash (at least its first 12 digits).
     #[arg(long, value_name = "HASH", conflicts_with = "yes")]
-    pub(crate) confirm: Option<PlanHash>,
+    pub(crate) confirm: Option<HashPrefix>,
 }
 
 /// Whether slot data is deleted with the nodes.

@@ -3,5 +3,7 @@
 pub(crate) mod commands;
 pub(crate) mod flags;
 pub(crate) mod global;
+pub(crate) mod hash;
+pub(crate) mod help;
 pub(crate) mod recovery;
 pub(crate) mod values;

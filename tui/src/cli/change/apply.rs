@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::{kills::Kills, prompt::ask, request::ChangeRequest, wait};
 use crate::cli::{
-    args::flags::ApplyFlags,
+    args::{flags::ApplyFlags, hash::HashPrefix},
     commands::deploy::{plan, volumes::Deletion},
     output::{
         exit::{Exit, Failure, Outcome},
@@ -92,6 +92,25 @@ pub(crate) async fn change(
             outcome => return deletion.finish(request.context, &edit, outcome?).await,
         }
     }
+}
+
+/// Like [`confirmed`], for a hash that may be abbreviated.
+pub(crate) async fn confirmed_by_prefix(
+    request: &ChangeRequest<'_>,
+    edit: Edit,
+    prefix: HashPrefix,
+) -> Outcome {
+    request.context.migrate_journal()?;
+    // A used plan takes precedence. It is never applied again, so a prefix that matches several
+    // plans cannot change anything.
+    let hash = match prefix.complete() {
+        Some(hash) => hash,
+        None => match plan::find_used(request.context, prefix)? {
+            Some(used) => used,
+            None => prefix.expand(request.planned(&edit).await?.hash),
+        },
+    };
+    confirmed(request, edit, hash).await
 }
 
 /// Applies `edit` if `hash` is the hash of its plan.

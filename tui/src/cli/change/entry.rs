@@ -30,7 +30,7 @@ pub(crate) async fn run(
         return Ok(Exit::Done);
     }
     match how.confirm {
-        Some(hash) => apply::confirmed(&request, edit, hash).await,
+        Some(prefix) => apply::confirmed_by_prefix(&request, edit, prefix).await,
         None => apply::change(request, edit, words, None).await,
     }
 }
@@ -60,7 +60,7 @@ pub(crate) async fn removing(
             let next = context.command(&format!("{words} {}", plan_text::confirmation(&plan)));
             deletion.show(context, &plan, &next)
         }
-        Some(hash) if hash == plan.hash => {
+        Some(prefix) if prefix.matches(plan.hash) => {
             apply::confirmed_deleting(&request, edit, of_nodes, &deletion).await
         }
         Some(_) if plan.empty => {
@@ -75,7 +75,8 @@ pub(crate) async fn removing(
     }
 }
 
-/// Leaves out of `rm` the groups that were removed earlier and only have data left. The driver no longer knows them.
+/// Leaves out of `rm` the groups that were removed earlier and only have data left. The driver no
+/// longer knows them.
 async fn without_former_groups(request: &ChangeRequest<'_>, edit: Edit) -> Result<Edit, Failure> {
     let Edit::Remove { groups } = &edit else { return Ok(edit) };
     request.context.migrate_journal()?;

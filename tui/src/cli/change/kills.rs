@@ -27,10 +27,12 @@ impl Kills {
         Self { since, newest: None, shown: BTreeSet::new() }
     }
 
-    /// Prints a warning for each kill in `view` that was not printed yet; returns true if there was one.
+    /// Prints a warning for each kill in `view` that was not printed yet; returns true if there was
+    /// one.
     pub(crate) fn show(&mut self, context: &Context, view: &RunView) -> bool {
         let before = self.shown.len();
-        // A view holds only the last events. In a large fleet, those between two views are read from the journal.
+        // A view holds only the last events. In a large fleet, those between two views are read
+        // from the journal.
         let oldest = view.events.last().map_or(0, |event| event.seq);
         let skipped = self.newest.map_or(0, |newest| oldest.saturating_sub(newest + 1));
         if skipped > 0 && context.remote.is_none() {

@@ -64,7 +64,7 @@ impl Exit {
 
 /// The hint for a journal that cannot be written.
 pub(crate) const DISK_HINT: &str =
-    "free up disk space or make the state directory writable, then try again";
+    "free space on the disk or make the state directory writable, then try again";
 
 /// A failed command: its exit code, message and suggested fix.
 #[derive(Clone, Debug)]

@@ -35,7 +35,7 @@ impl Progress {
 
     fn print_changes(&mut self, view: &RunView) {
         for group in &view.groups {
-            let text = counts(group);
+            let text = counts(view, group);
             if self.last_printed.get(&group.group) != Some(&text) {
                 print::note(format!("{}: {text}", group.group));
                 self.last_printed.insert(group.group.clone(), text);
@@ -49,7 +49,7 @@ impl Progress {
         let more = groups.len().saturating_sub(BARS_MAX);
         let bars = groups.iter().take(BARS_MAX);
         let mut lines: Vec<String> =
-            bars.map(|g| format!("{} {} {}", bar(g), g.group, counts(g))).collect();
+            bars.map(|g| format!("{} {} {}", bar(g), g.group, counts(view, g))).collect();
         if more > 0 {
             lines.push(format!("+{more} more groups"));
         }
@@ -66,11 +66,25 @@ fn bar(group: &GroupView) -> String {
     format!("[{}{}]", "#".repeat(done), ".".repeat(BAR_WIDTH - done.min(BAR_WIDTH)))
 }
 
-fn counts(group: &GroupView) -> String {
-    let parts = [("deleting", group.deleting), ("failing", group.failing), ("held", group.held)];
+fn counts(view: &RunView, group: &GroupView) -> String {
+    let failing = failing(view, group);
+    let parts = [("deleting", group.deleting), ("failing", failing), ("held", group.held)];
     let counted = parts.into_iter().filter(|(_, n)| *n > 0);
     let more: Vec<String> = counted.map(|(word, n)| format!(", {n} {word}")).collect();
     format!("{}/{} ready{}", group.ready, running_target(group), more.concat())
+}
+
+/// The number of failing nodes that are not being deleted.
+///
+/// A node counts as failing whenever it has recent failures and is not ready, which includes a
+/// recovered node on its way out.
+fn failing(view: &RunView, group: &GroupView) -> u32 {
+    if group.failing == 0 || group.deleting == 0 {
+        return group.failing;
+    }
+    let nodes = view.nodes.iter().filter(|node| node.slot.group == group.group && node.deleting);
+    let leaving = nodes.filter(|node| node.failures > 0 && !node.ready && !node.completed).count();
+    group.failing.saturating_sub(u32::try_from(leaving).unwrap_or(u32::MAX))
 }
 
 /// The number of nodes that should be running.

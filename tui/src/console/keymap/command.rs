@@ -97,6 +97,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     shell("up"),
     with("update", UPDATE, None),
     shell("validate"),
+    shell("version"),
     shell("wait"),
     shell("watch"),
     plain("wrap", Show(View::Wrap)),

@@ -51,7 +51,7 @@ fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
     assert_eq!(plan["images"]["web"], first);
     let confirm = ["up", "FILE", "--confirm", plan["hash"].as_str().unwrap()];
     point_at(other);
-    assert!(fleet.world.run(&confirm).err.contains("has changed"));
+    assert!(fleet.world.run(&confirm).err.contains("does not match the current plan"));
     point_at(IMAGE);
     fleet.world.expect(0, &confirm);
     let second = point_at(other);

@@ -1,8 +1,8 @@
 //! Acts as init when the program is process 1 of a container.
 //!
-//! Process 1 inherits every orphan and must reap it. The driver cannot do that itself without stealing the exit statuses
-//! of the children that it waits for. Process 1 therefore runs the command as its child, forwards signals to it, and
-//! exits with its status.
+//! Process 1 inherits every orphan and must reap it. The driver cannot do that itself without
+//! stealing the exit statuses of the children that it waits for. Process 1 therefore runs the
+//! command as its child, forwards signals to it, and exits with its status.
 
 use std::{
     env, io,

@@ -7,10 +7,9 @@ use std::{
 };
 
 use driver::view::{PlanView, VIEW_SCHEMA};
-use reconciler_core::id::PlanHash;
 
 use crate::cli::{
-    args::flags::ApplyFlags,
+    args::{flags::ApplyFlags, hash::HashPrefix},
     change::{apply, request::ChangeRequest},
     output::exit::{Exit, Failure, Outcome, chain},
     session::context::Context,
@@ -21,26 +20,19 @@ const PLAN_BYTES_MAX: u64 = 256 << 20;
 
 /// Identifies the plan to apply: by hash, or by the path of a saved plan.
 pub(crate) struct Confirm {
-    pub(crate) hash: Option<PlanHash>,
+    pub(crate) hash: Option<HashPrefix>,
     pub(crate) plan: Option<PathBuf>,
 }
 
 pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
-    let (hash, saved) = match (confirm.hash, confirm.plan) {
-        (Some(hash), None) => (hash, None),
-        (_, Some(path)) => {
-            let plan = read_saved(&path)?;
-            (plan.hash, Some((path, plan)))
-        }
-        (None, None) => {
-            return Err(Failure::new(Exit::Usage, "either --confirm or --plan is required"));
-        }
-    };
     let request = ChangeRequest::new(context, flags);
-    let edit = context.file_edit()?;
-    let Some((path, saved)) = saved else {
-        return apply::confirmed(&request, edit, hash).await;
+    let Some(path) = confirm.plan else {
+        let missing = || Failure::new(Exit::Usage, "either --confirm or --plan is required");
+        let prefix = confirm.hash.ok_or_else(missing)?;
+        return apply::confirmed_by_prefix(&request, context.file_edit()?, prefix).await;
     };
+    let saved = read_saved(&path)?;
+    let (hash, edit) = (saved.hash, context.file_edit()?);
     context.migrate_journal()?;
     let present = request.planned(&edit).await?;
     if present.hash == hash && !saved.is_shown_as(&present) {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use checkpoint::{sqlite::reader::Reader, store::OpenError};
 use driver::{
     Offline, StartMode,
     view::{Edit, PlanView, Refusal, RefusalKind},
@@ -10,6 +11,7 @@ use reconciler_core::id::PlanHash;
 use serde::Serialize;
 
 use crate::cli::{
+    args::hash::HashPrefix,
     output::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
@@ -66,6 +68,21 @@ pub(crate) async fn is_done(
     Ok(dry_run(context, edit).await.is_ok_and(|present| present.empty))
 }
 
+/// The hash of an already confirmed plan that starts with `prefix`. Finds none with `--attach`.
+pub(crate) fn find_used(
+    context: &Context,
+    prefix: HashPrefix,
+) -> Result<Option<PlanHash>, Failure> {
+    if context.remote.is_some() {
+        return Ok(None);
+    }
+    match Reader::open(context.paths.dir()).and_then(|reader| reader.used_plans()) {
+        Ok(used) => Ok(used.into_iter().find(|hash| prefix.matches(*hash))),
+        Err(OpenError::Missing { .. }) => Ok(None),
+        Err(error) => Err(driver::StartError::Journal(error).into()),
+    }
+}
+
 /// Returns the current plan for `edit` if its hash is `hash`. Does not lock the run.
 pub(crate) async fn check_current(
     context: &Context,
@@ -117,7 +134,8 @@ pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
         return None;
     }
     let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();
-    // Relative paths start at the file's directory, so a link to the same file from another directory differs.
+    // Relative paths start at the file's directory, so a link to the same file from another
+    // directory differs.
     let locate = |file: &Path| {
         let file = std::path::absolute(file).ok()?;
         Some(file.parent()?.canonicalize().ok()?.join(file.file_name()?))

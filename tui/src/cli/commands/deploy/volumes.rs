@@ -1,7 +1,8 @@
-//! Slot data on the command line: `--volumes` deletes it, and without that flag a command says what it kept.
+//! Slot data on the command line: `--volumes` deletes it, and without that flag a command says what
+//! it kept.
 //!
-//! The driver never deletes data. With `--volumes` the command lists the data with the plan, binds the list into the
-//! plan's hash, and deletes exactly that list after the nodes are gone.
+//! The driver never deletes data. With `--volumes` the command lists the data with the plan, binds
+//! the list into the plan's hash, and deletes exactly that list after the nodes are gone.
 
 use std::{collections::BTreeSet, fs, io};
 
@@ -32,7 +33,8 @@ struct Listed {
 pub(crate) struct Deletion(Option<Vec<Listed>>);
 
 impl Deletion {
-    /// Lists the data of the slots that `edit` removes, including what earlier commands kept of them.
+    /// Lists the data of the slots that `edit` removes, including what earlier commands kept of
+    /// them.
     pub(crate) async fn of(context: &Context, edit: &Edit) -> Result<Self, Failure> {
         if context.remote.is_some() {
             let failure = Failure::new(Exit::Usage, "--volumes cannot be used with --attach");

@@ -90,7 +90,8 @@ pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
     outcome
 }
 
-/// Starts the console's own driver. After `down` it applies the file again, unless the console is read-only.
+/// Starts the console's own driver. After `down` it applies the file again, unless the console is
+/// read-only.
 fn own_driver(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Result<Driver, Failure> {
     let mut options = context.options(StartMode::Driving, flags.pace);
     options.follow = Some(context.followed());

@@ -125,7 +125,7 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
     let (base_dir, secrets) = (context.base_dir(), Secrets::default());
     let place = ProviderEnv { state_dir: scratch, base_dir, secrets };
     let run = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
-    let group: GroupId = "battery".parse().map_err(|error: reconciler_core::id::IdError| {
+    let group: GroupId = "doctor".parse().map_err(|error: reconciler_core::id::IdError| {
         Failure::new(Exit::Internal, error.to_string())
     })?;
     let mut groups = context.loaded.shape.groups().filter(|group| group.spec.provider == name);

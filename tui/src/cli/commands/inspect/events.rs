@@ -84,7 +84,8 @@ async fn run_remote(context: &Context, client: &Client, limit: u32, follow: bool
 
 /// The number before the first event that a page of the newest `limit` events should have.
 ///
-/// A program that gives no `--after` has missed nothing, so its JSON begins with the oldest event that is kept.
+/// A program that gives no `--after` has missed nothing, so its JSON begins with the oldest event
+/// that is kept.
 fn start_of(context: &Context, page: &[EventView], limit: u32) -> Option<u64> {
     page.last()
         .filter(|_| !context.global.json)

@@ -2,19 +2,26 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use driver::{DriverClient, api::Seen, view::RunState};
+use driver::{
+    DriverClient,
+    api::Seen,
+    view::{NodeView, RunState},
+};
 use reconciler_core::id::LogicalNodeId;
 
 use super::status::nothing_happens;
-use crate::cli::{
-    output::{
-        exit::{Exit, Failure, Outcome},
-        print,
+use crate::{
+    cli::{
+        output::{
+            exit::{Exit, Failure, Outcome},
+            print,
+        },
+        session::{
+            context::Context,
+            signals::{StopSignals, exit_of},
+        },
     },
-    session::{
-        context::Context,
-        signals::{StopSignals, exit_of},
-    },
+    node_status::NodeStatus,
 };
 
 /// Minimum time between two views.
@@ -48,9 +55,7 @@ pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
         pass = view.pass.get();
         let mut gone = std::mem::take(&mut known);
         for node in &view.nodes {
-            let hold = node.hold.map(|code| format!(" held ({})", code.as_str()));
-            let deleting = if node.deleting { " deleting" } else { "" };
-            let text = format!("{}{deleting}{}", node.stage.as_str(), hold.unwrap_or_default());
+            let text = describe(node, context.global.json);
             if gone.remove(&node.slot).as_ref() != Some(&text) {
                 let why = context.hints.text(&node.reason);
                 print_change(context, pass, &node.slot.to_string(), &text, &why)?;
@@ -73,6 +78,17 @@ pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
             () = tokio::time::sleep(PERIOD) => {}
         }
     }
+}
+
+/// A node's status for people, or its stage for programs.
+fn describe(node: &NodeView, as_json: bool) -> String {
+    let hold = node.hold.map(|code| format!(" ({})", code.as_str())).unwrap_or_default();
+    if !as_json {
+        return format!("{}{hold}", NodeStatus::of(node));
+    }
+    let deleting = if node.deleting { " deleting" } else { "" };
+    let held = if node.hold.is_some() { " held" } else { "" };
+    format!("{}{deleting}{held}{hold}", node.stage.as_str())
 }
 
 const fn word(state: RunState) -> &'static str {

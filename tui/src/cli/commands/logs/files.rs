@@ -64,7 +64,8 @@ impl<'a> Files<'a> {
         Ok(printed)
     }
 
-    /// Drops the readers of all files but `paths`: a new node in the same slot may use their names again.
+    /// Drops the readers of all files but `paths`: a new node in the same slot may use their names
+    /// again.
     pub(crate) fn retain(&mut self, paths: &[PathBuf]) {
         self.readers.retain(|known, _| paths.iter().any(|path| identity(path) == *known));
     }

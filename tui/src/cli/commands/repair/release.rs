@@ -6,6 +6,7 @@ use driver::{Offline, StartMode, StopReason, view::ReleaseView};
 use reconciler_core::id::PlanHash;
 
 use crate::cli::{
+    args::hash::HashPrefix,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -13,11 +14,12 @@ use crate::cli::{
     session::{attach::Session, context::Context},
 };
 
-/// Inspects `subjects` and shows their holds. Releases them with `yes`, or if `confirm` is the hash of the holds.
+/// Inspects `subjects` and shows their holds. Releases them with `yes`, or if `confirm` is the hash
+/// of the holds.
 pub(crate) async fn run(
     context: &Context,
     subjects: &[String],
-    confirm: Option<PlanHash>,
+    confirm: Option<HashPrefix>,
     yes: bool,
 ) -> Outcome {
     if confirm.is_some() && subjects.len() > 1 {
@@ -56,13 +58,17 @@ pub(crate) async fn run(
 async fn inspect_offline(
     context: &Context,
     subjects: &[String],
-    confirm: Option<PlanHash>,
+    confirm: Option<HashPrefix>,
 ) -> Result<Option<Vec<ReleaseView>>, Failure> {
     let options = context.options(StartMode::Waiting, Duration::ZERO);
     let offline = Offline::open(&context.paths)?;
     let mut views = Vec::new();
     for subject in distinct(subjects) {
-        let view = offline.try_release(&options, subject, confirm).await?;
+        let hash = confirm.and_then(HashPrefix::complete);
+        let mut view = offline.try_release(&options, subject, hash).await?;
+        if let (Some(prefix), None, Some(shown)) = (confirm, hash, &view) {
+            view = offline.try_release(&options, subject, Some(prefix.expand(shown.hash))).await?;
+        }
         views.push(view.filter(|view| !view.released));
     }
     Ok(views.into_iter().collect())
@@ -72,11 +78,16 @@ async fn inspect_offline(
 async fn release_all(
     session: &mut Session,
     subjects: &[String],
-    (confirm, yes): (Option<PlanHash>, bool),
+    (confirm, yes): (Option<HashPrefix>, bool),
     views: &mut Vec<ReleaseView>,
 ) -> Result<(), Failure> {
     for subject in distinct(subjects) {
-        views.push(request(session, subject, confirm).await?);
+        let hash = confirm.and_then(HashPrefix::complete);
+        let mut view = request(session, subject, hash).await?;
+        if let (Some(prefix), None) = (confirm, hash) {
+            view = request(session, subject, Some(prefix.expand(view.hash))).await?;
+        }
+        views.push(view);
     }
     for view in views.iter_mut().filter(|_| yes) {
         *view = request(session, &view.subject, Some(view.hash)).await?;
@@ -95,7 +106,8 @@ async fn request(
     }
 }
 
-/// The subjects without repeats, and without slots whose group is named too: releasing a group covers its slots.
+/// The subjects without repeats, and without slots whose group is named too: releasing a group
+/// covers its slots.
 fn distinct(subjects: &[String]) -> impl Iterator<Item = &String> {
     let covered = |subject: &str| {
         let slot = subject.parse::<reconciler_core::id::LogicalNodeId>();

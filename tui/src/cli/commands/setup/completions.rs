@@ -9,7 +9,8 @@ use crate::cli::{args::commands::Cli, output::print};
 
 pub(crate) fn run(shell: Shell) {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut without_hidden(&Cli::command()), "levelhead", &mut script);
+    let mut command = without_hidden(&Cli::command()).disable_help_subcommand(false);
+    clap_complete::generate(shell, &mut command, "levelhead", &mut script);
     let options_with_value: Vec<String> = options_with_value(&Cli::command()).into_iter().collect();
     script.extend_from_slice(
         live(shell).replace("@VALUED@", &options_with_value.join(" | ")).as_bytes(),

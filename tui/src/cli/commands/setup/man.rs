@@ -6,10 +6,10 @@ use std::{
     path::Path,
 };
 
-use clap::{Command, CommandFactory as _};
+use clap::Command;
 
 use crate::cli::{
-    args::commands::Cli,
+    args::help,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -18,7 +18,7 @@ use crate::cli::{
 
 /// Prints the main page or, with `dir`, writes one page per verb there.
 pub(crate) fn run(dir: Option<&Path>) -> Outcome {
-    let mut command = Cli::command();
+    let mut command = help::command().disable_help_subcommand(true);
     command.build();
     let Some(dir) = dir else {
         print::raw(&page(command, "levelhead")?);
@@ -47,7 +47,7 @@ pub(crate) fn run(dir: Option<&Path>) -> Outcome {
 /// `command` and its visible subcommands, each with the name of its page.
 fn pages(name: &str, command: &Command) -> Vec<(String, Command)> {
     let mut all = vec![(name.to_owned(), command.clone())];
-    let shown = |verb: &&Command| !verb.is_hide_set() && verb.get_name() != "help";
+    let shown = |verb: &&Command| !verb.is_hide_set();
     for verb in command.get_subcommands().filter(shown) {
         all.extend(pages(&format!("{name}-{}", verb.get_name()), verb));
     }
@@ -58,5 +58,8 @@ fn page(command: Command, title: &str) -> Result<Vec<u8>, Failure> {
     let mut text = Vec::new();
     let made = clap_mangen::Man::new(command).title(title).render(&mut text);
     made.map_err(|error| Failure::internal("cannot render the man page", &error))?;
-    Ok(text)
+    // `clap_mangen` puts the text after the options in a section called EXTRA.
+    let extra = format!(".SH EXTRA\n{}", help::EXAMPLES);
+    let text = String::from_utf8_lossy(&text).replace(&extra, ".SH EXAMPLES\n");
+    Ok(text.replace(".SH EXTRA\n", ".SH NOTES\n").into_bytes())
 }

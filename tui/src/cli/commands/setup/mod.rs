@@ -5,3 +5,4 @@ pub(crate) mod config;
 pub(crate) mod man;
 pub(crate) mod names;
 pub(crate) mod token;
+pub(crate) mod version;

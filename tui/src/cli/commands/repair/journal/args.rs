@@ -3,9 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
-use reconciler_core::id::PlanHash;
 
-use crate::cli::args::values::duration;
+use crate::cli::args::{hash::HashPrefix, values::duration};
 
 /// Selects the journal.
 #[derive(Clone, Debug, Args)]
@@ -23,7 +22,7 @@ pub(crate) struct JournalConfirmFlags {
     pub(crate) dry_run: bool,
     /// Make the change that was previewed with this hash (at least its first 12 digits).
     #[arg(long, value_name = "HASH")]
-    pub(crate) confirm: Option<PlanHash>,
+    pub(crate) confirm: Option<HashPrefix>,
 }
 
 #[derive(Debug, Subcommand)]

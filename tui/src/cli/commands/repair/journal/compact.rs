@@ -3,11 +3,12 @@
 use std::{path::PathBuf, time::Duration};
 
 use checkpoint::sqlite::maintenance::compact::{CompactError, Compaction, Preview};
-use reconciler_core::{id::PlanHash, time::Millis};
+use reconciler_core::time::Millis;
 
 use super::location::{JournalLocation, integrity_failure, lock_failure, now};
 use crate::{
     cli::{
+        args::hash::HashPrefix,
         output::{
             exit::{Exit, Failure, Outcome, chain},
             print,
@@ -25,7 +26,7 @@ pub(crate) struct Scope {
 }
 
 /// Previews the compaction, or performs it if `confirm` is given.
-pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<PlanHash>) -> Outcome {
+pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<HashPrefix>) -> Outcome {
     if let Some(missing) = what.backup.as_deref().filter(|backup| !backup.exists()) {
         let file = quoted(missing);
         let message = format!("{file} does not exist; --backup takes an existing backup");
@@ -47,7 +48,7 @@ pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<PlanH
         now: now(),
     };
     let failed = |error| failure(error, journal, &again);
-    let Some(hash) = confirm else {
+    let Some(prefix) = confirm else {
         let preview = compaction.preview().map_err(failed)?;
         if journal.global.json {
             print::json(&preview)?;
@@ -57,6 +58,7 @@ pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<PlanH
         }
         return Ok(Exit::Done);
     };
+    let hash = prefix.expand_with(|| compaction.preview().map(|it| it.hash)).map_err(failed)?;
     let done = compaction.confirm(hash).map_err(failed)?;
     if journal.global.json {
         print::json(&done)?;

@@ -28,7 +28,7 @@ use crate::{
     command_hint::quoted,
 };
 
-const DISK_FULL_HINT: &str = "free up disk space, or choose a path on another disk";
+const DISK_FULL_HINT: &str = "free space on that disk, or choose a path on another disk";
 
 /// The state directory that a `journal` subcommand works on.
 pub(crate) struct JournalLocation {

@@ -6,11 +6,11 @@ use checkpoint::sqlite::maintenance::{
     manifest::Manifest,
     restore::{Preview, ReplaceError, Replacement, Source},
 };
-use reconciler_core::id::PlanHash;
 
 use super::location::{JournalLocation, lock_failure, now};
 use crate::{
     cli::{
+        args::hash::HashPrefix,
         output::{
             exit::{Exit, Failure, Outcome, chain},
             print, style,
@@ -23,13 +23,13 @@ use crate::{
 pub(crate) fn restore(
     journal: &JournalLocation,
     file: &Path,
-    confirm: Option<PlanHash>,
+    confirm: Option<HashPrefix>,
 ) -> Outcome {
     let words = format!("restore {}", quoted(file));
     replace(journal, Source::Backup(absolute(file)?), &words, confirm)
 }
 
-pub(crate) fn quarantine(journal: &JournalLocation, confirm: Option<PlanHash>) -> Outcome {
+pub(crate) fn quarantine(journal: &JournalLocation, confirm: Option<HashPrefix>) -> Outcome {
     replace(journal, Source::Nothing, "quarantine", confirm)
 }
 
@@ -37,14 +37,14 @@ fn replace(
     journal: &JournalLocation,
     source: Source,
     words: &str,
-    confirm: Option<PlanHash>,
+    confirm: Option<HashPrefix>,
 ) -> Outcome {
     let seen = journal.fence_seen()?;
     let dir = journal.paths.dir();
     let replacement = Replacement { dir, source, run: journal.run, seen, now: now() };
     let again = journal.command(words);
     let failed = |error| failure(error, journal, &again);
-    let Some(hash) = confirm else {
+    let Some(prefix) = confirm else {
         let preview = replacement.preview().map_err(failed)?;
         if journal.global.json {
             print::json(&preview)?;
@@ -54,6 +54,7 @@ fn replace(
         }
         return Ok(Exit::Done);
     };
+    let hash = prefix.expand_with(|| replacement.preview().map(|it| it.hash)).map_err(failed)?;
     let quiet = journal.global.json;
     let mut report_step = |step: &str| {
         if !quiet {

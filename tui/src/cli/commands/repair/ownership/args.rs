@@ -3,12 +3,9 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use reconciler_core::{
-    id::PlanHash,
-    ownership::{ControllerId, HandoffTarget},
-};
+use reconciler_core::ownership::{ControllerId, HandoffTarget};
 
-use crate::cli::args::flags::FileFlag;
+use crate::cli::args::{flags::FileFlag, hash::HashPrefix};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OwnershipVerb {
@@ -37,7 +34,7 @@ pub(crate) struct HandoffArgs {
     pub(crate) operation: u64,
     /// Hash of the plan that started the operation (at least its first 12 digits).
     #[arg(long, value_name = "HASH")]
-    pub(crate) plan: PlanHash,
+    pub(crate) plan: HashPrefix,
     /// Fence number of the expired lease.
     #[arg(long, value_name = "NUMBER")]
     pub(crate) fence: u64,

@@ -44,7 +44,7 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
         asked: Claimed {
             operation,
             group: found.group,
-            plan: args.plan,
+            plan: args.plan.expand(found.plan),
             fence: Fence::new(args.fence),
             owner: args.owner.clone(),
             until: Timestamp::from_millis(args.until),
