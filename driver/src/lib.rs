@@ -12,6 +12,7 @@ mod compat;
 pub mod config;
 mod controller;
 mod mailbox;
+mod options;
 mod runtime;
 #[cfg(feature = "sim")]
 pub mod sim;
@@ -23,19 +24,16 @@ pub mod view;
 pub use backend::ConfirmedBackend;
 pub use client::{
     connection::DriverClient,
+    inspected::Inspected,
     offline::{Offline, OfflineError, events},
     watcher::Watcher,
 };
 pub use config::sections::agent::AgentListenConfig;
 pub use mailbox::{handle::Handle, message::StopReason};
-pub use runtime::{
-    reload::watched_file::{Content, Load},
-    run::{DriveError, Ended},
-};
-pub use snapshot::{inspected::Inspected, published::Snapshot};
-pub use start::{
-    Backends, ConfigWatch, Driver, Options, StartError, StartMode, StoreWake, start, start_on,
-};
+pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode};
+pub use runtime::event_loop::{DriveError, Ended};
+pub use snapshot::published::Snapshot;
+pub use start::{Backends, Driver, StartError, StoreWake, start, start_on};
 pub use util::clock::{Clock, system_clock};
 pub use view::{
     consent::Consent,

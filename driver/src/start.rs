@@ -1,6 +1,6 @@
 //! Taking a run: the journal with its lock and fence, the providers, and the loop around them.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use checkpoint::{
     local::{paths::StatePaths, this_machine},
@@ -10,92 +10,30 @@ use checkpoint::{
 };
 use executor::{
     dispatch::{Dispatcher, FenceReader, Settings},
-    plugin::{BuildError, Capabilities, Provider, ProviderEnv},
-    secret::Secrets,
+    plugin::{BuildError, Provider, ProviderEnv},
 };
 use reconciler_core::{
-    id::{Fence, ProviderName, RunName, Uuid},
+    id::{Fence, ProviderName},
     observed::NodeRecord,
 };
-use tokio::{
-    sync::{mpsc, watch},
-    time::Instant,
-};
+use tokio::sync::mpsc;
 
 use crate::{
-    AgentListenConfig,
     api::Listen,
-    backend::ProviderGuards,
-    config::{Fit, ProviderDecl, ProviderRegistry},
+    backend::{ProviderGuards, Providers},
+    config::ProviderDecl,
     controller::{
-        capacity,
-        plan::secrets,
-        restore::Given,
-        state::{Controller, Mode},
-        time_gap::LastRun,
+        Controller, Setup, capacity, plan::secrets, providers::ProviderInfo, state::Mode,
     },
     mailbox::{handle::Handle, message::Message},
+    options::{Options, StartMode},
     runtime::{
-        agents::registry::Agents,
-        event_loop::{EventLoop, News},
-        inventory::{fact_queue::FactQueue, schedule::Listings},
-        pending_replies::Answers,
-        probes::{join::Joining, schedule::Prober},
-        reload::watched_file::{Load, WatchedConfig},
-        run::{DriveError, Ended},
+        context::Context,
+        event_loop::{DriveError, Ended, EventLoop},
+        fact_queue::FactQueue,
+        journal_writer::JournalWriter,
     },
-    util::clock::Clock,
-    view::DriverView,
 };
-
-/// How a driver begins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StartMode {
-    /// It drives towards the live shape at once.
-    Driving,
-    /// It observes, and decides nothing before a plan is confirmed.
-    Waiting,
-}
-
-/// A desired-state file that a driver follows.
-#[derive(Clone)]
-pub struct ConfigWatch {
-    /// Where it is.
-    pub path: PathBuf,
-    /// Reads it anew.
-    pub load: Load,
-}
-
-/// What a driver needs to know.
-#[derive(Clone)]
-pub struct Options {
-    /// Where the run keeps its state.
-    pub paths: StatePaths,
-    /// The run.
-    pub run: RunName,
-    /// Its identity.
-    pub uuid: Uuid,
-    /// The providers that it may use.
-    pub providers: BTreeMap<ProviderName, ProviderDecl>,
-    /// Who makes them.
-    pub catalogue: ProviderRegistry,
-    /// Where relative paths of providers start.
-    pub base_dir: PathBuf,
-    /// The secrets of nodes; shared with the providers.
-    pub secrets: Secrets,
-    /// Effects on their way at once, at most.
-    pub parallelism: u32,
-    /// Least time between two passes.
-    pub pace: Duration,
-    /// Where it listens to agents; without one, none can join.
-    pub agents: Option<AgentListenConfig>,
-    /// The file to follow.
-    pub follow: Option<ConfigWatch>,
-    /// How it begins.
-    pub begin: StartMode,
-    /// The time.
-    pub clock: Clock,
-}
 
 /// Why a run could not be taken; nothing was changed.
 #[derive(Debug, thiserror::Error)]
@@ -124,8 +62,6 @@ pub enum StartError {
 
 /// A driver that took its run and is about to work.
 pub struct Driver {
-    handle: Handle,
-    inbox: mpsc::UnboundedSender<Message>,
     paths: StatePaths,
     looping: EventLoop,
     listen: Option<Listen>,
@@ -134,7 +70,7 @@ pub struct Driver {
 impl Driver {
     /// The way to ask it for things; answered once it runs.
     pub fn handle(&self) -> Handle {
-        self.handle.clone()
+        self.looping.handle()
     }
 
     /// The same driver, which serves its API on the network as well.
@@ -146,14 +82,15 @@ impl Driver {
     /// The same driver, which applies its file again if the run was last taken down.
     #[must_use]
     pub fn reapplying_after_down(mut self) -> Self {
-        self.looping.state.forget_file_if_down();
+        self.looping.forget_file_if_down();
         self
     }
 
     /// The loop itself and the way into it, for who steps it on simulated time.
     #[cfg(feature = "sim")]
     pub(crate) fn into_parts(self) -> (EventLoop, mpsc::UnboundedSender<Message>) {
-        (self.looping, self.inbox)
+        let mailbox = self.looping.mailbox();
+        (self.looping, mailbox)
     }
 
     /// Drives until told to stop; serves the control socket meanwhile.
@@ -164,12 +101,9 @@ impl Driver {
     /// # Cancel safety
     /// Dropping the future is like killing the driver: the journal makes the next start safe.
     pub async fn run(self) -> Result<Ended, DriveError> {
-        self.looping.run_served(self.paths, self.listen, self.handle, self.inbox).await
+        self.looping.run_served(self.paths, self.listen).await
     }
 }
-
-/// The providers of a run, by name.
-pub(crate) type Providers = BTreeMap<ProviderName, Arc<dyn Provider>>;
 
 /// Builds the providers of a run, each tied to the backend of its leases in `records`.
 pub(crate) fn build_providers(
@@ -208,13 +142,6 @@ pub(crate) fn build_provider(
     provider.map_err(|source| StartError::Provider { name: name.clone(), source })
 }
 
-/// What the providers can do.
-pub(crate) fn capabilities(
-    providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
-) -> BTreeMap<ProviderName, Capabilities> {
-    providers.iter().map(|(name, p)| (name.clone(), p.capabilities().clone())).collect()
-}
-
 /// What a driver stands on.
 pub struct Backends {
     /// Where its journal goes.
@@ -236,24 +163,20 @@ pub type StoreWake = Box<dyn Fn() + Send>;
 /// Refuses a run that another driver has, a journal that is damaged or of another run, and providers that cannot
 /// be made.
 pub fn start(options: Options) -> Result<Driver, StartError> {
-    let mut backends = ProviderGuards::default();
-    let mut driver = start_on(options, |options, wake| {
-        let claim = OwnerClaim {
-            run: options.uuid,
-            name: options.run.clone(),
-            pid: std::process::id(),
-            started: (options.clock)(),
-            host: host(),
-            machine: this_machine(),
-        };
-        let (journal, recovered) = Journal::open(options.paths.dir(), &claim, wake)?;
-        let providers;
-        (providers, backends) = build_providers(options, &recovered.records, true)?;
-        let fence = journal.fence_reader();
-        Ok::<_, StartError>(Backends { store: Box::new(journal), recovered, fence, providers })
-    })?;
-    driver.looping.state.backends = backends;
-    Ok(driver)
+    let (mailbox, inbox) = mpsc::unbounded_channel();
+    let claim = OwnerClaim {
+        run: options.uuid,
+        name: options.run.clone(),
+        pid: std::process::id(),
+        started: (options.clock)(),
+        host: host(),
+        machine: this_machine(),
+    };
+    let (journal, recovered) = Journal::open(options.paths.dir(), &claim, store_wake(&mailbox))?;
+    let (providers, guards) = build_providers(&options, &recovered.records, true)?;
+    let fence = journal.fence_reader();
+    let backends = Backends { store: Box::new(journal), recovered, fence, providers };
+    Ok(assemble(options, backends, guards, (mailbox, inbox)))
 }
 
 /// Makes a driver on the ground that `make` gives, in place of the journal on disk and the providers declared.
@@ -264,56 +187,37 @@ pub fn start_on<E>(
     options: Options,
     make: impl FnOnce(&Options, StoreWake) -> Result<Backends, E>,
 ) -> Result<Driver, E> {
-    let (inbox, queue) = mpsc::unbounded_channel();
-    let wake = inbox.clone();
-    let wake = Box::new(move || drop(wake.send(Message::Committed)));
-    let Backends { store, recovered, fence, providers } = make(&options, wake)?;
+    let (mailbox, inbox) = mpsc::unbounded_channel();
+    let backends = make(&options, store_wake(&mailbox))?;
+    Ok(assemble(options, backends, ProviderGuards::default(), (mailbox, inbox)))
+}
+
+fn store_wake(mailbox: &mpsc::UnboundedSender<Message>) -> StoreWake {
+    let mailbox = mailbox.clone();
+    Box::new(move || drop(mailbox.send(Message::Committed)))
+}
+
+fn assemble(
+    options: Options,
+    backends: Backends,
+    guards: ProviderGuards,
+    (mailbox, inbox): (mpsc::UnboundedSender<Message>, mpsc::UnboundedReceiver<Message>),
+) -> Driver {
+    let Backends { store, recovered, fence, providers } = backends;
     secrets::expect(&recovered, &options.secrets);
-    let state = resume(&options, recovered, capabilities(&providers));
-    let now = (options.clock)();
-    let driver = DriverView {
-        pid: std::process::id(),
-        since: now,
-        fence: state.fence,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-    };
-    let first = Arc::new(state.published(&driver, None, now));
-    let (publisher, receiver) = watch::channel(first);
-    let looping = EventLoop {
-        dispatcher: dispatcher(&options, providers, fence, inbox.clone()),
-        listings: Listings::new(&state.capabilities),
-        state,
-        store,
-        inbox: queue,
-        wake: inbox.clone(),
-        publisher,
-        clock: options.clock,
-        last_run: LastRun::new(now),
-        driver,
-        follow: options.follow.map(|f| WatchedConfig::new(f.path, f.load, options.providers)),
-        answers: Answers::default(),
-        warnings: Arc::default(),
-        retained: None,
-        pace: options.pace,
+    let cx = Context {
+        controller: controller(
+            &options,
+            recovered,
+            ProviderInfo::new(&options, &providers, guards),
+        ),
+        dispatcher: dispatcher(&options, providers, fence, mailbox.clone()),
+        journal: JournalWriter::new(store),
         facts: FactQueue::default(),
-        agents: Agents::new(options.agents, options.paths.agents()),
-        prober: Prober::default(),
-        joining: Joining::new(),
-        looking: BTreeMap::new(),
-        early: Vec::new(),
-        open_commits: 0,
-        barrier: None,
-        untold: crate::controller::commit::PendingLogEvents::default(),
-        unpublished: false,
-        trigger: "start",
-        news: News::default(),
-        watches: false,
-        next_pass: Instant::now(),
-        audit_at: Instant::now() + Duration::from_mins(1),
-        stop: None,
+        mailbox,
+        clock: Arc::clone(&options.clock),
     };
-    let handle = Handle::new(inbox.clone(), receiver);
-    Ok(Driver { handle, inbox, paths: options.paths, looping, listen: None })
+    Driver { looping: EventLoop::new(&options, cx, inbox), paths: options.paths, listen: None }
 }
 
 /// Carries effects under what `fence` says, and reports into `inbox`.
@@ -338,11 +242,7 @@ fn dispatcher(
     )
 }
 
-fn resume(
-    options: &Options,
-    recovered: Recovered,
-    capabilities: BTreeMap<ProviderName, Capabilities>,
-) -> Controller {
+fn controller(options: &Options, recovered: Recovered, providers: ProviderInfo) -> Controller {
     // A driver that waits for one plan binds it to the fence that was durable when the plan was made, which is
     // the one before its own; a driver that stays makes its plans under its own.
     let before = recovered.previous_owner.as_ref().map_or(Fence::default(), |owner| owner.fence);
@@ -350,18 +250,8 @@ fn resume(
         StartMode::Driving => (Mode::Driving, recovered.fence),
         StartMode::Waiting => (Mode::ObserveOnly, before),
     };
-    let given = Given {
-        run: options.run.clone(),
-        uuid: options.uuid,
-        capabilities,
-        secrets: options.secrets.clone(),
-        declared: capacity::declared(&options.providers),
-        fit: Fit::new(&options.providers, &options.catalogue),
-        parallelism: options.parallelism,
-        plan_fence,
-        mode,
-    };
-    Controller::resume(given, recovered, true, (options.clock)())
+    let setup = Setup { run: options.run.clone(), uuid: options.uuid, providers, plan_fence, mode };
+    Controller::restore(setup, recovered, true, (options.clock)())
 }
 
 fn host() -> String {

@@ -4,11 +4,12 @@
 //! answers "not found" for nodes that still run. Believing that would forget them and make them a second time.
 
 mod binding;
-mod commands;
+mod confirm;
 mod guard;
 mod guarded;
 mod record;
 mod set;
 
-pub use commands::ConfirmedBackend;
-pub(crate) use set::{ProviderGuards, check_declared};
+pub use confirm::ConfirmedBackend;
+pub(crate) use confirm::confirm_provider;
+pub(crate) use set::{ProviderGuards, Providers, check_declared};

@@ -22,7 +22,7 @@ use super::{
     guarded::Guarded,
 };
 use crate::{
-    start::Options,
+    options::Options,
     view::{Refusal, RefusalKind, refusal::refuse},
 };
 
@@ -114,12 +114,12 @@ impl ProviderGuards {
             && refused.swap(false, Ordering::Relaxed)
     }
 
-    pub(super) fn refusal(&self) -> Option<Refusal> {
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
         self.guards.values().find_map(|guard| guard.refusal(&guard.check().err()?))
     }
 
     /// Drops the guards whose options still select the backend of their leases.
-    pub(super) fn keep_changed(&mut self) {
+    pub(crate) fn keep_changed(&mut self) {
         self.guards.retain(|_, guard| guard.check().is_err());
     }
 
@@ -186,3 +186,6 @@ pub(crate) fn check_declared(options: &Options, records: &[NodeRecord]) -> Resul
     let hint = Some(format!("keep [provider.{name}] in the file until its nodes are gone"));
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
 }
+
+/// The providers of a run, by name.
+pub(crate) type Providers = BTreeMap<ProviderName, Arc<dyn Provider>>;

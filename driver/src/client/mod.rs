@@ -1,7 +1,9 @@
 //! How a front end reaches a driver: in process, over the API, or from the journal alone.
 
 pub(crate) mod connection;
+pub(crate) mod inspected;
 pub(crate) mod offline;
+mod offline_backends;
 pub(crate) mod offline_inspect;
 pub(crate) mod offline_operations;
 pub(crate) mod watcher;

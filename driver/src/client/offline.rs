@@ -1,18 +1,16 @@
 //! A run without its driver: what the journal says, and what a plan would be, without changing anything.
 
-use std::{collections::BTreeMap, sync::Arc};
-
 use checkpoint::{
     local::paths::StatePaths,
     model::{event::EventRow, recovered::Recovered},
     sqlite::{reader, reader::Reader},
     store::OpenError,
 };
-use executor::{plugin::Provider, secret::Secrets};
+use executor::secret::Secrets;
 use reconciler_core::{
-    fixture::{self, Catalogue},
-    id::{OperationId, PlanHash, ProviderName, RunName, Uuid},
-    limits,
+    fixture,
+    fixture::Catalogue,
+    id::{OperationId, PlanHash, RunName, Uuid},
     observed::NodeRecord,
     time::Timestamp,
 };
@@ -22,17 +20,17 @@ use super::{
     offline_operations::{listed, operation_view, unread_view},
 };
 use crate::{
-    backend::check_declared,
-    config::Fit,
+    backend::{ProviderGuards, Providers, check_declared},
     controller::{
-        capacity,
-        capacity::Declared,
+        Controller, Setup,
         plan::{recent_plans, secrets},
-        restore::{Given, event_view},
-        state::{Controller, Mode},
+        providers::ProviderInfo,
+        restore::event_view,
+        state::Mode,
     },
+    options::Options,
     snapshot::{orphans, published::Snapshot},
-    start::{Options, Providers, StartError, build_providers, capabilities},
+    start::{StartError, build_providers},
     view::{
         Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ReleaseView,
         ShownOperationView, refusal::refuse,
@@ -130,37 +128,18 @@ impl Offline {
 
     pub(crate) fn publish(&self, mut state: Controller, now: Timestamp) -> Snapshot {
         let remembered = orphans::remembered(&self.recovered);
-        state.cluster.recall_orphans(remembered.iter().map(orphans::as_listed));
-        Snapshot {
-            cluster: state.cluster.snapshot(),
-            shape: Arc::clone(&state.shape),
-            source: state.source,
-            who: state.who.clone(),
-            history: state.history.clone(),
-            driver: None,
-            file: None,
-            pass: state.counters.pass,
-            at: now,
-            due: None,
-            parallelism: state.parallelism,
-            short: Arc::default(),
-            warnings: Arc::default(),
-            under_way: false,
-            proving: false,
-            observed: false,
-            totals: state.totals.clone(),
-            remembered,
-        }
+        state.recall_orphans(remembered.iter().map(orphans::as_listed));
+        Snapshot { remembered, ..Snapshot::unattended(&state, now) }
     }
 
     /// The fleet as text, a line per slot with everything that decides, and a remark on what each kind is.
     pub fn fleet_text(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> String {
         let state = self.state(self.given(run, uuid), false, now);
-        let catalogue = Catalogue::of(&state.cluster, [state.shape.as_ref()]);
+        let catalogue = Catalogue::of(state.cluster(), [state.shape().as_ref()]);
         let kinds = catalogue
             .kinds()
             .map(|(name, kind)| format!("# {name}: {}\n", kind.spec.canon().redacted().write()));
-        kinds.collect::<String>() + &fixture::print(&state.cluster, &catalogue, uuid)
+        kinds.collect::<String>() + &fixture::print(state.cluster(), &catalogue, uuid)
     }
 
     /// What is open and recoverable, as the journal has it.
@@ -215,19 +194,24 @@ impl Offline {
     /// Fails if a provider cannot be made, and refuses an edit that makes no sense.
     pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
         let (providers, mut state) = self.checked_stand_in(options, true)?;
-        observe(&mut state, options, &providers, |state| state.recovery_looks(edit)).await;
-        state.backends.check(&state.cluster)?;
-        let mut planner = state.planner(edit, (options.clock)())?;
+        observe(&mut state, options, &providers, |state| state.state().recovery_looks(edit)).await;
+        state.providers().backends().check(state.cluster())?;
+        let mut planner = state.prepare_plan(edit, (options.clock)())?;
         let mut found = Vec::new();
-        for ask in planner.images.looks() {
+        for ask in planner.image_requests() {
             found.push(match providers.get(&ask.provider) {
                 Some(provider) => provider.image(&ask).await,
                 None => Ok(None),
             });
         }
-        planner.images.found(found)?;
-        for provider in state.providers_with_warnings().iter().filter_map(|it| providers.get(it)) {
-            planner.warnings.extend(provider.warnings(options.uuid).await.unwrap_or_default());
+        planner.set_images(found)?;
+        for provider in state
+            .providers()
+            .providers_with_warnings(state.cluster())
+            .iter()
+            .filter_map(|it| providers.get(it))
+        {
+            planner.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
         }
         Ok(planner.view()?)
     }
@@ -238,10 +222,8 @@ impl Offline {
     /// Fails if a provider cannot be made, and refuses an edit that makes no sense.
     pub fn plan_unseen(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
         let (_, mut state) = self.checked_stand_in(options, false)?;
-        state
-            .cluster
-            .recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
-        let view = state.planner(edit, (options.clock)())?.view()?;
+        state.recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
+        let view = state.prepare_plan(edit, (options.clock)())?.view()?;
         Ok(PlanView { offline: true, ..view })
     }
 
@@ -256,16 +238,19 @@ impl Offline {
         subject: &str,
         confirm: Option<PlanHash>,
     ) -> Result<Option<ReleaseView>, OfflineError> {
-        let ((providers, mut state), now) =
-            (self.checked_stand_in(options, true)?, (options.clock)());
-        let subject = state.release_subject(subject)?;
-        observe(&mut state, options, &providers, |state| state.release_looks(&subject)).await;
-        state.backends.check(&state.cluster)?;
-        let hash = |state: &mut Controller| Some(state.release(&subject, None, now).ok()?.0.hash);
-        if hash(&mut state) != hash(&mut self.stand_in(options, &providers, false)) {
+        let (providers, mut state) = self.checked_stand_in(options, true)?;
+        let subject = state.state().release_subject(subject)?;
+        observe(&mut state, options, &providers, |state| state.state().release_looks(&subject))
+            .await;
+        state.providers().backends().check(state.cluster())?;
+        let hash =
+            |state: &Controller| Some(state.state().check_release(&subject, None).ok()?.hash);
+        if hash(&state)
+            != hash(&self.stand_in(options, &providers, ProviderGuards::default(), false))
+        {
             return Ok(None);
         }
-        Ok(Some(state.release(&subject, confirm, now)?.0))
+        Ok(Some(state.state().check_release(&subject, confirm)?))
     }
 
     /// The providers and the state of a driver with these options. Refuses options that strand leases.
@@ -276,8 +261,8 @@ impl Offline {
     ) -> Result<(Providers, Controller), OfflineError> {
         check_declared(options, self.records())?;
         let (providers, backends) = build_providers(options, self.records(), false)?;
-        let state = Controller { backends, ..self.stand_in(options, &providers, doubt) };
-        state.backends.check(&state.cluster)?;
+        let state = self.stand_in(options, &providers, backends, doubt);
+        state.providers().backends().check(state.cluster())?;
         Ok((providers, state))
     }
 
@@ -285,38 +270,29 @@ impl Offline {
     pub(crate) fn stand_in(
         &self,
         options: &Options,
-        providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
+        providers: &Providers,
+        backends: ProviderGuards,
         doubt: bool,
     ) -> Controller {
         self.expect_secrets(&options.secrets);
-        let given = Given {
-            capabilities: capabilities(providers),
-            secrets: options.secrets.clone(),
-            declared: capacity::declared(&options.providers),
-            fit: Fit::new(&options.providers, &options.catalogue),
-            parallelism: options.parallelism,
-            ..self.given(&options.run, options.uuid)
-        };
+        let providers = ProviderInfo::new(options, providers, backends);
+        let given = Setup { providers, ..self.given(&options.run, options.uuid) };
         self.state(given, doubt, (options.clock)())
     }
 
     /// What a driver would be told, without providers.
-    fn given(&self, run: &RunName, uuid: Uuid) -> Given {
-        Given {
+    fn given(&self, run: &RunName, uuid: Uuid) -> Setup {
+        Setup {
             run: run.clone(),
             uuid,
-            capabilities: BTreeMap::new(),
-            secrets: Secrets::default(),
-            declared: Declared::new(),
-            fit: Fit::default(),
-            parallelism: limits::PARALLELISM_DEFAULT,
+            providers: ProviderInfo::default(),
             plan_fence: self.recovered.fence,
             mode: Mode::ObserveOnly,
         }
     }
 
-    fn state(&self, given: Given, doubt: bool, now: Timestamp) -> Controller {
-        Controller::resume(given, self.recovered.clone(), doubt, now)
+    fn state(&self, given: Setup, doubt: bool, now: Timestamp) -> Controller {
+        Controller::restore(given, self.recovered.clone(), doubt, now)
     }
 }
 

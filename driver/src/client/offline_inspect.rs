@@ -5,11 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use executor::plugin::Provider;
-use futures_util::{
-    StreamExt as _,
-    future::join_all,
-    stream::{self, select_all},
-};
+use futures_util::{StreamExt as _, future::join_all, stream, stream::select_all};
 use reconciler_core::{
     effect::Listing,
     fold::Fact,
@@ -20,9 +16,11 @@ use reconciler_core::{
 };
 
 use crate::{
-    controller::state::{Controller, millis},
-    runtime::inventory::{collect::unsaid, schedule::FIRST_ROUND_BOUND},
-    start::{Options, Providers},
+    backend::Providers,
+    controller::Controller,
+    options::Options,
+    runtime::inventory::{FIRST_ROUND_BOUND, collect::unsaid},
+    util::clock::millis,
 };
 
 /// Inspections at once at each provider. Each may be a process of its own.
@@ -37,14 +35,14 @@ pub(crate) async fn observe(
 ) {
     let (mut open, _) = list(state, options, providers).await;
     // A driver inspects these before it acts. Without them the plan would show other steps than it takes.
-    open.extend(state.cluster.missing());
+    open.extend(state.cluster().missing());
     open.extend(more(state));
     let mut inspections: BTreeMap<ProviderName, Vec<_>> = BTreeMap::new();
     for (slot, attempt) in open {
-        let record = state.cluster.record(&slot).and_then(|record| record.of_attempt(attempt));
+        let record = state.cluster().record(&slot).and_then(|record| record.of_attempt(attempt));
         let Some(record) = record else { continue };
         let Some(provider) = providers.get(&record.spec.provider) else { continue };
-        let visibility = state.visibility(&slot, attempt);
+        let visibility = state.providers().visibility(state.cluster(), &slot, attempt);
         let inspection = inspect(provider.as_ref(), options, record.clone(), visibility);
         inspections.entry(record.spec.provider.clone()).or_default().push(inspection);
     }
@@ -69,13 +67,13 @@ pub(crate) async fn list(
     let (mut open, mut listed) = (BTreeSet::new(), Vec::new());
     for ((name, provider), listing) in providers.iter().zip(listings.await) {
         let listing = options.secrets.listing(listing);
-        open.extend(state.cluster.unvouched(name, &listing));
-        open.extend(unsaid(&state.cluster, &listing));
+        open.extend(state.cluster().unvouched(name, &listing));
+        open.extend(unsaid(state.cluster(), &listing));
         if let Listing::Complete(owned) | Listing::Partial(owned, _) = &listing {
             listed.extend(owned.iter().map(|lease| lease.slot.clone()));
         }
         let grace = limits::ABSENCE_GRACE.max(millis(provider.capabilities().visibility));
-        let (provider, fence) = (name.clone(), state.fence);
+        let (provider, fence) = (name.clone(), state.fence());
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence }, (options.clock)());
     }
     (open, listed)

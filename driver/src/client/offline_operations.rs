@@ -18,7 +18,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    controller::{operation::handoff::awaits, restore::handed_over},
+    controller::operation::handoff::{awaits, handed_over},
     view::{
         CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryVerb,
         RecoveryView, UnreadOperationView, VIEW_SCHEMA,

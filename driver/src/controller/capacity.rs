@@ -85,6 +85,9 @@ fn beyond(group: &RunNodeGroupSpec, peak: u32, short: &Shortage) -> Refusal {
     Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) }
 }
 
+/// The evidence for each lease of a pass that fits its provider's capacity.
+pub(crate) type Admissions = BTreeMap<(LogicalNodeId, AttemptSide), Admission>;
+
 /// Which leases of one pass fit.
 #[derive(Default)]
 pub(crate) struct Gate {
@@ -92,12 +95,17 @@ pub(crate) struct Gate {
     creates: BTreeSet<(LogicalNodeId, AttemptSide)>,
     now: Timestamp,
     /// The evidence for those that fit.
-    pub(crate) admitted: BTreeMap<(LogicalNodeId, AttemptSide), Admission>,
+    admitted: Admissions,
     /// What lacks for those that do not.
-    pub(crate) short: BTreeMap<LogicalNodeId, Shortage>,
+    short: BTreeMap<LogicalNodeId, Shortage>,
 }
 
 impl Gate {
+    /// The leases that fit, and the shortage of each slot whose lease does not.
+    pub(crate) fn finish(self) -> (Admissions, BTreeMap<LogicalNodeId, Shortage>) {
+        (self.admitted, self.short)
+    }
+
     /// Counts what is taken, if the pass asks for a lease at all.
     pub(crate) fn new(
         declared: &Declared,

@@ -13,27 +13,10 @@ use reconciler_core::{
     observed::{ClusterState, NodeRecord},
 };
 
-use super::state::Controller;
-use crate::{snapshot::published::Snapshot, view::DriftView};
+use crate::view::DriftView;
 
 /// The latest warnings of each provider.
 pub(crate) type Warnings = Arc<BTreeMap<ProviderName, Vec<Warning>>>;
-
-impl Controller {
-    /// The providers that a plan asks for warnings: those that run images and answered their last listing.
-    pub(crate) fn providers_with_warnings(&self) -> Vec<ProviderName> {
-        let responds = |name| self.cluster.providers().get(name).is_none_or(|it| !it.is_blind());
-        let all = self.capabilities.iter().filter(|(name, can)| can.images && responds(*name));
-        all.map(|(name, _)| name.clone()).collect()
-    }
-}
-
-impl Snapshot {
-    /// The warnings as drift.
-    pub(crate) fn warning_drift(&self) -> Vec<DriftView> {
-        as_drift(self.warnings.values().flatten(), &self.cluster, &self.shape)
-    }
-}
 
 /// Shows the warnings that still apply, given the `wanted` shape.
 ///

@@ -109,6 +109,14 @@ pub(crate) enum Request {
 }
 
 impl Request {
+    /// The edit, if this is a request to plan or apply.
+    pub(crate) const fn edit(&self) -> Option<&Edit> {
+        match self {
+            Self::Plan(edit, _) | Self::Apply { edit, .. } => Some(edit),
+            Self::Output(..) | Self::Ping(_) | Self::Release { .. } => None,
+        }
+    }
+
     /// Answers whoever asked with `refusal`.
     pub(crate) fn refuse(self, refusal: &Refusal) {
         // A face that went away does not want its answer any more.

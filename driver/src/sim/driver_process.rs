@@ -106,7 +106,7 @@ async fn live(stage: &Stage, number: usize, mut driver: EventLoop, mut operator:
         if stage.is_dead(number) {
             return;
         }
-        if let Some(reason) = driver.stop {
+        if let Some(reason) = driver.stop_reason() {
             let ended = driver.finish(reason).await;
             return stage.with(|scene| scene.tell(&format!("driver {number} ended: {ended:?}")));
         }
@@ -121,7 +121,7 @@ async fn live(stage: &Stage, number: usize, mut driver: EventLoop, mut operator:
                 if let Err(error) = driver.step(wake) {
                     return stage.with(|scene| scene.tell(&format!("driver {number} gives up: {error}")));
                 }
-                driver.untold.log();
+                driver.log_events();
             }
         }
         if stage.is_dead(number) {
@@ -158,13 +158,8 @@ fn stepped(scene: &mut Scene, number: usize, driver: &EventLoop) {
     if number + 1 < scene.lives.len() || scene.seen.is_none() {
         return;
     }
-    let published = Snapshot {
-        observed: driver.listings.first_round_over(),
-        ..driver.state.published(&driver.driver, None, scene.wall())
-    };
-    let decided = driver.state.work.is_empty() && driver.state.queued.is_empty();
-    let under_way = driver.dispatcher.in_flight() + driver.open_commits;
-    let resting = decided && under_way == 0 && driver.facts.is_empty();
+    let published = driver.snapshot(scene.wall());
+    let resting = driver.is_idle();
     // A run that was rolled back is at rest like one that has converged.
     let shape = published.shape.as_ref().clone().with_failed_updates([]);
     let published = Snapshot { shape: shape.into(), ..published };

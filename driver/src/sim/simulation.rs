@@ -61,7 +61,7 @@ pub(crate) struct Seen {
 impl Seen {
     /// What a driver shows. The scene is at hand, so the driver's clock, which asks it, must not be.
     pub(crate) fn of(driver: &EventLoop, state: RunState, resting: bool, wall: Timestamp) -> Self {
-        let (cluster, shape) = (&driver.state.cluster, &driver.state.shape);
+        let (cluster, shape) = (driver.controller().cluster(), driver.controller().shape());
         let paused = cluster.rollouts().filter(|(_, rollout)| rollout.paused);
         let off = shape.groups().filter(|g| g.power.off_count(g.count) > 0);
         let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
@@ -69,7 +69,7 @@ impl Seen {
         Self {
             converged: state == RunState::Converged,
             resting,
-            idle: driver.state.next_due().is_none() && cluster.missing().is_empty(),
+            idle: driver.controller().next_due().is_none() && cluster.missing().is_empty(),
             held: held(cluster),
             paused: paused.map(|(group, _)| group.to_string()).collect(),
             off: off.map(|group| group.group.to_string()).collect(),

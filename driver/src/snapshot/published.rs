@@ -7,14 +7,13 @@ use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, LogicalNodeId, PassNumber},
     observed::{ClusterState, NodeRecord, Shared},
-    ownership::Shortage,
     reconcile::{ConvergenceStatus, Outlook, ReconcilePlan, outlook, standing},
     time::Timestamp,
 };
 
 use crate::{
-    controller::{history::History, metrics::Totals, state::Controller},
-    view::{DriverView, FileView, OrphanView, RunState},
+    controller::{Controller, history::History, metrics::Totals, warnings::as_drift},
+    view::{DriftView, DriverView, FileView, OrphanView, RunState},
 };
 
 /// What a driver shows at one moment.
@@ -50,6 +49,47 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// The state of a run that has no driver.
+    pub(crate) fn unattended(controller: &Controller, now: Timestamp) -> Self {
+        let (desired, recorder) = (controller.desired(), controller.recorder());
+        Self {
+            cluster: controller.cluster().snapshot(),
+            shape: Arc::clone(desired.shape()),
+            source: desired.source(),
+            who: desired.who().cloned(),
+            history: recorder.history().clone(),
+            driver: None,
+            file: None,
+            pass: recorder.last_pass(),
+            at: now,
+            due: None,
+            parallelism: controller.providers().parallelism(),
+            short: Arc::default(),
+            warnings: Arc::default(),
+            under_way: false,
+            proving: false,
+            observed: false,
+            totals: recorder.totals().clone(),
+            remembered: Vec::new(),
+        }
+    }
+
+    /// The state of a run whose driver has work in progress and has not observed the providers.
+    pub(crate) fn live(controller: &Controller, driver: &DriverView, now: Timestamp) -> Self {
+        let shortages = controller.worklist().shortages().iter();
+        let shortages = shortages.map(|(slot, shortage)| (slot.clone(), shortage.to_string()));
+        Self {
+            driver: Some(driver.clone()),
+            due: controller.next_due(),
+            short: Arc::new(shortages.collect()),
+            under_way: true,
+            proving: controller
+                .operations()
+                .is_checking_rollback(controller.cluster(), controller.shape()),
+            ..Self::unattended(controller, now)
+        }
+    }
+
     /// True once every provider was asked what it holds: from then on the driver decides.
     pub const fn has_looked(&self) -> bool {
         self.observed
@@ -130,39 +170,9 @@ impl Snapshot {
     }
 }
 
-impl Controller {
-    /// What waits for capacity, in words; mostly nothing.
-    fn shortages(&self) -> Arc<BTreeMap<LogicalNodeId, String>> {
-        let told = |(slot, short): (&LogicalNodeId, &Shortage)| (slot.clone(), short.to_string());
-        Arc::new(self.short.iter().map(told).collect())
-    }
-
-    /// What is shown now, by a driver that has something under way.
-    pub(crate) fn published(
-        &self,
-        driver: &DriverView,
-        file: Option<&Arc<FileView>>,
-        now: Timestamp,
-    ) -> Snapshot {
-        Snapshot {
-            cluster: self.cluster.snapshot(),
-            shape: Arc::clone(&self.shape),
-            source: self.source,
-            who: self.who.clone(),
-            history: self.history.clone(),
-            driver: Some(driver.clone()),
-            file: file.cloned(),
-            pass: self.counters.pass,
-            at: now,
-            due: self.next_due(),
-            parallelism: self.parallelism,
-            short: self.shortages(),
-            warnings: Arc::default(),
-            under_way: true,
-            proving: self.file_checks > 0 || self.is_checking_rollback(),
-            observed: false,
-            totals: self.totals.clone(),
-            remembered: Vec::new(),
-        }
+impl Snapshot {
+    /// The warnings as drift.
+    pub(crate) fn warning_drift(&self) -> Vec<DriftView> {
+        as_drift(self.warnings.values().flatten(), &self.cluster, &self.shape)
     }
 }

@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
+use rustix::fs::{
+    inotify,
+    inotify::{CreateFlags, ReadFlags, WatchFlags},
+};
 use tokio::net::unix::pipe;
 
 /// Pause between two batches of events, because other files in the watched directories may change very often.

@@ -9,61 +9,86 @@ use checkpoint::{
 use reconciler_core::{
     checkpoint::Direction,
     desired::ClusterShape,
+    effect::{Action, Intent},
+    fold::Fact,
     hold::HoldCode,
     id::{GroupId, LogicalNodeId, OperationId, PlanHash},
-    plan::{LifecyclePlan, PlanInput, Scope, project},
+    observed::{AttemptSide, Pending},
+    ownership::Admission,
+    plan::LifecyclePlan,
     reconcile::group_converged,
     saga::{Compensation, Cover, Touched},
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 use super::{
-    rollback::{Health, StepLog},
-    table::{Handover, Open},
+    context::OperationContext,
+    rollback::{Health, StepLog, lift_health_hold},
+    table::{Handover, Open, Operations},
 };
-use crate::{controller::state::Controller, view::Edit};
+use crate::{
+    controller::state::{fold, group_hold},
+    view::Edit,
+};
 
-impl Controller {
-    /// Makes sure that the group of every slot with a command has an open operation; those without get a
-    /// confirmed repair.
-    pub(crate) fn cover<'a>(
-        &mut self,
+/// How much later than its timeout an effect's outcome counts as unknown here: the dispatcher, which enforces the
+/// timeout, is to speak first.
+const QUEUE_SLACK: Millis = Millis::from_secs(5);
+
+impl Operations {
+    /// The `commanded` slots whose group has no open operation.
+    pub(crate) fn uncovered<'a>(
+        &self,
         commanded: impl Iterator<Item = &'a LogicalNodeId>,
+    ) -> BTreeSet<LogicalNodeId> {
+        commanded.filter(|slot| self.of(&slot.group).is_none()).cloned().collect()
+    }
+
+    /// Turns a command or a hook into the intent of a step, and marks its record as waiting for it.
+    pub(crate) fn begin_step(
+        &mut self,
+        cx: &mut OperationContext<'_>,
+        (slot, side): (LogicalNodeId, AttemptSide),
+        action: Action,
+        admission: Option<Box<Admission>>,
         now: Timestamp,
-        commit: &mut Commit,
-    ) {
-        let open = |slot: &LogicalNodeId| self.operations.of(&slot.group).is_some();
-        let bare: BTreeSet<LogicalNodeId> = commanded.filter(|slot| !open(slot)).cloned().collect();
-        if bare.is_empty() {
-            return;
+    ) -> Option<Intent> {
+        let operation = self.of(&slot.group)?;
+        let record = cx.cluster.record(&slot)?.side(side)?;
+        let kind = action.kind();
+        let (attempt, provider) = (record.attempt, record.spec.provider.clone());
+        let timeout = action.timeout(&record.policy);
+        let key = action.idempotency_key(attempt.uuid);
+        let step = self.next_step;
+        let fence = self.fence;
+        // Between the durable intent and its effect lie the sync and the queue: the deadline leaves them room.
+        let deadline = now.after(timeout).after(QUEUE_SLACK);
+        let pending = Pending { operation, step, command: kind, key, fence, deadline };
+        let sent = Fact::Dispatched { slot: slot.clone(), attempt, pending: pending.clone() };
+        if !fold(cx.cluster, sent, now) {
+            return None;
         }
-        let capabilities = self.provider_texts();
-        let input = PlanInput {
-            base: &self.shape,
-            target: &self.shape,
-            capabilities: &capabilities,
-            fence: self.fence,
-            serial: self.counters.serial,
-            parallelism: self.parallelism,
-        };
-        let hash = match project(&self.cluster, &input, Scope::Slots(&bare), now) {
-            Ok(plan) => plan.hash,
-            Err(error) => {
-                // A plan that does not settle is a fault of the decider; its steps stay uncovered and unsent.
-                tracing::error!(%error, "a repair could not be planned");
-                return;
-            }
-        };
-        let groups: BTreeSet<GroupId> = bare.into_iter().map(|slot| slot.group).collect();
-        for group in groups {
-            // A repair leads to what is declared already: there is nothing to go back to.
-            self.open_operation(&group, hash, None, &mut commit.operations);
-        }
+        let is_inverse = self.get(&slot.group).is_some_and(Open::goes_back);
+        self.sent.note(&slot, &pending, is_inverse);
+        self.next_step = step.next();
+        Some(Intent {
+            operation,
+            step,
+            fence,
+            slot,
+            attempt,
+            provider,
+            action,
+            key,
+            timeout,
+            admission,
+        })
     }
 
     /// Opens the operations of a plan, each with what it is taken back to; what goes back is turned.
     pub(crate) fn open_for(
         &mut self,
+        cx: &mut OperationContext<'_>,
         edit: &Edit,
         plan: &LifecyclePlan,
         old: &ClusterShape,
@@ -71,18 +96,18 @@ impl Controller {
     ) {
         let back: &[GroupId] = if let Edit::Rollback { groups } = edit { groups } else { &[] };
         for group in back {
-            self.turn_back(group, plan.hash, commit);
+            self.turn_back(cx, group, plan.hash, commit);
         }
         let mut groups: Vec<GroupId> =
             plan.changes.iter().map(|change| change.slot.group.clone()).collect();
         groups.dedup();
         for group in groups {
-            let (before, after) = (old.group(&group), self.shape.group(&group));
+            let (before, after) = (old.group(&group), cx.shape.group(&group));
             let touched = Touched {
-                open: self.operations.get(&group).map(|open| open.direction),
+                open: self.get(&group).map(|open| open.direction),
                 taken_back: back.contains(&group),
                 anew: before != after,
-                hold: self.held_for(&group),
+                hold: group_hold(cx.cluster, &group),
                 goes: after.is_none_or(|after| after.count == 0),
             };
             match touched.cover() {
@@ -92,32 +117,27 @@ impl Controller {
                         // A group that goes altogether takes with it what nobody can read of it.
                         self.break_all_off(&group, commit);
                     }
-                    self.lift_health_hold(&group, commit.at);
-                    let way_back = Compensation::of(&group, old, &self.cluster);
+                    lift_health_hold(cx.cluster, &group, commit.at);
+                    let way_back = Compensation::of(&group, old, cx.cluster);
                     let writes = &mut commit.operations;
-                    self.open_operation(&group, plan.hash, Some(way_back), writes);
+                    self.open_operation(cx, &group, plan.hash, Some(way_back), writes);
                 }
             }
         }
     }
 
-    /// What holds a group as a whole.
-    pub(crate) fn held_for(&self, group: &GroupId) -> Option<HoldCode> {
-        let hold = self.cluster.group(group).and_then(|state| state.hold());
-        hold.map(|hold| hold.code)
-    }
-
     /// Opens an operation of `plan` for `group`; one that was open gives way to it.
     pub(crate) fn open_operation(
         &mut self,
+        cx: &mut OperationContext<'_>,
         group: &GroupId,
         plan: PlanHash,
         compensation: Option<Compensation>,
         writes: &mut Vec<OperationWrite>,
     ) -> OperationId {
-        let id = self.counters.operation;
-        self.counters.operation = id.next();
-        let goals = self.goals(group);
+        let id = self.next_id;
+        self.next_id = id.next();
+        let goals = goals(cx.shape, group);
         let open = Open {
             id,
             plan,
@@ -131,7 +151,7 @@ impl Controller {
             steps: StepLog::default(),
             handover: Handover::default(),
         };
-        if let Some(older) = self.operations.open(group, open) {
+        if let Some(older) = self.open(group, open) {
             let outcome = Outcome::Interrupted;
             writes.push(OperationWrite::Close { id: older, outcome, superseded_by: Some(id) });
         }
@@ -144,36 +164,37 @@ impl Controller {
     /// A rollback is closed only after the restored nodes have passed their checks.
     pub(crate) fn close_operations(
         &mut self,
+        cx: &mut OperationContext<'_>,
         groups: &BTreeSet<GroupId>,
         now: Timestamp,
         commit: &mut Commit,
     ) {
         for group in groups {
-            let Some(open) = self.operations.get(group) else { continue };
+            let Some(open) = self.get(group) else { continue };
             let id = open.id;
             if open.goes_back() {
-                self.finish_rollback(group, now, commit);
+                self.finish_rollback(cx, group, now, commit);
                 continue;
             }
-            let (seen, wanted) = (self.cluster.group(group), self.shape.group(group));
+            let (seen, wanted) = (cx.cluster.group(group), cx.shape.group(group));
             let converged = group_converged(seen.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
-                && !self.cluster.is_on_trial(group);
+                && !cx.cluster.is_on_trial(group);
             if converged {
-                self.operations.close(group);
+                self.close(group);
                 let outcome = Outcome::Succeeded;
                 commit.operations.push(OperationWrite::Close { id, outcome, superseded_by: None });
             }
         }
     }
+}
 
-    /// What an operation for `group` covers, for the journal.
-    pub(crate) fn goals(&self, group: &GroupId) -> String {
-        match self.shape.group(group) {
-            Some(spec) => format!(
-                "{} nodes of revision {} at generation {}",
-                spec.count, spec.revision, self.shape.generation
-            ),
-            None => format!("no nodes at generation {}", self.shape.generation),
-        }
+/// What an operation for `group` covers, for the journal.
+fn goals(shape: &ClusterShape, group: &GroupId) -> String {
+    match shape.group(group) {
+        Some(spec) => format!(
+            "{} nodes of revision {} at generation {}",
+            spec.count, spec.revision, shape.generation
+        ),
+        None => format!("no nodes at generation {}", shape.generation),
     }
 }

@@ -1,6 +1,6 @@
 //! Open operations, with their rollback and recovery.
 
-pub(crate) mod begin_rollback;
+pub(crate) mod context;
 pub(crate) mod handoff;
 pub(crate) mod lifecycle;
 pub(crate) mod manual_recovery;

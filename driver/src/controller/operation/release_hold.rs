@@ -2,31 +2,31 @@
 
 use std::fmt;
 
-use checkpoint::store::Commit;
+use checkpoint::{model::event::Subject, store::Commit};
 use reconciler_core::{
     canonical::Canon,
     fold::Fact,
     hold::{Hold, HoldCode},
     id::{AttemptId, GroupId, LogicalNodeId, PlanHash, Uuid},
-    observed::{GroupState, NodeRecord},
-    time::Timestamp,
+    observed::{ClusterState, GroupState, NodeRecord},
 };
 
+use super::{context::OperationContext, table::Operations};
 use crate::{
-    controller::{pass::Tally, state::Controller},
+    controller::state::{StateRef, fold},
     view::{HoldView, Refusal, RefusalKind, ReleaseView, refusal::refuse},
 };
 
 /// What is to be released.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Subject {
+pub(crate) enum ReleaseTarget {
     /// One slot.
     Slot(LogicalNodeId),
     /// A whole group: its own hold and those of its slots.
     Group(GroupId),
 }
 
-impl fmt::Display for Subject {
+impl fmt::Display for ReleaseTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Slot(slot) => slot.fmt(f),
@@ -97,16 +97,16 @@ fn hold_view(subject: String, hold: &Hold, hash: PlanHash) -> HoldView {
     }
 }
 
-impl Controller {
+impl StateRef<'_> {
     /// Finds what `text` names.
-    pub(crate) fn release_subject(&self, text: &str) -> Result<Subject, Refusal> {
+    pub(crate) fn release_subject(&self, text: &str) -> Result<ReleaseTarget, Refusal> {
         if let Ok(group) = text.parse::<GroupId>()
             && (self.cluster.group(&group).is_some() || self.shape.group(&group).is_some())
         {
-            return Ok(Subject::Group(group));
+            return Ok(ReleaseTarget::Group(group));
         }
         match text.parse::<LogicalNodeId>() {
-            Ok(slot) if self.cluster.record(&slot).is_some() => Ok(Subject::Slot(slot)),
+            Ok(slot) if self.cluster.record(&slot).is_some() => Ok(ReleaseTarget::Slot(slot)),
             Ok(_) | Err(_) => {
                 let message = format!("there is no slot or group `{text}`");
                 let hint = Some("`levelhead status` lists them".to_owned());
@@ -116,14 +116,14 @@ impl Controller {
     }
 
     /// The attempts that a release of `subject` looks at anew.
-    pub(crate) fn release_looks(&self, subject: &Subject) -> Vec<(LogicalNodeId, AttemptId)> {
+    pub(crate) fn release_looks(&self, subject: &ReleaseTarget) -> Vec<(LogicalNodeId, AttemptId)> {
         let id = |record: &NodeRecord| (record.slot.clone(), record.attempt);
         match subject {
-            Subject::Slot(slot) => {
+            ReleaseTarget::Slot(slot) => {
                 let record = self.cluster.record(slot).into_iter();
                 record.flat_map(|record| record.attempts()).map(id).collect()
             }
-            Subject::Group(group) => {
+            ReleaseTarget::Group(group) => {
                 let doubtful = |r: &&NodeRecord| {
                     r.hold.is_some() || r.missing_since.or(r.suspect_since).is_some()
                 };
@@ -135,13 +135,12 @@ impl Controller {
     }
 
     /// Shows what a release of `subject` would end; ends it if `confirm` is right.
-    pub(crate) fn release(
-        &mut self,
-        subject: &Subject,
+    pub(crate) fn check_release(
+        &self,
+        subject: &ReleaseTarget,
         confirm: Option<PlanHash>,
-        now: Timestamp,
-    ) -> Result<(ReleaseView, Option<Commit>), Refusal> {
-        let held = self.held(subject);
+    ) -> Result<ReleaseView, Refusal> {
+        let held = holds_on(self.cluster, subject);
         if held.is_empty() {
             let hint = Some("`levelhead status --problems` lists what is held".to_owned());
             let message = format!("{subject} is not held");
@@ -149,7 +148,7 @@ impl Controller {
         }
         let holds: Vec<&Hold> = held.iter().map(|(_, hold)| hold).collect();
         let hash = token(self.shape.uuid, &subject.to_string(), &holds);
-        let mut view = ReleaseView {
+        let view = ReleaseView {
             subject: subject.to_string(),
             holds: held
                 .iter()
@@ -159,58 +158,17 @@ impl Controller {
             hash,
             released: false,
         };
-        let Some(confirm) = confirm else { return Ok((view, None)) };
+        let Some(confirm) = confirm else { return Ok(view) };
         if confirm != hash {
             let hint = format!("levelhead release {subject} --confirm {hash}");
             let message =
                 format!("the holds on {subject} are not the ones that this hash confirms");
             return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Stale, message) });
         }
-        let mut commit = Commit { at: now, ..Commit::default() };
-        if let Subject::Group(group) = subject {
-            self.fold(Fact::ReleasedGroup(group.clone()), now);
-            if holds.iter().any(|hold| hold.code.is_of_operation()) {
-                self.abandon(group, &mut commit);
-            }
-            self.go_on(group, &mut commit);
-        }
-        for (at, _) in &held {
-            if let Subject::Slot(slot) = at {
-                self.fold(Fact::ReleasedSlot(slot.clone()), now);
-            }
-        }
-        view.released = true;
-        let text = format!("released by an operator: {}", view.holds.join("; "));
-        let about = match subject {
-            Subject::Slot(slot) => checkpoint::model::event::Subject::Slot(slot.clone()),
-            Subject::Group(group) => checkpoint::model::event::Subject::Group(group.clone()),
-        };
-        self.tell(about, "hold", &text, now, &mut commit);
-        // The release and what it changed are one commit: who is told of it can rely on it.
-        let changed: Vec<_> = self.cluster.take_dirty().iter().collect();
-        self.journal_changes(&changed, now, &mut commit, &mut Tally::default());
-        self.work.extend(changed);
-        Ok((view, Some(commit)))
+        Ok(ReleaseView { released: true, ..view })
     }
 
-    fn held(&self, subject: &Subject) -> Vec<(Subject, Hold)> {
-        match subject {
-            Subject::Slot(slot) => {
-                let record = self.cluster.record(slot);
-                let hold = record.and_then(|r| r.attempts().find_map(|one| one.hold.clone()));
-                hold.map(|hold| (subject.clone(), *hold)).into_iter().collect()
-            }
-            Subject::Group(name) => {
-                let Some(group) = self.cluster.group(name) else { return Vec::new() };
-                let own = group.hold().map(|hold| (subject.clone(), hold.clone()));
-                let slots = slot_holds(group)
-                    .map(|(slot, hold)| (Subject::Slot(slot.clone()), hold.clone()));
-                own.into_iter().chain(slots).collect()
-            }
-        }
-    }
-
-    fn seen(&self, subject: &Subject) -> Vec<String> {
+    fn seen(&self, subject: &ReleaseTarget) -> Vec<String> {
         let line = |(slot, attempt): &(LogicalNodeId, AttemptId)| {
             let record = self.cluster.record(slot)?.of_attempt(*attempt)?;
             let lease =
@@ -223,5 +181,53 @@ impl Controller {
             Some(format!("{slot}: {}, {lease}{doubt}", record.stage.name().as_str()))
         };
         self.release_looks(subject).iter().filter_map(line).collect()
+    }
+}
+
+fn holds_on(cluster: &ClusterState, subject: &ReleaseTarget) -> Vec<(ReleaseTarget, Hold)> {
+    match subject {
+        ReleaseTarget::Slot(slot) => {
+            let record = cluster.record(slot);
+            let hold = record.and_then(|r| r.attempts().find_map(|one| one.hold.clone()));
+            hold.map(|hold| (subject.clone(), *hold)).into_iter().collect()
+        }
+        ReleaseTarget::Group(name) => {
+            let Some(group) = cluster.group(name) else { return Vec::new() };
+            let own = group.hold().map(|hold| (subject.clone(), hold.clone()));
+            let slots = slot_holds(group)
+                .map(|(slot, hold)| (ReleaseTarget::Slot(slot.clone()), hold.clone()));
+            own.into_iter().chain(slots).collect()
+        }
+    }
+}
+
+impl Operations {
+    /// Ends the holds on `subject`, and closes or resumes the operation that they stopped.
+    pub(crate) fn release_holds(
+        &mut self,
+        cx: &mut OperationContext<'_>,
+        subject: &ReleaseTarget,
+        view: &ReleaseView,
+        commit: &mut Commit,
+    ) {
+        let (held, now) = (holds_on(cx.cluster, subject), commit.at);
+        if let ReleaseTarget::Group(group) = subject {
+            fold(cx.cluster, Fact::ReleasedGroup(group.clone()), now);
+            if held.iter().any(|(_, hold)| hold.code.is_of_operation()) {
+                self.abandon(group, commit);
+            }
+            self.go_on(cx, group, commit);
+        }
+        for (at, _) in held {
+            if let ReleaseTarget::Slot(slot) = at {
+                fold(cx.cluster, Fact::ReleasedSlot(slot), now);
+            }
+        }
+        let text = format!("released by an operator: {}", view.holds.join("; "));
+        let about = match subject {
+            ReleaseTarget::Slot(slot) => Subject::Slot(slot.clone()),
+            ReleaseTarget::Group(group) => Subject::Group(group.clone()),
+        };
+        cx.recorder.tell(about, "hold", &text, now, commit);
     }
 }

@@ -5,16 +5,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkpoint::model::operation::OpenOperation;
+use checkpoint::model::{
+    operation::OpenOperation,
+    recovered::Recovered,
+    unreadable::{RowKind, Unreadable},
+};
 use reconciler_core::{
     checkpoint::Direction,
-    id::{AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PlanHash},
+    id::{AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PlanHash, StepId},
     redact::Redacted,
     saga::Compensation,
     time::Timestamp,
 };
 
-use super::rollback::{Health, StepLog};
+use super::{
+    handoff::handed_over,
+    rollback::{Check, Health, SentSteps, StepLog},
+};
 
 /// Whether an operation was handed over to be taken back, and how far that is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,19 +67,19 @@ pub(crate) struct Open {
     /// Which way it goes.
     pub(crate) direction: Direction,
     /// The plan that turned it back, if one did.
-    pub(crate) rollback_plan: Option<PlanHash>,
+    pub(super) rollback_plan: Option<PlanHash>,
     /// What it is taken back to, if there is a way back.
     pub(crate) compensation: Option<Compensation>,
     /// What the journal has of the restored health.
-    pub(crate) restored: Option<bool>,
+    pub(super) restored: Option<bool>,
     /// What is known of it meanwhile.
-    pub(crate) health: Health,
+    pub(super) health: Health,
     /// The slots that failed a check after the rollback.
-    pub(crate) unhealthy: BTreeSet<LogicalNodeId>,
+    pub(super) unhealthy: BTreeSet<LogicalNodeId>,
     /// The steps that a hold may mark.
-    pub(crate) steps: StepLog,
+    pub(super) steps: StepLog,
     /// Whether it was handed over to be taken back.
-    pub(crate) handover: Handover,
+    pub(super) handover: Handover,
 }
 
 impl From<&OpenOperation> for Open {
@@ -101,24 +108,54 @@ impl Open {
 }
 
 /// The open operations by group.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Operations {
-    open: BTreeMap<GroupId, Open>,
+    pub(super) open: BTreeMap<GroupId, Open>,
     unread: BTreeMap<OperationId, Unread>,
+    /// This driver's fence. Every operation and step carries it.
+    pub(super) fence: Fence,
+    pub(super) next_id: OperationId,
+    pub(super) next_step: StepId,
+    pub(super) sent: SentSteps,
+    /// Checks of restored nodes that the event loop has yet to start.
+    pub(super) checks: Vec<Check>,
+    /// True if a rollback has ended or an operation was abandoned since this was last read.
+    pub(super) taken_back: bool,
 }
 
 impl Operations {
     /// Takes back what the journal has open; `handed` are those that were handed over to be taken back.
-    pub(crate) fn restore(
-        open: impl IntoIterator<Item = (GroupId, Open)>,
-        unread: BTreeMap<OperationId, Unread>,
-        handed: &BTreeSet<OperationId>,
-    ) -> Self {
-        let mut open: BTreeMap<GroupId, Open> = open.into_iter().collect();
+    pub(crate) fn restore(recovered: &Recovered) -> Self {
+        let handed = handed_over(recovered);
+        let open = recovered.open_operations.iter().map(|it| (it.row.group.clone(), it.into()));
+        let mut open: BTreeMap<GroupId, Open> = open.collect();
         for one in open.values_mut().filter(|one| !one.goes_back() && handed.contains(&one.id)) {
             one.handover = Handover::Due;
         }
-        Self { open, unread }
+        Self {
+            open,
+            unread: unread(&recovered.unreadable),
+            fence: recovered.fence,
+            next_id: recovered.next_operation,
+            next_step: recovered.next_step,
+            sent: SentSteps::of(&recovered.records),
+            checks: Vec::new(),
+            taken_back: false,
+        }
+    }
+
+    pub(crate) const fn fence(&self) -> Fence {
+        self.fence
+    }
+
+    /// True once after a rollback has ended, because edits that it blocked may now be accepted.
+    pub(crate) fn take_unblocked(&mut self) -> bool {
+        std::mem::take(&mut self.taken_back)
+    }
+
+    /// True if the operation of `group` is rolling back.
+    pub(crate) fn is_rolling_back(&self, group: &GroupId) -> bool {
+        self.get(group).is_some_and(Open::goes_back)
     }
 
     /// The open operation of that number that cannot be read.
@@ -127,7 +164,7 @@ impl Operations {
     }
 
     /// Forgets an operation that cannot be read, which is over.
-    pub(crate) fn close_unread(&mut self, id: OperationId) {
+    pub(super) fn close_unread(&mut self, id: OperationId) {
         self.unread.remove(&id);
     }
 
@@ -153,12 +190,12 @@ impl Operations {
     }
 
     /// Opens one, and gives back the one that it takes the place of.
-    pub(crate) fn open(&mut self, group: &GroupId, open: Open) -> Option<OperationId> {
+    pub(super) fn open(&mut self, group: &GroupId, open: Open) -> Option<OperationId> {
         self.open.insert(group.clone(), open).map(|older| older.id)
     }
 
     /// Forgets a group's operation, which is over.
-    pub(crate) fn close(&mut self, group: &GroupId) -> Option<Open> {
+    pub(super) fn close(&mut self, group: &GroupId) -> Option<Open> {
         self.open.remove(group)
     }
 
@@ -173,7 +210,7 @@ impl Operations {
     }
 
     /// The same, to be changed.
-    pub(crate) fn get_mut(&mut self, group: &GroupId) -> Option<&mut Open> {
+    pub(super) fn get_mut(&mut self, group: &GroupId) -> Option<&mut Open> {
         self.open.get_mut(group)
     }
 
@@ -196,4 +233,13 @@ impl Operations {
     pub(crate) fn next_check(&self) -> Option<Timestamp> {
         self.open.values().filter_map(|open| open.health.next_due()).min()
     }
+}
+
+/// The open operations that cannot be read, by their numbers.
+fn unread(unreadable: &[Unreadable]) -> BTreeMap<OperationId, Unread> {
+    let operations = unreadable.iter().filter(|bad| bad.kind == RowKind::Operation);
+    let unread = |bad: &Unreadable| {
+        Some((bad.operation?, Unread { group: bad.key.clone(), why: bad.why.clone() }))
+    };
+    operations.filter_map(unread).collect()
 }

@@ -11,7 +11,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    controller::state::Controller,
+    controller::state::StateRef,
     view::{Edit, Refusal, RefusalKind, refusal::refuse},
 };
 
@@ -29,10 +29,10 @@ enum Ask {
     Anew,
 }
 
-impl Controller {
+impl StateRef<'_> {
     /// The shape that `edit` leads to: the live one itself if nothing changes.
     pub(crate) fn target(&self, edit: &Edit) -> Result<Arc<ClusterShape>, Refusal> {
-        let live = &self.shape;
+        let live = self.shape;
         let target = match edit {
             Edit::None => return Ok(Arc::clone(live)),
             Edit::Pause { groups } => return self.may_pause(groups, true),
@@ -92,20 +92,6 @@ impl Controller {
             || attempts.any(|attempt| attempt.revision == revision)
     }
 
-    /// Takes `limit_attempts` from a file that is applied already. Release 0.1 did not journal that setting.
-    pub(crate) fn adopt_attempt_limits(&mut self, file: &ClusterShape) {
-        let limits =
-            |shape: &ClusterShape, group| shape.settings(group).is_some_and(|s| s.limit_attempts);
-        for group in file.groups().map(|group| &group.group) {
-            if limits(file, group) && !limits(&self.shape, group) {
-                let mut settings = self.shape.settings(group).cloned().unwrap_or_default();
-                settings.limit_attempts = true;
-                self.shape =
-                    Arc::new(ClusterShape::clone(&self.shape).with_settings(group, settings));
-            }
-        }
-    }
-
     /// Refuses what a file would be refused for, of the groups that grow or change: what is amiss already can shrink.
     fn refuse_misfits(&self, target: &ClusterShape) -> Result<(), Refusal> {
         let asks_more = |group: &RunNodeGroupSpec| {
@@ -114,7 +100,8 @@ impl Controller {
         };
         let (asking, others): (Vec<_>, Vec<_>) =
             target.groups().partition(|group| asks_more(group));
-        let found = self.fit.problems(others.into_iter().chain(asking).map(Arc::as_ref), false);
+        let found =
+            self.providers.fit().problems(others.into_iter().chain(asking).map(Arc::as_ref), false);
         let Some((group, problem)) = found.into_iter().find(|(group, _)| asks_more(group)) else {
             return Ok(());
         };
@@ -128,7 +115,8 @@ impl Controller {
             self.cluster.groups().filter(|(name, _)| self.shape.group(name) != target.group(name));
         let records = changed.flat_map(|(_, group)| group.records());
         let mut owning = records.flat_map(|record| record.attempts()).filter(|one| one.may_own());
-        let Some(one) = owning.find(|one| !self.capabilities.contains_key(&one.spec.provider))
+        let Some(one) =
+            owning.find(|one| !self.providers.capabilities().contains_key(&one.spec.provider))
         else {
             return Ok(());
         };

@@ -6,13 +6,10 @@ use executor::plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
     effect::FailureClass,
     id::{GroupId, ProviderName},
-    plan::{ImageNeed, revisions_in_use},
+    plan::ImageNeed,
 };
 
-use crate::{
-    runtime::event_loop::EventLoop,
-    view::{Refusal, RefusalKind, refusal::refuse},
-};
+use crate::view::{Refusal, RefusalKind, refusal::refuse};
 
 /// The images that a plan needs, and what their providers said of each.
 #[derive(Clone, Debug, Default)]
@@ -82,20 +79,6 @@ impl Images {
 
     fn all(&self) -> impl Iterator<Item = (&ImageNeed, &ImageResponse)> {
         self.needs.iter().zip(&self.answers)
-    }
-}
-
-impl EventLoop {
-    /// Tells the providers which revisions need their images, if that has changed.
-    pub(crate) fn retain_images(&mut self) {
-        let state = &self.state;
-        if !state.capabilities.values().any(|can| can.images) {
-            return;
-        }
-        let in_use = revisions_in_use(&state.cluster, &state.shape).collect();
-        if self.retained.as_ref() != Some(&in_use) {
-            self.dispatcher.retain_images(self.retained.insert(in_use));
-        }
     }
 }
 

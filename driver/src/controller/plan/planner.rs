@@ -5,27 +5,20 @@ use std::{
     sync::Arc,
 };
 
-use checkpoint::{
-    model::{
-        event::Subject,
-        record::{ShapeRow, UsedPlan},
-    },
-    store::Commit,
-};
+use checkpoint::model::record::UsedPlan;
 use executor::{
-    plugin::{Capabilities, Warning},
+    plugin::{ImageRequest, ImageResponse, Warning},
     secret::Secrets,
 };
 use reconciler_core::{
     desired::ClusterShape,
     drift::{Drift, classify},
-    id::{Fence, Generation, GroupId, PlanHash, PlanSerial, ProviderName},
+    id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
     plan::{
         Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
         project,
     },
-    redact::Redacted,
     time::Timestamp,
 };
 
@@ -34,56 +27,22 @@ use super::{
     guardrails,
     images::Images,
     prerequisites::{Checks, MissingPrerequisite},
+    recent_plans::RecentPlans,
+    recovery::Recovers,
     secrets::Needs,
     to_view::{note_surge_data, plan_view},
+    update_control::pauses,
 };
 use crate::{
-    controller::{
-        capacity,
-        capacity::Declared,
-        operation::{
-            begin_rollback::pauses,
-            manual_recovery::{Recovers, closes_only},
-        },
-        state::{Controller, Mode},
-        warnings,
-    },
+    controller::{capacity, capacity::Declared, history::History, state::StateRef, warnings},
     view::{
         DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind, consent::Consent,
         refusal::refuse, requester::Requester,
     },
 };
 
-/// A plan that passed its confirmation.
-pub(crate) struct Confirmed {
-    /// The generation that is live now.
-    pub(crate) generation: Generation,
-    /// What is to be journaled; the answer waits for it.
-    pub(crate) commit: Commit,
-    /// What was planned, where it is another than what was shown.
-    pub(crate) instead: Option<Box<PlanView>>,
-}
-
-/// What became of a confirmation.
-pub(crate) enum Confirming {
-    /// It is confirmed.
-    Done(Box<Confirmed>),
-    /// This is to be asked for first, away from the loop; then it is confirmed again.
-    Needs(MissingPrerequisite),
-}
-
-impl Confirming {
-    /// The same, which tells what was confirmed.
-    fn telling(self, instead: Option<Box<PlanView>>) -> Self {
-        match self {
-            Self::Done(done) => Self::Done(Box::new(Confirmed { instead, ..*done })),
-            Self::Needs(needs) => Self::Needs(needs),
-        }
-    }
-}
-
 /// Everything that one plan is made from, as of one moment. Shares the records with the driver.
-pub(crate) struct Planner {
+pub(crate) struct PlanJob {
     cluster: ClusterState,
     secrets: Secrets,
     declared: Declared,
@@ -103,12 +62,40 @@ pub(crate) struct Planner {
     /// The groups whose nodes may have slot data.
     with_data: BTreeSet<GroupId>,
     /// The images that it needs; what is known of them is part of its hash.
-    pub(crate) images: Images,
+    images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
-    pub(crate) warnings: Vec<Warning>,
+    warnings: Vec<Warning>,
 }
 
-impl Planner {
+impl PlanJob {
+    /// The image lookups to run before [`Self::view`].
+    pub(crate) fn image_requests(&self) -> Vec<ImageRequest> {
+        self.images.looks()
+    }
+
+    /// Stores the responses to [`Self::image_requests`]. Refuses an image that is unavailable.
+    pub(crate) fn set_images(&mut self, found: Vec<ImageResponse>) -> Result<(), Refusal> {
+        self.images.found(found)
+    }
+
+    pub(crate) fn add_warnings(&mut self, warnings: Vec<Warning>) {
+        self.warnings.extend(warnings);
+    }
+
+    /// Approves `plan`, unless images must be locked or secrets checked first.
+    fn approve(
+        &self,
+        plan: LifecyclePlan,
+        instead: Option<Box<PlanView>>,
+        checked: Checks,
+    ) -> Approval {
+        let needs = self.needs(&plan);
+        if checked.is_at_hand || (needs.is_empty() && checked.images.locks().is_empty()) {
+            return Approval::Approved { plan: Box::new(plan), instead };
+        }
+        Approval::Needs(MissingPrerequisite::Supply(checked.images, needs))
+    }
+
     /// Makes the plan; costs the number of nodes.
     pub(crate) fn plan(&self) -> Result<LifecyclePlan, Refusal> {
         let mut capabilities = self.capabilities.clone();
@@ -176,33 +163,77 @@ impl Planner {
     }
 }
 
-impl Controller {
-    /// What each provider can do and how it is set, in words that are equal where both are (R78).
-    pub(crate) fn provider_texts(&self) -> BTreeMap<ProviderName, String> {
-        let text = |(name, capabilities): (&ProviderName, &Capabilities)| {
-            let mut text = capabilities.digest_text();
-            text.extend(self.fit.options_digest(name).map(|digest| format!(" options={digest}")));
-            text.push_str(&self.backends.digest_text(name));
-            (name.clone(), text)
+/// The result of reviewing a request to confirm a plan.
+pub(crate) enum Approval {
+    /// `plan` may be carried out. `instead` is its view, if the client was shown a different plan.
+    Approved { plan: Box<LifecyclePlan>, instead: Option<Box<PlanView>> },
+    /// A prerequisite must be checked outside the event loop first.
+    Needs(MissingPrerequisite),
+}
+
+/// Makes plans and checks confirmations. It changes no state but its own.
+pub(crate) struct Planner {
+    /// The fence in plan hashes: the last one that was durable when a plan could be made.
+    fence: Fence,
+    /// The number of confirmed plans.
+    serial: PlanSerial,
+    recent: RecentPlans,
+}
+
+impl Planner {
+    pub(crate) fn new(fence: Fence, serial: PlanSerial) -> Self {
+        Self { fence, serial, recent: RecentPlans::default() }
+    }
+
+    pub(crate) const fn recent(&self) -> &RecentPlans {
+        &self.recent
+    }
+
+    /// Marks the plan with `hash` as used, which makes every other outstanding plan stale.
+    pub(crate) fn consume(&mut self, hash: PlanHash) -> UsedPlan {
+        let used = UsedPlan { hash, serial: self.serial };
+        self.serial = self.serial.next();
+        used
+    }
+
+    /// The hash of the plan that brings `slots` back to the live shape.
+    pub(crate) fn repair_hash(
+        &self,
+        state: StateRef<'_>,
+        slots: &BTreeSet<LogicalNodeId>,
+        now: Timestamp,
+    ) -> Result<PlanHash, ProjectError> {
+        let input = PlanInput {
+            base: state.shape,
+            target: state.shape,
+            capabilities: &state.providers.provider_texts(),
+            fence: state.operations.fence(),
+            serial: self.serial,
+            parallelism: state.providers.parallelism(),
         };
-        self.capabilities.iter().map(text).collect()
+        project(state.cluster, &input, Scope::Slots(slots), now).map(|plan| plan.hash)
     }
 
     /// What a plan of `edit` needs of the present moment; made anywhere, also beside the loop.
-    pub(crate) fn planner(&self, edit: &Edit, now: Timestamp) -> Result<Planner, Refusal> {
-        let target = self.target(edit)?;
-        self.refuse_while_going_back(edit, &target)?;
-        let mut cluster = self.cluster.clone();
-        for fact in pauses(edit).chain(self.recovery_facts(edit)) {
+    pub(crate) fn prepare(
+        &self,
+        state: StateRef<'_>,
+        edit: &Edit,
+        now: Timestamp,
+    ) -> Result<PlanJob, Refusal> {
+        let target = state.target(edit)?;
+        state.refuse_while_going_back(edit, &target)?;
+        let mut cluster = state.cluster.clone();
+        for fact in pauses(edit).chain(state.recovery_facts(edit)) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
-        let mut needs = image_needs(&cluster, &self.shape, &target);
+        let mut needs = image_needs(&cluster, state.shape, &target);
         // An operation goes back to what ran, also where nothing of that is left.
         for need in &mut needs {
             need.is_in_use |= matches!(edit, Edit::Recover { .. });
         }
-        let with_data = target.groups().filter(|group| self.fit.keeps_data(group));
-        Ok(Planner {
+        let with_data = target.groups().filter(|group| state.providers.fit().keeps_data(group));
+        Ok(PlanJob {
             with_data: with_data.map(|group| group.group.clone()).collect(),
             goes_back: matches!(
                 edit,
@@ -211,174 +242,70 @@ impl Controller {
             images: Images::new(needs),
             warnings: Vec::new(),
             target,
-            base: Arc::clone(&self.shape),
+            base: Arc::clone(state.shape),
             cluster,
-            secrets: self.secrets.clone(),
-            declared: self.declared.clone(),
-            capabilities: self.provider_texts(),
-            fence: self.plan_fence,
-            serial: self.counters.serial,
-            parallelism: self.parallelism,
+            secrets: state.providers.secrets().clone(),
+            declared: state.providers.declared().clone(),
+            capabilities: state.providers.provider_texts(),
+            fence: self.fence,
+            serial: self.serial,
+            parallelism: state.providers.parallelism(),
             now,
-            recovers: self.recovers(edit),
+            recovers: state.recovers(edit),
             is_judged: guardrails::is_judged(edit),
         })
     }
 
-    /// Plans `edit` on what is observed now.
-    pub(crate) fn plan(&self, edit: &Edit, now: Timestamp) -> Result<LifecyclePlan, Refusal> {
-        self.planner(edit, now)?.plan()
-    }
-
     /// Confirms the plan of `edit` if it is the one that was shown, or else is consented to as well (P3, R85).
-    pub(crate) fn confirm(
-        &mut self,
+    pub(crate) fn review(
+        &self,
+        (state, history): (StateRef<'_>, &History),
         edit: &Edit,
         consent: Consent,
         source: &Requester,
         (used, checked): (bool, Checks),
         now: Timestamp,
-    ) -> Result<Confirming, Refusal> {
+    ) -> Result<Approval, Refusal> {
         if used {
             // That what was recovered is open no more says more than that its hash was used.
             if let Edit::Recover { operation, .. } = edit {
-                self.still_open(*operation)?;
+                state.still_open(*operation)?;
             }
             return Err(stale("this plan was confirmed before; a plan can be applied only once"));
         }
-        self.backends.check(&self.cluster)?;
-        let mut planner = self.planner(edit, now)?;
-        if !planner.takes(&checked) {
-            return Ok(Confirming::Needs(MissingPrerequisite::Look(planner.images)));
+        state.providers.backends().check(state.cluster)?;
+        let mut job = self.prepare(state, edit, now)?;
+        if !job.takes(&checked) {
+            return Ok(Approval::Needs(MissingPrerequisite::Look(job.images)));
         }
-        let plan = planner.plan()?;
+        let plan = job.plan()?;
         if !consent.covers(&plan) {
-            let present = planner.view_of(&plan);
-            let moved = self.shown.moved(consent.hash, &present, self.history.events());
+            let present = job.view_of(&plan);
+            let moved = self.recent.moved(consent.hash, &present, history.events());
             return Err(Refusal { moved, ..stale("the hash does not match the current plan") });
         }
-        guardrails::check(planner.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
-        let instead = (!consent.is_to(&plan)).then(|| Box::new(planner.view_of(&plan)));
-        let taken = self.take_checked(edit, &plan, source, (planner.needs(&plan), checked), now)?;
-        Ok(taken.telling(instead))
-    }
-
-    /// Takes `plan` unless something is to be supplied first.
-    fn take_checked(
-        &mut self,
-        edit: &Edit,
-        plan: &LifecyclePlan,
-        source: &Requester,
-        (needs, checked): (Needs, Checks),
-        now: Timestamp,
-    ) -> Result<Confirming, Refusal> {
-        if checked.is_at_hand || (needs.is_empty() && checked.images.locks().is_empty()) {
-            return self.take(edit, plan, source, now).map(|done| Confirming::Done(Box::new(done)));
-        }
-        Ok(Confirming::Needs(MissingPrerequisite::Supply(checked.images, needs)))
+        guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
+        let instead = (!consent.is_to(&plan)).then(|| Box::new(job.view_of(&plan)));
+        Ok(job.approve(plan, instead, checked))
     }
 
     /// Plans `edit` and confirms that very plan, once what it needs is at hand: for a file that applies itself.
-    pub(crate) fn confirm_file(
-        &mut self,
+    pub(crate) fn review_file(
+        &self,
+        state: StateRef<'_>,
         edit: &Edit,
         source: &Requester,
         checked: Checks,
         now: Timestamp,
-    ) -> Result<Confirming, Refusal> {
-        self.backends.check_reload(&self.cluster)?;
-        let mut planner = self.planner(edit, now)?;
-        if !planner.takes(&checked) {
-            return Ok(Confirming::Needs(MissingPrerequisite::Look(planner.images)));
+    ) -> Result<Approval, Refusal> {
+        state.providers.backends().check_reload(state.cluster)?;
+        let mut job = self.prepare(state, edit, now)?;
+        if !job.takes(&checked) {
+            return Ok(Approval::Needs(MissingPrerequisite::Look(job.images)));
         }
-        let plan = planner.plan()?;
-        guardrails::check(planner.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
-        self.take_checked(edit, &plan, source, (planner.needs(&plan), checked), now)
-    }
-
-    /// Plans `edit` and confirms that very plan: for what nobody is asked about. Its secrets are asked for before each
-    /// effect, as always.
-    pub(crate) fn confirm_own(
-        &mut self,
-        edit: &Edit,
-        source: &Requester,
-        now: Timestamp,
-    ) -> Result<Confirmed, Refusal> {
-        let plan = self.plan(edit, now)?;
-        self.take(edit, &plan, source, now)
-    }
-
-    /// Makes what `edit` leads to the live shape under `plan`, and opens its operations.
-    fn take(
-        &mut self,
-        edit: &Edit,
-        plan: &LifecyclePlan,
-        source: &Requester,
-        now: Timestamp,
-    ) -> Result<Confirmed, Refusal> {
-        let digest = if let Edit::File { digest, .. } = edit { Some(digest.clone()) } else { None };
-        let target = self.target(edit)?.with_origin(self.origin_after(edit));
-        let target = Arc::new(self.keeping_failed_updates(edit, target));
-        let mut commit = Commit { at: now, ..Commit::default() };
-        let was_waiting = self.mode == Mode::ObserveOnly;
-        if !closes_only(edit) {
-            self.mode = Mode::Driving;
-        }
-        let reshaped = target.generation != self.shape.generation;
-        let refiled = (digest.is_some() && digest != self.file_digest)
-            || (target.origin() != self.shape.origin() && self.source.is_some());
-        let settled = target.failed_updates().ne(self.shape.failed_updates());
-        let old = std::mem::replace(&mut self.shape, target);
-        if digest.is_some() {
-            self.file_digest = digest;
-        }
-        if reshaped || refiled || settled {
-            let who = Redacted::new(&source.who);
-            (self.source, self.who) = (Some(source.face.into()), Some(who.as_str().into()));
-            commit.shape = Some(ShapeRow {
-                shape: Arc::clone(&self.shape),
-                source: source.face.into(),
-                who,
-                plan: Some(plan.hash),
-                file_digest: self.file_digest.clone(),
-                at: now,
-            });
-        }
-        if reshaped || !plan.is_empty() || matches!(edit, Edit::Recover { .. }) {
-            commit.used_plan = Some(UsedPlan { hash: plan.hash, serial: self.counters.serial });
-            self.counters.serial = self.counters.serial.next();
-        }
-        if reshaped {
-            self.tell_shape(&old, plan.hash, source, now, &mut commit);
-        }
-        if !self.take_recovery(edit, plan.hash, source, &mut commit) {
-            self.open_for(edit, plan, &old, &mut commit);
-        }
-        self.pause(edit, now, &mut commit);
-        if was_waiting {
-            self.mark_all();
-        } else {
-            self.mark_changed(&old);
-        }
-        Ok(Confirmed { generation: self.shape.generation, commit, instead: None })
-    }
-
-    fn tell_shape(
-        &mut self,
-        old: &ClusterShape,
-        hash: PlanHash,
-        source: &Requester,
-        now: Timestamp,
-        commit: &mut Commit,
-    ) {
-        let text = format!(
-            "generation {} -> {} by {}, plan {}",
-            old.generation,
-            self.shape.generation,
-            source.who,
-            hash.short()
-        );
-        self.tell(Subject::Run, "shape", &text, now, commit);
+        let plan = job.plan()?;
+        guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
+        Ok(job.approve(plan, None, checked))
     }
 }
 

@@ -1,5 +1,5 @@
 //! Connected agents.
 
-pub(crate) mod join;
+mod join;
 pub(crate) mod messages;
 pub(crate) mod registry;

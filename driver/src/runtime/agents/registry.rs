@@ -6,13 +6,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     path::PathBuf,
-    sync::Arc,
     time::Duration,
 };
 
 use checkpoint::store::Ticket;
 use reconciler_core::{
-    desired::{Probe, ProbeKind},
     id::{AgentSeal, AttemptId, Generation, LogicalNodeId, SessionId, Uuid},
     redact::Redacted,
 };
@@ -25,58 +23,46 @@ use crate::{
 };
 
 /// How far apart heartbeats are.
-pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
+pub(super) const HEARTBEAT: Duration = Duration::from_secs(5);
 /// How long an agent may be away before that is noted: as long as its longest pause between two tries, and a little.
-pub(crate) const MISSED_AFTER: Duration = Duration::from_secs(15);
+pub(super) const MISSED_AFTER: Duration = Duration::from_secs(15);
 /// How long an agent whose start is still under way waits at the door.
-pub(crate) const KNOCK_TIME: Duration = Duration::from_secs(30);
+pub(super) const KNOCK_TIME: Duration = Duration::from_secs(30);
 /// Time between two tries to open the door.
-pub(crate) const OPEN_AGAIN: Duration = Duration::from_secs(5);
+pub(super) const OPEN_AGAIN: Duration = Duration::from_secs(5);
 /// How long passes wait for a door that is being opened: what is started meanwhile would have nothing to tell its agent.
-pub(crate) const DOOR_TIME: Duration = Duration::from_secs(2);
-/// How much longer than its own time an answer of an agent may take on its way.
-pub(crate) const ANSWER_MARGIN: Duration = Duration::from_secs(10);
+pub(super) const DOOR_TIME: Duration = Duration::from_secs(2);
 /// What is added to the numbers of an agent's reports: they follow all those of the provider's, and their count starts
 /// anew with each agent.
-pub(crate) const SEQ_BASE: u64 = 1 << 32;
+pub(super) const SEQ_BASE: u64 = 1 << 32;
 
 /// An agent that is there.
 #[derive(Debug)]
 pub(crate) struct Seat {
-    pub(crate) slot: LogicalNodeId,
-    pub(crate) attempt: AttemptId,
-    pub(crate) session: SessionId,
+    pub(super) slot: LogicalNodeId,
+    pub(super) attempt: AttemptId,
+    pub(super) session: SessionId,
     /// What tells it from any other.
-    pub(crate) seal: AgentSeal,
-    pub(crate) connection: u64,
+    pub(super) seal: AgentSeal,
+    pub(super) connection: u64,
     /// True if it runs probes with options.
-    pub(crate) probe_options: bool,
-    pub(crate) to: mpsc::UnboundedSender<AgentCommand>,
+    pub(super) probe_options: bool,
+    pub(super) to: mpsc::UnboundedSender<AgentCommand>,
     /// What its workload wrote last.
-    pub(crate) output: Vec<Redacted>,
+    pub(super) output: Vec<Redacted>,
 }
 
 /// An agent that was there and is not.
 #[derive(Clone, Debug)]
-pub(crate) struct Missed {
-    pub(crate) slot: LogicalNodeId,
-    pub(crate) attempt: AttemptId,
-    pub(crate) session: SessionId,
-}
-
-/// A question that an agent was given.
-#[derive(Clone, Debug)]
-pub(crate) struct Asked {
-    pub(crate) slot: LogicalNodeId,
-    pub(crate) attempt: AttemptId,
-    pub(crate) session: SessionId,
-    pub(crate) kind: ProbeKind,
-    pub(crate) probe: Arc<Probe>,
+pub(super) struct Missed {
+    pub(super) slot: LogicalNodeId,
+    pub(super) attempt: AttemptId,
+    pub(super) session: SessionId,
 }
 
 /// Whether agents can come.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Entrance {
+pub(super) enum Entrance {
     /// They cannot; from then on it is tried to open it.
     Shut(Instant),
     /// It is being opened; passes wait for it until then.
@@ -89,35 +75,52 @@ pub(crate) enum Entrance {
 #[derive(Debug)]
 pub(crate) struct Agents {
     /// Where to listen, if this driver does at all.
-    pub(crate) place: Option<AgentListenConfig>,
+    pub(super) place: Option<AgentListenConfig>,
     /// Where the identity is kept.
-    pub(crate) identity: PathBuf,
+    pub(super) identity: PathBuf,
     /// Where doors are opened and served.
-    pub(crate) doors: Option<mpsc::UnboundedSender<ListenRequest>>,
-    pub(crate) entrance: Entrance,
+    pub(super) doors: Option<mpsc::UnboundedSender<ListenRequest>>,
+    pub(super) entrance: Entrance,
     /// The generation of which no group joins by agents.
-    pub(crate) unasked: Option<Generation>,
+    pub(super) unasked: Option<Generation>,
     /// By attempt.
-    pub(crate) seats: BTreeMap<Uuid, Seat>,
+    pub(super) seats: BTreeMap<Uuid, Seat>,
     /// By attempt: who said that its workload ended, until that is written down.
-    pub(crate) leaving: BTreeSet<Uuid>,
+    pub(super) leaving: BTreeSet<Uuid>,
     /// Who waits at the door, by slot and connection.
-    pub(crate) waiting: DeadlineMap<(LogicalNodeId, u64), JoinRequest>,
+    pub(super) waiting: DeadlineMap<(LogicalNodeId, u64), JoinRequest>,
     /// By attempt: who is let in once its seal is written down.
-    pub(crate) entering: BTreeMap<Uuid, JoinRequest>,
+    pub(super) entering: BTreeMap<Uuid, JoinRequest>,
     /// The attempts of those whose seal is not folded yet.
-    pub(crate) unfolded: Vec<Uuid>,
+    pub(super) unfolded: Vec<Uuid>,
     /// The attempts of those whose seal is in a commit that was not answered yet.
-    pub(crate) unanswered: VecDeque<(Ticket, Uuid)>,
+    pub(super) unanswered: VecDeque<(Ticket, Uuid)>,
     /// By attempt, until they count as lost.
-    pub(crate) missed: DeadlineMap<Uuid, Missed>,
-    /// By attempt and the number that the answer carries, until it is not waited for any more.
-    pub(crate) asked: DeadlineMap<(Uuid, u64), Asked>,
-    /// The number of the next question.
-    pub(crate) next_question: u64,
+    pub(super) missed: DeadlineMap<Uuid, Missed>,
 }
 
 impl Agents {
+    /// Sets the channel on which the API server takes requests to listen.
+    pub(crate) fn set_listener(&mut self, requests: mpsc::UnboundedSender<ListenRequest>) {
+        self.doors = Some(requests);
+    }
+
+    /// The connection of the agent that joined `session` of `attempt`.
+    pub(crate) fn connection(&self, attempt: Uuid, session: SessionId) -> Option<&Seat> {
+        self.seats.get(&attempt).filter(|seat| seat.session == session)
+    }
+
+    /// False if the agent of `attempt` is connected and too old to support probe options.
+    pub(crate) fn supports_probe_options(&self, attempt: Uuid) -> bool {
+        self.seats.get(&attempt).is_none_or(|seat| seat.probe_options)
+    }
+
+    /// Extends every timeout after the driver was paused.
+    pub(crate) fn postpone(&mut self, by: Duration) {
+        self.missed.postpone(by);
+        self.waiting.postpone(by);
+    }
+
     /// None yet.
     pub(crate) fn new(place: Option<AgentListenConfig>, identity: PathBuf) -> Self {
         Self {
@@ -133,13 +136,11 @@ impl Agents {
             unfolded: Vec::new(),
             unanswered: VecDeque::new(),
             missed: DeadlineMap::new(),
-            asked: DeadlineMap::new(),
-            next_question: 1,
         }
     }
 
     /// The seat of a connection that still has it.
-    pub(crate) fn seat(&mut self, attempt: Uuid, connection: u64) -> Option<&mut Seat> {
+    pub(super) fn seat(&mut self, attempt: Uuid, connection: u64) -> Option<&mut Seat> {
         self.seats.get_mut(&attempt).filter(|seat| seat.connection == connection)
     }
 
@@ -153,7 +154,7 @@ impl Agents {
 
     /// When something is due of itself.
     pub(crate) fn next_at(&self) -> Option<Instant> {
-        let times = [self.waiting.next_at(), self.missed.next_at(), self.asked.next_at()];
+        let times = [self.waiting.next_at(), self.missed.next_at()];
         times.into_iter().flatten().min()
     }
 }

@@ -1,226 +1,210 @@
 //! Observing: listings, looks by id and watches are asked for, and what comes back turns into facts.
 
 use std::{
-    collections::{BTreeSet, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    sync::Arc,
     time::Duration,
 };
 
-use executor::dispatch::Report;
+use executor::plugin::Warning;
 use reconciler_core::{
-    effect::{Listing, OwnedLease},
+    effect::{Inspection, Listing, OwnedLease},
     fold::Fact,
-    id::{AttemptId, LogicalNodeId, ProviderName},
+    id::{AttemptId, LogicalNodeId, ProviderName, RevisionDigest, SessionId},
     limits,
-    observed::{ClusterState, NodeRecord, Shared},
-    time::{Millis, Timestamp},
+    observed::{ClusterState, NodeRecord},
+    plan::revisions_in_use,
+    time::Millis,
 };
+use tokio::time::Instant;
 
+use super::schedule::Listings;
 use crate::{
-    controller::state::{Mode, millis},
-    runtime::event_loop::EventLoop,
+    controller::{providers::ProviderInfo, warnings::Warnings},
+    runtime::context::Context,
 };
 
 /// How often a provider that holds orphans is listed at least: who removed one by hand waits for what follows.
 const ORPHAN_PERIOD: Duration = Duration::from_secs(5);
 
-impl EventLoop {
-    /// Tells the providers that `slot` is gone, or which attempt serves it.
-    pub(crate) fn notify_provider(&self, slot: &LogicalNodeId) {
-        let fence = self.state.fence;
-        match self.state.cluster.record(slot) {
-            None => self.dispatcher.forget(slot, fence),
-            // A slot that has had only one attempt has had no surge.
-            Some(one) if one.is_ready() && one.next_ordinal().get() > 2 => {
-                self.dispatcher.serves(slot, one.attempt, &one.spec.provider, fence);
-            }
-            Some(_) => {}
+/// Tracks the listings and inspections in progress, and the providers' warnings.
+pub(crate) struct Inventory {
+    listings: Listings,
+    /// The attempts that are being inspected. Each maps to the session that its record was idle
+    /// before when the inspection was requested.
+    looking: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
+    /// True if a listing has arrived since the last pass.
+    listed: bool,
+    warnings: Warnings,
+    /// The revisions whose images the providers were last asked to retain.
+    retained: Option<BTreeSet<RevisionDigest>>,
+}
+
+impl Inventory {
+    pub(crate) fn new(providers: &ProviderInfo) -> Self {
+        Self {
+            listings: Listings::new(providers.capabilities()),
+            looking: BTreeMap::new(),
+            listed: false,
+            warnings: Warnings::default(),
+            retained: None,
         }
     }
 
+    /// True once every provider has been observed, or the time for that is up.
+    pub(crate) fn first_round_over(&self) -> bool {
+        self.listings.first_round_over()
+    }
+
+    /// When the next listing is due.
+    pub(crate) fn next_at(&self) -> Option<Instant> {
+        self.listings.next_at()
+    }
+
+    /// The attempts that are being inspected.
+    pub(crate) fn inspecting(&self) -> impl Iterator<Item = &(LogicalNodeId, AttemptId)> {
+        self.looking.keys()
+    }
+
+    pub(crate) const fn warnings(&self) -> &Warnings {
+        &self.warnings
+    }
+
+    pub(crate) fn set_warnings(&mut self, provider: ProviderName, warnings: Vec<Warning>) {
+        Arc::make_mut(&mut self.warnings).insert(provider, warnings);
+    }
+
+    /// Tells the providers which revisions need their images, if that has changed.
+    pub(crate) fn retain_images(&mut self, cx: &Context) {
+        let controller = &cx.controller;
+        if !controller.providers().capabilities().values().any(|can| can.images) {
+            return;
+        }
+        let in_use = revisions_in_use(controller.cluster(), controller.shape()).collect();
+        if self.retained.as_ref() != Some(&in_use) {
+            cx.dispatcher.retain_images(self.retained.insert(in_use));
+        }
+    }
+
+    /// Follows up on the listings that the last pass folded.
+    pub(crate) fn after_pass(&mut self, cx: &Context) {
+        if std::mem::take(&mut self.listed) {
+            self.look_for_missing(cx);
+            // List the providers that have orphans again soon.
+            for name in holders_of_orphans(cx) {
+                self.listings.hasten(&name, ORPHAN_PERIOD);
+            }
+        }
+    }
+
+    /// Queues the result of an inspection as a fact.
+    pub(crate) fn handle_inspection(
+        &mut self,
+        cx: &mut Context,
+        target: (LogicalNodeId, AttemptId),
+        look: Inspection,
+    ) {
+        let idle = self.looking.remove(&target).flatten();
+        let (slot, attempt) = target;
+        self.listings.looked(attempt);
+        let visibility =
+            cx.controller.providers().visibility(cx.controller.cluster(), &slot, attempt);
+        cx.facts.set_trigger("look");
+        cx.facts.push(Fact::Looked { slot, attempt, look, visibility, idle });
+    }
+
     /// Asks every provider at once.
-    pub(crate) fn list_all(&mut self) {
+    pub(crate) fn list_all(&mut self, cx: &Context) {
         for name in self.listings.providers() {
-            self.list(&name);
+            self.list(cx, &name);
         }
     }
 
     /// Asks the providers whose period is over.
-    pub(crate) fn list_due(&mut self) {
+    pub(crate) fn list_due(&mut self, cx: &Context) {
         for name in self.listings.due() {
-            self.list(&name);
+            self.list(cx, &name);
         }
     }
 
     /// Has those that hold orphans listed now, and says which: nothing else tells that a person removed one.
-    pub(crate) fn list_for_orphans(&mut self) -> BTreeSet<ProviderName> {
-        let holders = self.holders_of_orphans();
+    pub(crate) fn list_for_orphans(&mut self, cx: &Context) -> BTreeSet<ProviderName> {
+        let holders = holders_of_orphans(cx);
         for name in &holders {
             self.listings.hasten(name, Duration::ZERO);
         }
-        self.list_due();
+        self.list_due(cx);
         holders
     }
 
-    /// Has those that hold orphans listed again soon.
-    pub(crate) fn watch_orphans(&mut self) {
-        for name in self.holders_of_orphans() {
-            self.listings.hasten(&name, ORPHAN_PERIOD);
-        }
-    }
-
-    /// The providers that hold orphans, but for those that do not answer or asked for a pause.
-    fn holders_of_orphans(&self) -> BTreeSet<ProviderName> {
-        let cluster = &self.state.cluster;
-        let answers = |name: &&ProviderName| {
-            let known = cluster.providers().get(*name);
-            known.is_some_and(|one| {
-                !one.is_blind() && one.paused_until.is_none_or(|until| until <= self.now())
-            })
-        };
-        let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
-        orphans.map(|(name, _)| name).filter(answers).cloned().collect()
-    }
-
     /// Asks one provider for everything that it holds.
-    fn list(&mut self, name: &ProviderName) {
-        let now = self.now();
+    fn list(&mut self, cx: &Context, name: &ProviderName) {
+        let now = cx.now();
         if self.listings.begin(name, now) {
-            self.state.backends.sync(name, &self.state.cluster);
-            self.dispatcher.observe_listing(name);
+            cx.controller.providers().backends().sync(name, cx.controller.cluster());
+            cx.dispatcher.observe_listing(name);
         }
     }
 
     /// Looks at one attempt of a slot by its id, unless that is under way.
-    pub(crate) fn look(&mut self, slot: &LogicalNodeId, attempt: AttemptId) {
-        let record = self.state.cluster.record(slot).and_then(|record| record.of_attempt(attempt));
+    pub(crate) fn look(&mut self, cx: &Context, slot: &LogicalNodeId, attempt: AttemptId) {
+        let record =
+            cx.controller.cluster().record(slot).and_then(|record| record.of_attempt(attempt));
         let Some(record) = record else { return };
         if let Entry::Vacant(asked) = self.looking.entry((slot.clone(), attempt)) {
             asked.insert(record.idle_before());
             let provider = record.spec.provider.clone();
             let lease = record.stage.lease().cloned();
-            self.dispatcher.inspect(slot.clone(), attempt, &provider, lease);
+            cx.dispatcher.inspect(slot.clone(), attempt, &provider, lease);
         }
     }
 
-    /// Watches the workloads of a slot's attempts, of those that have one, and has them asked by their probes.
-    pub(crate) fn watch(&mut self, slot: &LogicalNodeId, now: Timestamp) {
-        if self.state.mode == Mode::ObserveOnly {
-            return;
-        }
-        let record = self.state.cluster.record(slot);
-        self.prober.note(slot, record.map(AsRef::as_ref), now);
-        self.note_joining(slot, now);
-        let Some(record) = self.state.cluster.record(slot) else { return };
-        for record in record.attempts() {
-            if let (Some(lease), Some(workload)) = (record.stage.lease(), record.stage.workload()) {
-                let (attempt, provider) = (record.attempt, &record.spec.provider);
-                self.dispatcher.watch(slot, attempt, provider, lease, workload);
-            }
-        }
-    }
-
-    /// Watches every workload: a driver that begins to drive knows none of them.
-    pub(crate) fn watch_all(&mut self) {
-        let records: Vec<Shared<NodeRecord>> =
-            self.state.cluster.groups().flat_map(|(_, g)| g.records().cloned()).collect();
-        for record in records {
-            self.miss_agents(&record);
-            self.watch(&record.slot, self.now());
-        }
-    }
-
-    /// Turns a report into a fact.
-    pub(crate) fn take_report(&mut self, report: Report) {
-        let (trigger, fact) = match report {
-            Report::Effect(report) => {
-                self.state.notices.extend(self.dispatcher.take_notices());
-                ("effect", Fact::Reported(report))
-            }
-            Report::Session { slot, attempt, session, observation } => {
-                if let Some(line) = &observation.line {
-                    tracing::info!(%slot, stage = ?observation.stage, "{line}");
-                }
-                let (seq, stage) = (observation.seq, observation.stage);
-                return self.facts.push_patiently(Fact::Session {
-                    slot,
-                    attempt,
-                    session,
-                    seq,
-                    stage,
-                });
-            }
-            Report::Listed { provider, listing, visibility } => {
-                return self.take_listing(provider, listing, millis(visibility));
-            }
-            Report::Looked { provider: _, slot, attempt, look } => {
-                let looked = (slot, attempt);
-                let idle = self.looking.remove(&looked).flatten();
-                self.listings.looked(attempt);
-                self.looked_for_release(&looked);
-                self.check_inspected(&looked.0, attempt, &look);
-                let slot = looked.0;
-                let visibility = self.state.visibility(&slot, attempt);
-                ("look", Fact::Looked { slot, attempt, look, visibility, idle })
-            }
-            Report::Probed { slot, attempt, session, kind, probe, answer } => {
-                let asked = (session, kind, probe);
-                let Some(fact) = self.take_answer((slot, attempt), asked, answer) else { return };
-                ("probe", fact)
-            }
-            Report::Said { slot, attempt, session, tail } => {
-                return self.facts.push(Fact::Said { slot, attempt, session, tail });
-            }
-            Report::Exited { slot, attempt, workload, exit } => {
-                let (status, tail) = (exit.status, exit.tail);
-                ("exit", Fact::Exited { slot, attempt, workload, status, tail })
-            }
-        };
-        self.trigger = trigger;
-        self.facts.push(fact);
-    }
-
-    fn take_listing(&mut self, provider: ProviderName, listing: Listing, visibility: Millis) {
+    /// Queues a listing as a fact. Returns false if the provider is unknown.
+    pub(crate) fn take_listing(
+        &mut self,
+        cx: &mut Context,
+        provider: ProviderName,
+        listing: Listing,
+        visibility: Millis,
+    ) -> bool {
         if !self.listings.first_round_over() {
-            for (slot, attempt) in self.state.cluster.unvouched(&provider, &listing) {
+            for (slot, attempt) in cx.controller.cluster().unvouched(&provider, &listing) {
                 self.listings.await_look(attempt);
-                self.look(&slot, attempt);
+                self.look(cx, &slot, attempt);
             }
         }
-        let Some(asked_at) = self.listings.end(&provider) else { return };
-        self.look_for_unsaid(&provider, &listing);
-        for pending in &mut self.answers.plans {
-            pending.listings.remove(&provider);
-        }
+        let Some(asked_at) = self.listings.end(&provider) else { return false };
+        self.look_for_unsaid(cx, &provider, &listing);
+
         let grace = limits::ABSENCE_GRACE.max(visibility);
-        let fence = self.state.fence;
-        self.news.listed = true;
-        self.news.file |= self.state.backends.reload_is_due();
-        self.news.file |= self.follow.as_mut().is_some_and(|file| std::mem::take(&mut file.lacks));
-        self.trigger = "listing";
-        self.facts.push(Fact::Listed { provider, listing, asked_at, grace, fence });
+        let fence = cx.controller.fence();
+        self.listed = true;
+        cx.facts.set_trigger("listing");
+        cx.facts.push(Fact::Listed { provider, listing, asked_at, grace, fence });
+        true
     }
 
     /// Inspects the workloads whose state `listing` leaves open.
     ///
     /// A partial listing proves no absence, so each node that it lacks is inspected too. Otherwise one malformed entry
     /// would turn off loss detection for the whole provider.
-    fn look_for_unsaid(&mut self, provider: &ProviderName, listing: &Listing) {
-        let mut open = unsaid(&self.state.cluster, listing);
+    fn look_for_unsaid(&mut self, cx: &Context, provider: &ProviderName, listing: &Listing) {
+        let mut open = unsaid(cx.controller.cluster(), listing);
         if let Listing::Partial(owned, _) = listing {
             let shown = owned.iter().filter(|lease| !lease.site.unproven);
             let shown: BTreeSet<_> = shown.map(|lease| lease.attempt).collect();
-            let unvouched = self.state.cluster.unvouched(provider, listing).into_iter();
+            let unvouched = cx.controller.cluster().unvouched(provider, listing).into_iter();
             open.extend(unvouched.filter(|(_, attempt)| !shown.contains(&attempt.uuid)));
         }
         for (slot, attempt) in open {
-            self.look(&slot, attempt);
+            self.look(cx, &slot, attempt);
         }
     }
 
     /// Looks by id at everything that the last listings lacked (C1).
-    pub(crate) fn look_for_missing(&mut self) {
-        for (slot, attempt) in self.state.cluster.missing() {
-            self.look(&slot, attempt);
+    pub(crate) fn look_for_missing(&mut self, cx: &Context) {
+        for (slot, attempt) in cx.controller.cluster().missing() {
+            self.look(cx, &slot, attempt);
         }
     }
 }
@@ -237,4 +221,40 @@ pub(crate) fn unsaid(cluster: &ClusterState, listing: &Listing) -> Vec<(LogicalN
         Some((lease.slot.clone(), attempts.into_iter().find(asks)?.attempt))
     };
     owned.iter().filter_map(attempt).collect()
+}
+
+/// Tells the providers that `slot` is gone, or which attempt serves it.
+pub(crate) fn notify_provider(cx: &Context, slot: &LogicalNodeId) {
+    let fence = cx.controller.fence();
+    match cx.controller.cluster().record(slot) {
+        None => cx.dispatcher.forget(slot, fence),
+        // A slot that has had only one attempt has had no surge.
+        Some(one) if one.is_ready() && one.next_ordinal().get() > 2 => {
+            cx.dispatcher.serves(slot, one.attempt, &one.spec.provider, fence);
+        }
+        Some(_) => {}
+    }
+}
+
+/// The providers that hold orphans, but for those that do not answer or asked for a pause.
+fn holders_of_orphans(cx: &Context) -> BTreeSet<ProviderName> {
+    let cluster = cx.controller.cluster();
+    let answers = |name: &&ProviderName| {
+        let known = cluster.providers().get(*name);
+        known.is_some_and(|one| {
+            !one.is_blind() && one.paused_until.is_none_or(|until| until <= cx.now())
+        })
+    };
+    let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
+    orphans.map(|(name, _)| name).filter(answers).cloned().collect()
+}
+
+/// Watches the workloads of `slot`, so that their exits are reported.
+pub(crate) fn watch_workloads(cx: &Context, slot: &LogicalNodeId) {
+    let Some(record) = cx.controller.cluster().record(slot) else { return };
+    for record in record.attempts() {
+        if let (Some(lease), Some(workload)) = (record.stage.lease(), record.stage.workload()) {
+            cx.dispatcher.watch(slot, record.attempt, &record.spec.provider, lease, workload);
+        }
+    }
 }

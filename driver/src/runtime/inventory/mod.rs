@@ -1,5 +1,7 @@
 //! Lists and inspects providers.
 
 pub(crate) mod collect;
-pub(crate) mod fact_queue;
-pub(crate) mod schedule;
+
+mod schedule;
+
+pub(crate) use schedule::FIRST_ROUND_BOUND;

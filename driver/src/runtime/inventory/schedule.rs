@@ -16,7 +16,7 @@ use tokio::time::Instant;
 pub(crate) const FIRST_ROUND_BOUND: Duration = Duration::from_secs(10);
 
 /// When each provider was and will be listed.
-pub(crate) struct Listings {
+pub(super) struct Listings {
     rounds: BTreeMap<ProviderName, Round>,
     first_until: Instant,
     /// The looks by id that the first round still waits for.
@@ -33,7 +33,7 @@ struct Round {
 
 impl Listings {
     /// Every provider is due for its first listing.
-    pub(crate) fn new(capabilities: &BTreeMap<ProviderName, Capabilities>) -> Self {
+    pub(super) fn new(capabilities: &BTreeMap<ProviderName, Capabilities>) -> Self {
         let round = |c: &Capabilities| Round {
             period: c.listing_period,
             next_at: Instant::now(),
@@ -49,23 +49,23 @@ impl Listings {
     }
 
     /// True once every provider was looked at, or enough time was given to it.
-    pub(crate) fn first_round_over(&self) -> bool {
+    pub(super) fn first_round_over(&self) -> bool {
         let seen = self.first_looks.is_empty() && self.rounds.values().all(|round| round.seen);
         seen || Instant::now() >= self.first_until
     }
 
     /// Makes a look at `attempt` part of the first round.
-    pub(crate) fn await_look(&mut self, attempt: AttemptId) {
+    pub(super) fn await_look(&mut self, attempt: AttemptId) {
         self.first_looks.insert(attempt);
     }
 
     /// Notes that a look at `attempt` came in.
-    pub(crate) fn looked(&mut self, attempt: AttemptId) {
+    pub(super) fn looked(&mut self, attempt: AttemptId) {
         self.first_looks.remove(&attempt);
     }
 
     /// When the next listing is due.
-    pub(crate) fn next_at(&self) -> Option<Instant> {
+    pub(super) fn next_at(&self) -> Option<Instant> {
         let waiting = self.rounds.values().filter(|round| !round.under_way);
         let next = waiting.map(|round| round.next_at).min();
         if self.first_round_over() {
@@ -76,26 +76,26 @@ impl Listings {
     }
 
     /// Every provider.
-    pub(crate) fn providers(&self) -> Vec<ProviderName> {
+    pub(super) fn providers(&self) -> Vec<ProviderName> {
         self.rounds.keys().cloned().collect()
     }
 
     /// The providers whose period is over.
-    pub(crate) fn due(&self) -> Vec<ProviderName> {
+    pub(super) fn due(&self) -> Vec<ProviderName> {
         let now = Instant::now();
         let due = self.rounds.iter().filter(|(_, round)| !round.under_way && round.next_at <= now);
         due.map(|(name, _)| name.clone()).collect()
     }
 
     /// Lets the next listing of a provider be due `within` so long at the latest.
-    pub(crate) fn hasten(&mut self, name: &ProviderName, within: Duration) {
+    pub(super) fn hasten(&mut self, name: &ProviderName, within: Duration) {
         if let Some(round) = self.rounds.get_mut(name) {
             round.next_at = round.next_at.min(Instant::now() + within);
         }
     }
 
     /// Notes that a listing is asked for; false if there is no such provider.
-    pub(crate) fn begin(&mut self, name: &ProviderName, now: Timestamp) -> bool {
+    pub(super) fn begin(&mut self, name: &ProviderName, now: Timestamp) -> bool {
         let Some(round) = self.rounds.get_mut(name) else { return false };
         round.under_way = true;
         round.asked_at = now;
@@ -104,7 +104,7 @@ impl Listings {
     }
 
     /// Notes that a listing came in, and says when it was asked for.
-    pub(crate) fn end(&mut self, name: &ProviderName) -> Option<Timestamp> {
+    pub(super) fn end(&mut self, name: &ProviderName) -> Option<Timestamp> {
         let round = self.rounds.get_mut(name)?;
         round.under_way = false;
         round.seen = true;

@@ -4,18 +4,27 @@
 
 use std::time::Duration;
 
-use reconciler_core::{id::LogicalNodeId, observed::AttemptSide, time::Timestamp};
+use reconciler_core::{
+    id::LogicalNodeId,
+    observed::{AttemptSide, NodeRecord},
+    time::Timestamp,
+};
 use tokio::time::Instant;
 
-use crate::runtime::event_loop::EventLoop;
+use super::run::Probes;
+use crate::runtime::context::Context;
 
 /// How long before that time it is asked; half of it where it is shorter than twice that.
 const BEFORE: Duration = Duration::from_secs(5);
 
-impl EventLoop {
+impl Probes {
     /// Brings who is asked of a slot up to who is to join there.
-    pub(crate) fn note_joining(&mut self, slot: &LogicalNodeId, now: Timestamp) {
-        let record = self.state.cluster.record(slot);
+    pub(super) fn note_joining(
+        &mut self,
+        slot: &LogicalNodeId,
+        record: Option<&NodeRecord>,
+        now: Timestamp,
+    ) {
         for side in [AttemptSide::Present, AttemptSide::Second] {
             let one = record.and_then(|record| record.side(side));
             let Some((one, (session, until))) = one.and_then(|one| Some((one, one.is_unquoted()?)))
@@ -33,15 +42,15 @@ impl EventLoop {
     }
 
     /// Asks what those wrote whose time is nearly over.
-    pub(crate) fn ask_last_lines(&mut self) {
+    pub(super) fn ask_last_lines(&mut self, cx: &Context) {
         for (slot, attempt, session) in self.joining.take_due(Instant::now()) {
-            let record = self.state.cluster.record(&slot);
+            let record = cx.controller.cluster().record(&slot);
             let Some(record) = record.and_then(|record| record.of_attempt(attempt)) else {
                 continue;
             };
             if let Some(lease) = record.stage.lease().filter(|_| record.is_unquoted().is_some()) {
                 let (lease, provider) = (lease.clone(), &record.spec.provider);
-                self.dispatcher.last_lines((slot, attempt, session), provider, lease);
+                cx.dispatcher.last_lines((slot, attempt, session), provider, lease);
             }
         }
     }

@@ -1,7 +1,6 @@
 //! Schedules and runs health probes.
 
-pub(crate) mod join;
-pub(crate) mod log_tail;
+mod log_tail;
 pub(crate) mod run;
 pub(crate) mod schedule;
-pub(crate) mod via_agent;
+mod via_agent;

@@ -6,84 +6,138 @@ use std::sync::Arc;
 
 use executor::dispatch::Probing;
 use reconciler_core::{
-    desired::{JoinMode, Probe, ProbeCheck, ProbeKind, ProbeOptions},
+    desired::{ClusterShape, JoinMode, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     fold::Fact,
-    id::{AttemptId, LogicalNodeId, SessionId},
-    observed::{NodeRecord, ProbeAnswer},
+    id::{AttemptId, LogicalNodeId, SessionId, Uuid},
+    observed::{AttemptSide, ClusterState, NodeRecord, ProbeAnswer},
+    time::Timestamp,
 };
 use tokio::time::Instant;
 
-use super::schedule::Place;
-use crate::runtime::event_loop::EventLoop;
+use super::{
+    schedule::{Place, Prober},
+    via_agent::Asked,
+};
+use crate::{
+    controller::operation::rollback::Check,
+    runtime::{agents::registry::Agents, context::Context},
+    util::deadline_map::DeadlineMap,
+};
 
-impl EventLoop {
-    /// Asks the workloads whose turn it is.
-    pub(crate) fn probe_due(&mut self) {
-        for place in self.prober.take_due(Instant::now()) {
-            self.run_probe(place);
+/// Schedules probes, and runs them through the dispatcher or an agent.
+pub(crate) struct Probes {
+    schedule: Prober,
+    /// Workloads that have not joined yet, by the time at which to fetch their last output.
+    pub(super) joining:
+        DeadlineMap<(LogicalNodeId, AttemptSide), (LogicalNodeId, AttemptId, SessionId)>,
+    /// Probes that agents are running, by attempt and request id.
+    pub(super) asked: DeadlineMap<(Uuid, u64), Asked>,
+    pub(super) next_question: u64,
+}
+
+impl Probes {
+    pub(crate) fn new() -> Self {
+        Self {
+            schedule: Prober::default(),
+            joining: DeadlineMap::new(),
+            asked: DeadlineMap::new(),
+            next_question: 1,
         }
+    }
+
+    /// Updates the schedules after the record of `slot` changed or was removed.
+    pub(crate) fn track(&mut self, cluster: &ClusterState, slot: &LogicalNodeId, now: Timestamp) {
+        let record = cluster.record(slot).map(AsRef::as_ref);
+        self.schedule.note(slot, record, now);
+        self.note_joining(slot, record, now);
+    }
+
+    /// When the next probe or output fetch is due.
+    pub(crate) fn next_at(&self) -> Option<Instant> {
+        self.schedule.next_at().into_iter().chain(self.joining.next_at()).min()
+    }
+
+    /// Ignores failures of the probes in progress, because the driver was paused while they ran.
+    pub(crate) fn distrust_running(&mut self) {
+        self.schedule.distrust_running();
+    }
+
+    /// Asks the workloads whose turn it is.
+    pub(crate) fn probe_due(&mut self, cx: &mut Context, agents: &Agents) {
+        for place in self.schedule.take_due(Instant::now()) {
+            self.run_probe(cx, agents, place);
+        }
+        self.ask_last_lines(cx);
     }
 
     /// Runs one probe now.
-    pub(crate) fn run_probe(&mut self, place: Place) {
-        let record = self.state.cluster.record(&place.slot);
+    pub(crate) fn run_probe(&mut self, cx: &mut Context, agents: &Agents, place: Place) {
+        let record = cx.controller.cluster().record(&place.slot);
         let record = record.and_then(|record| record.of_attempt(place.attempt));
         // What is not to be asked any more is taken off with the change that made it so.
         let Some(record) = record else { return };
-        let options = self.probe_options(record, place.kind);
+        let options = probe_options(cx.controller.shape(), record, place.kind);
         // An agent of release 0.1 knows no options, so the driver runs such a probe itself.
-        let seat = self.agents.seats.get(&place.attempt.uuid);
-        let capable = options.is_none() || seat.is_none_or(|seat| seat.probe_options);
+        let capable = options.is_none() || agents.supports_probe_options(place.attempt.uuid);
         // A node that hangs takes its agent with it, so it is asked as one that has none.
         if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
-            self.ask_agent(place, options);
-        } else if let Some(probing) = self.probing(&place, record) {
-            self.dispatcher.probe_with(probing, options, &self.state.secrets);
+            self.ask_agent(cx, agents, place, options);
+        } else if let Some(probing) = probing(cx.controller.shape(), &place, record) {
+            cx.dispatcher.probe_with(probing, options, cx.controller.providers().secrets());
         }
-    }
-
-    /// The options of a probe, if it has any or names its port by number.
-    fn probe_options(&self, record: &NodeRecord, kind: ProbeKind) -> Option<Arc<ProbeOptions>> {
-        let declared = self.state.shape.probe_options(&record.slot.group, record.revision, kind);
-        declared.cloned().or_else(|| match &record.policy.probes.of(kind)?.check {
-            ProbeCheck::Http { port, .. } | ProbeCheck::Tcp { port } => {
-                port.parse::<u16>().is_ok().then(Arc::default)
-            }
-            ProbeCheck::Exec { .. } => None,
-        })
-    }
-
-    fn probing(&self, place: &Place, record: &NodeRecord) -> Option<Probing> {
-        let probe = record.policy.probes.of(place.kind)?;
-        Some(Probing {
-            provider: record.spec.provider.clone(),
-            request: record.request(self.state.shape.uuid),
-            lease: record.stage.lease()?.clone(),
-            endpoint: record.stage.endpoint()?.clone(),
-            session: record.stage.session()?,
-            workload: record.stage.workload()?.clone(),
-            kind: place.kind,
-            probe: Arc::clone(probe),
-        })
     }
 
     /// Takes what came of asking; gives it back as a fact if it tells anything new.
     pub(crate) fn take_answer(
         &mut self,
+        cx: &mut Context,
         (slot, attempt): (LogicalNodeId, AttemptId),
         (session, kind, probe): (SessionId, ProbeKind, Arc<Probe>),
         answer: ProbeAnswer,
-    ) -> Option<Fact> {
+    ) {
         let place = Place { slot, attempt, kind };
-        let trusted = self.prober.answered(&place, session, &probe);
-        self.check_probed(&place, &probe, &answer);
-        if !trusted && answer != ProbeAnswer::Passed {
-            return None;
+        let trusted = self.schedule.answered(&place, session, &probe);
+        let check = Check { slot: place.slot, attempt, probe: Some(kind) };
+        if cx.controller.note_probe(&check, &probe, &answer, cx.now()) {
+            cx.facts.request_pass();
         }
-        let record = self.state.cluster.record(&place.slot)?.of_attempt(attempt)?;
-        if record.trial(kind).is_some_and(|trial| trial.is_unchanged_by(&answer)) {
-            return None;
+        let record =
+            cx.controller.cluster().record(&check.slot).and_then(|it| it.of_attempt(attempt));
+        let is_new = record.is_some_and(|record| {
+            !record.trial(kind).is_some_and(|trial| trial.is_unchanged_by(&answer))
+        });
+        if is_new && (trusted || answer == ProbeAnswer::Passed) {
+            cx.facts.set_trigger("probe");
+            cx.facts.push(Fact::Probed { slot: check.slot, attempt, session, kind, probe, answer });
         }
-        Some(Fact::Probed { slot: place.slot, attempt, session, kind, probe, answer })
     }
+}
+
+/// The options of a probe, if it has any or names its port by number.
+fn probe_options(
+    shape: &ClusterShape,
+    record: &NodeRecord,
+    kind: ProbeKind,
+) -> Option<Arc<ProbeOptions>> {
+    let declared = shape.probe_options(&record.slot.group, record.revision, kind);
+    declared.cloned().or_else(|| match &record.policy.probes.of(kind)?.check {
+        ProbeCheck::Http { port, .. } | ProbeCheck::Tcp { port } => {
+            port.parse::<u16>().is_ok().then(Arc::default)
+        }
+        ProbeCheck::Exec { .. } => None,
+    })
+}
+
+fn probing(shape: &ClusterShape, place: &Place, record: &NodeRecord) -> Option<Probing> {
+    let probe = record.policy.probes.of(place.kind)?;
+    Some(Probing {
+        provider: record.spec.provider.clone(),
+        request: record.request(shape.uuid),
+        lease: record.stage.lease()?.clone(),
+        endpoint: record.stage.endpoint()?.clone(),
+        session: record.stage.session()?,
+        workload: record.stage.workload()?.clone(),
+        kind: place.kind,
+        probe: Arc::clone(probe),
+    })
 }

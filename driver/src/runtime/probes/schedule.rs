@@ -38,7 +38,7 @@ type Rounds = BTreeMap<(AttemptId, ProbeKind), Round>;
 
 /// When each workload is asked.
 #[derive(Default)]
-pub(crate) struct Prober {
+pub(super) struct Prober {
     /// Of the slots that are asked at all.
     rounds: BTreeMap<LogicalNodeId, Rounds>,
     /// What is not under way, by time.
@@ -47,12 +47,12 @@ pub(crate) struct Prober {
 
 impl Prober {
     /// When the next workload is to be asked.
-    pub(crate) fn next_at(&self) -> Option<Instant> {
+    pub(super) fn next_at(&self) -> Option<Instant> {
         self.due.first().map(|(at, _)| *at)
     }
 
     /// Brings what is asked of a slot up to what `record` says is to be; `None` for a slot that is gone.
-    pub(crate) fn note(
+    pub(super) fn note(
         &mut self,
         slot: &LogicalNodeId,
         record: Option<&NodeRecord>,
@@ -102,7 +102,7 @@ impl Prober {
     }
 
     /// Takes what is due by `now`: it is under way from here on, and asked again an interval later.
-    pub(crate) fn take_due(&mut self, now: Instant) -> Vec<Place> {
+    pub(super) fn take_due(&mut self, now: Instant) -> Vec<Place> {
         let mut taken = Vec::new();
         while self.due.first().is_some_and(|(at, _)| *at <= now) {
             let Some((_, place)) = self.due.pop_first() else { break };
@@ -114,7 +114,7 @@ impl Prober {
     }
 
     /// An answer came: the probe is asked again when its interval is over. Returns false if a failure is not to count.
-    pub(crate) fn answered(&mut self, place: &Place, session: SessionId, probe: &Probe) -> bool {
+    pub(super) fn answered(&mut self, place: &Place, session: SessionId, probe: &Probe) -> bool {
         let Some(round) = self.round(place) else { return true };
         let trusted = !std::mem::take(&mut round.interrupted);
         if round.session == session && *round.probe == *probe && round.under_way {
@@ -126,7 +126,7 @@ impl Prober {
     }
 
     /// Marks the probes in progress as interrupted by a pause of the driver.
-    pub(crate) fn distrust_running(&mut self) {
+    pub(super) fn distrust_running(&mut self) {
         for round in self.rounds.values_mut().flat_map(BTreeMap::values_mut) {
             round.interrupted = round.under_way;
         }

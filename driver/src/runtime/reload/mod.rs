@@ -1,4 +1,4 @@
 //! Reloads the config file when it changes.
 
 pub(crate) mod apply;
-pub(crate) mod watched_file;
+mod watched_file;

@@ -4,8 +4,7 @@
 use std::{
     collections::BTreeMap,
     os::unix::fs::MetadataExt as _,
-    path::PathBuf,
-    sync::Arc,
+    path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
 
@@ -16,28 +15,15 @@ use reconciler_core::{
 use tokio::time::Instant;
 
 use crate::{
-    config::{self, ProviderDecl},
+    config,
+    config::ProviderDecl,
+    controller::Controller,
+    options::{Content, Load},
     view::{Edit, FileView},
 };
 
 /// How long content that removes or replaces nodes must stay unchanged: a half-written file can be valid.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
-
-/// The content of a desired-state file, as far as a running driver can take it over.
-#[derive(Clone, Debug)]
-pub struct Content {
-    /// The shape that it declares.
-    pub shape: ClusterShape,
-    /// The providers that it declares.
-    pub providers: BTreeMap<ProviderName, ProviderDecl>,
-    /// The digest of its bytes.
-    pub digest: String,
-    /// True if it says of itself that it is applied without an operator.
-    pub auto: bool,
-}
-
-/// Reads the file anew; the error is one line for people.
-pub type Load = Arc<dyn Fn() -> Result<Content, String> + Send + Sync>;
 
 /// Why new, valid content is not applied yet.
 #[derive(Clone, Copy)]
@@ -62,11 +48,11 @@ impl Pending {
 }
 
 /// A followed file and what was last seen of it.
-pub(crate) struct WatchedConfig {
-    pub(crate) path: PathBuf,
-    pub(crate) load: Load,
+pub(super) struct WatchedConfig {
+    path: PathBuf,
+    load: Load,
     /// The providers that the driver was started with.
-    pub(crate) providers: BTreeMap<ProviderName, ProviderDecl>,
+    providers: BTreeMap<ProviderName, ProviderDecl>,
     /// The counts of its last valid content.
     counts: BTreeMap<GroupId, u32>,
     /// How many nodes it declares as switched off.
@@ -76,8 +62,7 @@ pub(crate) struct WatchedConfig {
     /// What is wrong with its present content; reported once per content.
     problem: Option<String>,
     pending: Option<Pending>,
-    /// True if its content lacked an image or a secret: it is tried again with the next listing.
-    pub(crate) lacks: bool,
+
     /// The digest of its present content, if that is valid.
     digest: Option<String>,
     /// When its present content will have been unchanged for the quiet period; `None` before the first read.
@@ -85,8 +70,27 @@ pub(crate) struct WatchedConfig {
 }
 
 impl WatchedConfig {
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Reads the file. Fails if it is invalid, or if its providers differ from the driver's.
+    pub(super) fn load(&self, controller: &Controller) -> Result<Content, String> {
+        let content = (self.load)()?;
+        if content.providers == self.providers {
+            return Ok(content);
+        }
+        let changed =
+            content.providers.iter().filter(|(name, new)| self.providers.get(*name) != Some(new));
+        let backends = controller.providers().backends();
+        let hint = backends.reload_hint(changed.map(|(name, _)| name), controller.cluster());
+        Err(format!(
+            "its providers changed; a driver takes over providers only when it starts{hint}"
+        ))
+    }
+
     /// Follows `path`.
-    pub(crate) fn new(
+    pub(super) fn new(
         path: PathBuf,
         load: Load,
         providers: BTreeMap<ProviderName, ProviderDecl>,
@@ -100,14 +104,14 @@ impl WatchedConfig {
             revisions: BTreeMap::new(),
             problem: None,
             pending: None,
-            lacks: false,
+
             digest: None,
             quiet_at: None,
         }
     }
 
     /// Records valid content, and returns true if it is to be applied now.
-    pub(crate) fn note(&mut self, content: &Content, is_new: bool, live: &ClusterShape) -> bool {
+    pub(super) fn note(&mut self, content: &Content, is_new: bool, live: &ClusterShape) -> bool {
         let now = Instant::now();
         let quiet_at = match self.quiet_at {
             Some(at) if self.digest.as_ref() == Some(&content.digest) => at,
@@ -140,7 +144,7 @@ impl WatchedConfig {
     }
 
     /// When to read the file again, if its content is waiting out the quiet period.
-    pub(crate) fn reread_at(&self) -> Option<Instant> {
+    pub(super) fn reread_at(&self) -> Option<Instant> {
         match self.pending? {
             Pending::Quiet(at) => Some(at),
             Pending::Confirmation => None,
@@ -148,32 +152,31 @@ impl WatchedConfig {
     }
 
     /// Records that an operator confirmed `edit`, which earlier content of the file must not undo later.
-    pub(crate) fn note_confirmed(&mut self, edit: &Edit) {
-        self.lacks = false;
+    pub(super) fn note_confirmed(&mut self, edit: &Edit) {
         if self.reread_at().is_some() && (self.still_says(edit) || matches!(edit, Edit::Down)) {
             self.pending = None;
         }
     }
 
     /// True if `edit` is its present content.
-    pub(crate) fn still_says(&self, edit: &Edit) -> bool {
+    pub(super) fn still_says(&self, edit: &Edit) -> bool {
         matches!(edit, Edit::File { digest, .. } if self.digest.as_ref() == Some(digest))
     }
 
     /// Notes that the present content cannot be taken as it is.
-    pub(crate) fn note_invalid(&mut self) {
+    pub(super) fn note_invalid(&mut self) {
         (self.digest, self.pending) = (None, None);
     }
 
     /// Notes what is wrong with the present content; true if that is to be told.
-    pub(crate) fn note_problem(&mut self, problem: Option<&str>) -> bool {
+    pub(super) fn note_problem(&mut self, problem: Option<&str>) -> bool {
         let news = problem.is_some() && self.problem.as_deref() != problem;
         self.problem = problem.map(ToOwned::to_owned);
         news
     }
 
     /// The file as it is shown beside the live counts.
-    pub(crate) fn view(&self, live: &ClusterShape, applied: Option<&str>) -> FileView {
+    pub(super) fn view(&self, live: &ClusterShape, applied: Option<&str>) -> FileView {
         // A problem of it is over once it is applied, by whomever.
         let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
         let pending = self.pending.map(|pending| pending.text().to_owned());

@@ -31,15 +31,19 @@ pub(crate) fn sleeps(scene: &Scene, event: &Event<'_>) -> Verdict {
     if scene.book.steps.1 <= STEPS_MAX {
         return Ok(());
     }
-    let due = driver.state.next_due();
-    Err(format!("a driver spins at {:?}; due is {due:?}, by its {}", scene.wall(), driver.trigger))
+    let due = driver.controller().next_due();
+    Err(format!(
+        "a driver spins at {:?}; due is {due:?}, by its {}",
+        scene.wall(),
+        driver.trigger()
+    ))
 }
 
 pub(crate) fn disk_is_memory(scene: &Scene, event: &Event<'_>) -> Verdict {
     let Event::Stepped { life, driver } = event else { return Ok(()) };
-    let state = &driver.state;
+    let state = driver.controller();
     let over = life + 1 < scene.lives.len() || scene.is_dead(*life);
-    if over || scene.book.jumped || driver.open_commits > 0 || state.cluster.has_dirty() {
+    if over || scene.book.jumped || driver.has_open_commits() || state.cluster().has_dirty() {
         return Ok(());
     }
     agree(scene, driver, |record| record)
@@ -62,8 +66,8 @@ pub(crate) fn taken_over(scene: &Scene, event: &Event<'_>) -> Verdict {
 
 /// What a driver knows is what is synced, as `seen` shows both.
 fn agree(scene: &Scene, driver: &EventLoop, seen: impl Fn(NodeRecord) -> NodeRecord) -> Verdict {
-    let state = &driver.state;
-    let mut known = state.cluster.groups().flat_map(|(_, group)| group.records());
+    let state = driver.controller();
+    let mut known = state.cluster().groups().flat_map(|(_, group)| group.records());
     let mut kept = scene.disk.records();
     let same = |known: &Shared<NodeRecord>, kept: &Shared<NodeRecord>| {
         let shown = |record: &NodeRecord| serde_json::to_string(&seen(record.clone())).ok();
@@ -76,19 +80,19 @@ fn agree(scene: &Scene, driver: &EventLoop, seen: impl Fn(NodeRecord) -> NodeRec
             (known, kept) => return Err(differs(known, kept)),
         }
     }
-    let holds = state.cluster.groups().filter_map(|(name, group)| Some((name, group.hold()?)));
+    let holds = state.cluster().groups().filter_map(|(name, group)| Some((name, group.hold()?)));
     if !holds.eq(scene.disk.holds()) {
         return Err("the holds of groups that are known are not those that are synced".to_owned());
     }
-    let has_passed = driver.listings.first_round_over();
+    let has_passed = driver.first_round_over();
     let kept = scene.disk.rollouts().map(|(group, kept)| {
-        let is_as_kept = has_passed || state.cluster.rollout(group) == Some(kept);
+        let is_as_kept = has_passed || state.cluster().rollout(group) == Some(kept);
         (group, if is_as_kept { kept.clone() } else { with_respite(kept) })
     });
-    if !state.cluster.rollouts().map(|(group, known)| (group, known.clone())).eq(kept) {
+    if !state.cluster().rollouts().map(|(group, known)| (group, known.clone())).eq(kept) {
         return Err("the updates that are known are not those that are synced".to_owned());
     }
-    let shape = scene.disk.shape().is_none_or(|row| row.shape.same_content(&state.shape));
+    let shape = scene.disk.shape().is_none_or(|row| row.shape.same_content(state.shape()));
     let why = || "the shape that is known is not the one that is synced".to_owned();
     if shape { Ok(()) } else { Err(why()) }
 }
@@ -119,10 +123,10 @@ fn differs(known: Option<&Shared<NodeRecord>>, kept: Option<&Shared<NodeRecord>>
 pub(crate) fn all_accounted(scene: &Scene, event: &Event<'_>) -> Verdict {
     let Event::Settled { driver } = event else { return Ok(()) };
     let lost = scene.land.things.iter().find(|(id, thing)| {
-        let record = driver.state.cluster.record(&thing.slot);
+        let record = driver.controller().cluster().record(&thing.slot);
         let mut attempts = record.into_iter().flat_map(|record| record.attempts());
         let owned = attempts.any(|one| one.attempt.uuid == thing.attempt && owns(one));
-        let group = driver.state.cluster.group(&thing.slot.group);
+        let group = driver.controller().cluster().group(&thing.slot.group);
         let reported = group.is_some_and(|group| {
             group.orphans().any(|(_, orphan)| orphan.lease.id.as_str() == id.as_str())
         });
@@ -135,7 +139,7 @@ pub(crate) fn all_accounted(scene: &Scene, event: &Event<'_>) -> Verdict {
 
 pub(crate) fn steady(scene: &Scene, event: &Event<'_>) -> Verdict {
     let Event::Settled { driver } = event else { return Ok(()) };
-    let EventLoop { state, .. } = driver;
-    let plan = reconcile(&state.cluster, &state.shape, scene.wall());
+    let state = driver.controller();
+    let plan = reconcile(state.cluster(), state.shape(), scene.wall());
     if plan.is_empty() { Ok(()) } else { Err(format!("a settled run still decides {plan:?}")) }
 }

@@ -7,7 +7,7 @@ use tokio::sync::{mpsc::UnboundedSender, oneshot};
 
 use crate::{
     Consent, Frontend, Requester,
-    controller::state::Controller,
+    controller::Controller,
     mailbox::message::{Message, Request},
     runtime::event_loop::EventLoop,
     sim::{
@@ -54,7 +54,7 @@ impl Operator {
         if let Some(open) = self.open.take() {
             self.open = self.hear(open);
         }
-        if self.open.is_some() || !driver.listings.first_round_over() {
+        if self.open.is_some() || !driver.first_round_over() {
             return;
         }
         let Some(input) = self.stage.with(|scene| scene.asks.front().cloned()) else { return };
@@ -121,11 +121,11 @@ impl Operator {
 
     /// Plans a change, and asks for what the plan showed.
     fn change(&mut self, input: &Input, driver: &EventLoop) -> Option<Open> {
-        let Some(edit) = edit(input, &driver.state) else {
+        let Some(edit) = edit(input, driver.controller()) else {
             self.done("makes no sense");
             return None;
         };
-        let planner = driver.state.planner(&edit, driver.now());
+        let planner = driver.controller().prepare_plan(&edit, driver.now());
         match planner.and_then(|planner| planner.plan()) {
             Err(refusal) => {
                 self.refused(&refusal);
@@ -156,7 +156,7 @@ fn edit(input: &Input, state: &Controller) -> Option<Edit> {
             Edit::Counts { counts: BTreeMap::from([(group.parse().ok()?, *count)]) }
         }
         Input::Revise(name, revision) => {
-            let live = state.shape.group(&name.parse().ok()?)?;
+            let live = state.shape().group(&name.parse().ok()?)?;
             let group = Group {
                 name: name.clone(),
                 count: 0,
@@ -167,7 +167,7 @@ fn edit(input: &Input, state: &Controller) -> Option<Edit> {
                 probed: false,
             };
             let spec = std::sync::Arc::new(fleet::spec(&group, *revision));
-            let shape = state.shape.with_specs([(name.parse().ok()?, spec)]);
+            let shape = state.shape().with_specs([(name.parse().ok()?, spec)]);
             Edit::File { shape: Box::new(shape), digest: format!("{name} at {revision}") }
         }
         Input::Restart(subject) => Edit::Restart { subjects: subjects(subject) },

@@ -9,5 +9,6 @@ mod report;
 mod steps;
 
 pub(crate) use checks::{Check, Health};
+pub(crate) use health::lift_health_hold;
 pub(crate) use report::{recognise_older, rows};
 pub(crate) use steps::{SentSteps, StepLog};

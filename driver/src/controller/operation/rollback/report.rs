@@ -5,42 +5,10 @@
 
 use std::sync::Arc;
 
-use checkpoint::{
-    model::record::{ShapeRow, ShapeSource},
-    store::Commit,
-};
-use reconciler_core::{desired::ClusterShape, id::GroupId, redact::Redacted};
+use checkpoint::model::record::{ShapeRow, ShapeSource};
+use reconciler_core::{desired::ClusterShape, redact::Redacted};
 
-use crate::{
-    controller::state::Controller,
-    view::{Edit, OutstandingView, WaitsForView},
-};
-
-impl Controller {
-    /// Gives `target` the failed updates that `edit` does not settle.
-    pub(crate) fn keeping_failed_updates(&self, edit: &Edit, target: ClusterShape) -> ClusterShape {
-        let is_file = matches!(edit, Edit::File { .. });
-        let kept = self.shape.failed_updates();
-        let kept =
-            kept.filter(|(group, _)| !is_file && self.shape.group(group) == target.group(group));
-        let kept: Vec<_> = kept.map(|(group, why)| (group.clone(), why.clone())).collect();
-        target.with_failed_updates(kept)
-    }
-
-    /// Adds `failed` to the live shape, and to the row in `commit` that journals the rollback.
-    pub(crate) fn note_failed_updates(
-        &mut self,
-        failed: &[(GroupId, Redacted)],
-        commit: &mut Commit,
-    ) {
-        let known = self.shape.failed_updates().map(|(group, why)| (group.clone(), why.clone()));
-        let all = known.chain(failed.iter().cloned());
-        self.shape = Arc::new(ClusterShape::clone(&self.shape).with_failed_updates(all));
-        if let Some(row) = &mut commit.shape {
-            row.shape = Arc::clone(&self.shape);
-        }
-    }
-}
+use crate::view::{OutstandingView, WaitsForView};
 
 /// One outstanding item for each group that was rolled back.
 pub(crate) fn rows(shape: &ClusterShape) -> impl Iterator<Item = OutstandingView> {

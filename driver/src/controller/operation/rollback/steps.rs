@@ -18,12 +18,15 @@ use reconciler_core::{
     fold::Settlement,
     hold::HoldCode,
     id::{GroupId, LogicalNodeId, OperationId, StepId},
-    observed::{ClusterState, GroupState, NodeRecord, Pending},
+    observed::{GroupState, NodeRecord, Pending},
     saga::{audit, failed_inverse, hold_mark},
     time::Timestamp,
 };
 
-use crate::controller::state::Controller;
+use crate::controller::{
+    operation::{context::OperationContext, table::Operations},
+    state::group_hold,
+};
 
 /// A step whose result is not known yet.
 #[derive(Clone, Debug)]
@@ -41,9 +44,8 @@ pub(crate) struct SentSteps(BTreeMap<StepId, Sent>);
 
 impl SentSteps {
     /// The steps that an earlier driver left open.
-    pub(crate) fn of(cluster: &ClusterState) -> Self {
-        let records = cluster.groups().flat_map(|(_, group)| group.records());
-        let sent = records.flat_map(|record| record.attempts()).filter_map(|one| {
+    pub(crate) fn of(records: &[NodeRecord]) -> Self {
+        let sent = records.iter().flat_map(NodeRecord::attempts).filter_map(|one| {
             let pending = one.pending.as_ref().map(|it| (it.step, it.operation, it.command));
             let ambiguous = one.ambiguity.as_ref().map(|it| (it.step, it.operation, it.command));
             let (step, operation, action) = pending.or(ambiguous)?;
@@ -132,12 +134,17 @@ impl StepLog {
     }
 }
 
-impl Controller {
+impl Operations {
     /// Turns the end of a step into its row.
-    pub(crate) fn step_write(&mut self, settlement: Settlement, now: Timestamp) -> StepWrite {
+    pub(crate) fn step_write(
+        &mut self,
+        cx: &mut OperationContext<'_>,
+        settlement: Settlement,
+        now: Timestamp,
+    ) -> StepWrite {
         let step = settlement.step;
         let sent = self.sent.0.remove(&step);
-        let record = sent.as_ref().and_then(|sent| self.cluster.record(&sent.slot));
+        let record = sent.as_ref().and_then(|sent| cx.cluster.record(&sent.slot));
         let attempts = || record.into_iter().flat_map(|record| record.attempts());
         // An ambiguous step that a cleanup has given up on keeps its checkpoint, but it is over.
         let awaited = |one: &NodeRecord| one.ambiguity.as_ref().is_some_and(|it| it.step == step);
@@ -152,9 +159,9 @@ impl Controller {
             finished_at: (!is_open).then_some(now),
         };
         let Some(sent) = sent else { return write };
-        let open = self.operations.get_mut(&sent.slot.group).filter(|it| it.id == sent.operation);
+        let open = self.get_mut(&sent.slot.group).filter(|it| it.id == sent.operation);
         // Only an update or a rollback can lead to a hold that marks steps.
-        let markable = self.cluster.rollout(&sent.slot.group).is_some();
+        let markable = cx.cluster.rollout(&sent.slot.group).is_some();
         if let Some(open) =
             open.filter(|it| markable || it.goes_back() || it.steps.mismatch.is_some())
         {
@@ -167,13 +174,19 @@ impl Controller {
     }
 
     /// Marks the steps behind the present hold of `group`, and unmarks those of an earlier hold.
-    pub(crate) fn mark_steps(&mut self, group: &GroupId, now: Timestamp, commit: &mut Commit) {
-        let on_failure = self.shape.group(group).map(|spec| spec.policy.update.on_failure);
-        let code = self.held_for(group);
+    pub(crate) fn mark_steps(
+        &mut self,
+        cx: &mut OperationContext<'_>,
+        group: &GroupId,
+        now: Timestamp,
+        commit: &mut Commit,
+    ) {
+        let on_failure = cx.shape.group(group).map(|spec| spec.policy.update.on_failure);
+        let code = group_hold(cx.cluster, group);
         let mark = code.and_then(|code| hold_mark(code, on_failure));
-        let steps = code.filter(|_| mark.is_some()).map(|code| self.steps_behind(group, code));
+        let steps = code.filter(|_| mark.is_some()).map(|code| self.steps_behind(cx, group, code));
         let steps = steps.unwrap_or_default();
-        let Some(open) = self.operations.get_mut(group) else { return };
+        let Some(open) = self.get_mut(group) else { return };
         let before = std::mem::take(&mut open.steps.marked);
         open.steps.marked = steps.iter().map(|(_, write)| write.clone()).collect();
         let is_news = before.iter().map(|it| it.step).ne(steps.iter().map(|(_, it)| it.step));
@@ -183,15 +196,20 @@ impl Controller {
         if let Some((slot, _)) = steps.first().filter(|_| is_news) {
             let checkpoint = StepCheckpoint::new(slot.clone(), mark);
             let text = format!("operation {} stopped at {checkpoint}", open.id);
-            self.tell(Subject::Group(group.clone()), "checkpoint", &text, now, commit);
+            cx.recorder.tell(Subject::Group(group.clone()), "checkpoint", &text, now, commit);
         }
     }
 
-    fn steps_behind(&self, group: &GroupId, code: HoldCode) -> Vec<Step> {
-        let Some(open) = self.operations.get(group) else { return Vec::new() };
-        let (log, rollout) = (&open.steps, self.cluster.rollout(group));
+    fn steps_behind(
+        &self,
+        cx: &OperationContext<'_>,
+        group: &GroupId,
+        code: HoldCode,
+    ) -> Vec<Step> {
+        let Some(open) = self.get(group) else { return Vec::new() };
+        let (log, rollout) = (&open.steps, cx.cluster.rollout(group));
         let step = if code == HoldCode::RestoredHealthFailed {
-            let slots = rollout.map_or_else(|| open.unhealthy.clone(), |_| self.unrestored(group));
+            let slots = rollout.map_or_else(|| open.unhealthy.clone(), |_| unrestored(cx, group));
             return slots.iter().filter_map(|slot| log.last_of(slot)).collect();
         } else if code == HoldCode::PlanningIncomplete {
             log.mismatch.clone()
@@ -199,19 +217,19 @@ impl Controller {
             let slot = rollout.and_then(|it| it.hooked.as_ref()).map(|hooked| &hooked.slot);
             log.hook.clone().or_else(|| log.nearest(slot))
         } else {
-            log.nearest(self.unrestored(group).first())
+            log.nearest(unrestored(cx, group).first())
         };
         step.into_iter().collect()
     }
+}
 
-    /// The slots of a group that do not serve its declared revision.
-    fn unrestored(&self, group: &GroupId) -> BTreeSet<LogicalNodeId> {
-        let wanted = self.shape.group(group).map(|spec| spec.revision);
-        let records = self.cluster.group(group).map(AsRef::as_ref);
-        let records = records.into_iter().flat_map(GroupState::records);
-        let lacking = records.filter(|record| {
-            record.attempts().any(|one| Some(one.revision) == wanted && !one.is_ready())
-        });
-        lacking.map(|record| record.slot.clone()).collect()
-    }
+/// The slots of a group that do not serve its declared revision.
+fn unrestored(cx: &OperationContext<'_>, group: &GroupId) -> BTreeSet<LogicalNodeId> {
+    let wanted = cx.shape.group(group).map(|spec| spec.revision);
+    let records = cx.cluster.group(group).map(AsRef::as_ref);
+    let records = records.into_iter().flat_map(GroupState::records);
+    let lacking = records.filter(|record| {
+        record.attempts().any(|one| Some(one.revision) == wanted && !one.is_ready())
+    });
+    lacking.map(|record| record.slot.clone()).collect()
 }

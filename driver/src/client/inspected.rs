@@ -8,11 +8,9 @@ use std::{
 
 use reconciler_core::{effect::Inspection, fold::Fact, id::LogicalNodeId};
 
-use super::published::Snapshot;
+use super::{offline::Offline, offline_inspect};
 use crate::{
-    backend::ProviderGuards,
-    client::{offline::Offline, offline_inspect},
-    start::{Options, build_provider},
+    backend::ProviderGuards, options::Options, snapshot::published::Snapshot, start::build_provider,
 };
 
 /// How long one provider may take before its remaining nodes are reported as stale.
@@ -41,7 +39,7 @@ impl Offline {
         });
         let mut providers = providers.collect();
         ProviderGuards::guard(options, &mut providers, self.records(), false);
-        let mut state = self.stand_in(options, &providers, false);
+        let mut state = self.stand_in(options, &providers, ProviderGuards::default(), false);
         let mut warnings = BTreeMap::new();
         for (name, provider) in &providers {
             let inspect = async {
@@ -52,9 +50,10 @@ impl Offline {
                     unchecked.remove(slot);
                 }
                 for (slot, attempt) in &open {
-                    let record = state.cluster.record(slot).and_then(|it| it.of_attempt(*attempt));
+                    let record =
+                        state.cluster().record(slot).and_then(|it| it.of_attempt(*attempt));
                     let Some(record) = record.cloned() else { continue };
-                    let visibility = state.visibility(slot, *attempt);
+                    let visibility = state.providers().visibility(state.cluster(), slot, *attempt);
                     let fact =
                         offline_inspect::inspect(provider.as_ref(), options, record, visibility)
                             .await;

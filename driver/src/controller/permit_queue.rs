@@ -12,7 +12,7 @@ use reconciler_core::{
     reconcile::ReconcilePlan,
 };
 
-use crate::controller::capacity::Gate;
+use super::capacity::Gate;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {

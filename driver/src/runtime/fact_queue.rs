@@ -16,13 +16,51 @@ const PATIENCE: Duration = Duration::from_millis(25);
 const FACTS_MAX: usize = 1_000;
 
 /// What waits to be folded, in the order in which it came.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct FactQueue {
     facts: Vec<Fact>,
     due: Option<Instant>,
+    /// The cause of the next pass, for the history.
+    trigger: &'static str,
+    /// True if a pass is needed even without facts.
+    pass_requested: bool,
+}
+
+impl Default for FactQueue {
+    fn default() -> Self {
+        Self { facts: Vec::new(), due: None, trigger: "start", pass_requested: false }
+    }
 }
 
 impl FactQueue {
+    /// Names the cause of the next pass.
+    pub(crate) const fn set_trigger(&mut self, trigger: &'static str) {
+        self.trigger = trigger;
+    }
+
+    pub(crate) const fn take_trigger(&mut self) -> &'static str {
+        std::mem::replace(&mut self.trigger, "due")
+    }
+
+    #[cfg(feature = "sim")]
+    pub(crate) const fn trigger(&self) -> &'static str {
+        self.trigger
+    }
+
+    /// Asks the event loop for a pass.
+    pub(crate) const fn request_pass(&mut self) {
+        self.pass_requested = true;
+    }
+
+    /// Records, at the end of a pass, whether another one must follow.
+    pub(crate) const fn set_pass_requested(&mut self, requested: bool) {
+        self.pass_requested = requested;
+    }
+
+    pub(crate) const fn is_pass_requested(&self) -> bool {
+        self.pass_requested
+    }
+
     /// Takes a fact that wants a pass now, and is worth one.
     pub(crate) fn push(&mut self, fact: Fact) {
         self.add(fact, Instant::now());

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use checkpoint::{model::event::Subject, store::Commit};
-use reconciler_core::time::{Millis, Timestamp};
+use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
-use crate::runtime::event_loop::EventLoop;
+use super::{agents::registry::Agents, context::Context, probes::run::Probes};
+use crate::util::clock::millis;
 
 /// A wake-up that is late by more than this is a gap.
 const TOLERANCE: Duration = Duration::from_secs(1);
@@ -34,14 +34,17 @@ impl LastRun {
     pub(crate) const fn sleeps_until(&mut self, wake_at: Instant) {
         self.wake_at = wake_at;
     }
-}
 
-impl EventLoop {
     /// Reads the clock, and postpones all deadlines if there was a gap since the last call.
-    pub(crate) fn now_after_gap(&mut self) -> Timestamp {
-        let now = self.now();
-        let last = std::mem::replace(&mut self.last_run, LastRun::new(now));
-        let monotonic = self.last_run.monotonic;
+    pub(crate) fn check(
+        &mut self,
+        cx: &mut Context,
+        agents: &mut Agents,
+        probes: &mut Probes,
+    ) -> Timestamp {
+        let now = cx.now();
+        let last = std::mem::replace(self, Self::new(now));
+        let monotonic = self.monotonic;
         let elapsed = monotonic.saturating_duration_since(last.monotonic);
         let wall = Duration::from_millis(now.since(last.wall).get());
         // It is not known when a stop began, so all the time since the last run is left out.
@@ -49,31 +52,27 @@ impl EventLoop {
             monotonic.saturating_duration_since(last.wake_at.max(last.monotonic)) > TOLERANCE;
         let gap = if stopped { wall } else { wall.saturating_sub(elapsed) };
         if stopped {
-            self.agents.missed.postpone(elapsed);
-            self.agents.asked.postpone(elapsed);
-            self.agents.waiting.postpone(elapsed);
+            agents.postpone(elapsed);
+            probes.postpone(elapsed);
         }
         if gap > TOLERANCE {
-            self.skip(gap, now);
+            probes.distrust_running();
+            skip(cx, gap, now);
         }
         now
     }
+}
 
-    fn skip(&mut self, gap: Duration, now: Timestamp) {
-        let millis = Millis::new(u64::try_from(gap.as_millis()).unwrap_or(u64::MAX));
-        let moved = self.state.cluster.skip_time(millis, now);
-        self.state.unwritten.extend(moved);
-        self.prober.distrust_running();
-        // A pass journals the new deadlines.
-        self.news.next_step = true;
-        if gap >= REPORTED {
-            let text = format!(
-                "the clock advanced {} s while the driver did not run (suspend, clock change or stop); deadlines were extended",
-                gap.as_secs()
-            );
-            let mut commit = Commit { at: now, ..Commit::default() };
-            self.state.tell(Subject::Run, "clock", &text, now, &mut commit);
-            self.submit(commit);
-        }
+fn skip(cx: &mut Context, gap: Duration, now: Timestamp) {
+    cx.controller.skip_time(millis(gap), now);
+    // A pass journals the new deadlines.
+    cx.facts.request_pass();
+    if gap >= REPORTED {
+        let text = format!(
+            "the clock advanced {} s while the driver did not run (suspend, clock change or stop); deadlines were extended",
+            gap.as_secs()
+        );
+        let commit = cx.controller.record_event("clock", &text, now);
+        cx.submit(commit);
     }
 }

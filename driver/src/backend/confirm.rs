@@ -1,0 +1,79 @@
+//! Checks and confirms backends for a command. Neither needs the run's lock.
+
+use std::time::Instant;
+
+use reconciler_core::{id::ProviderName, observed::NodeRecord, redact::Redacted};
+use serde::Serialize;
+
+use super::{
+    guard::{Guard, force_hint, leases},
+    set::{Providers, guard_of},
+};
+use crate::{
+    options::Options,
+    view::{Refusal, RefusalKind, refusal::refuse},
+};
+
+/// The result of [`Offline::confirm_backend`](crate::Offline::confirm_backend).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ConfirmedBackend {
+    /// The provider.
+    pub provider: ProviderName,
+    /// Describes the backend that it points to.
+    pub backend: String,
+    /// The provider generation.
+    pub generation: u64,
+    /// False if it already pointed to the backend of its leases.
+    pub changed: bool,
+}
+
+/// Identifies the present backend and counts the leases that it has.
+async fn count_leases(guard: &Guard, options: &Options) -> Result<usize, Redacted> {
+    let began = Instant::now();
+    let listing = guard.provider.list_owned(options.uuid).await;
+    guard.seek_proof(&listing).await;
+    let count = guard.count_leases(&listing).await?;
+    if !guard.note_reported(began) {
+        guard.identify(began).await?;
+    }
+    Ok(count)
+}
+
+/// Records that `provider` now points to the backend of its leases in `records`.
+pub(crate) async fn confirm_provider(
+    options: &Options,
+    mut providers: Providers,
+    records: &[NodeRecord],
+    provider: &ProviderName,
+    force: bool,
+) -> Result<ConfirmedBackend, Refusal> {
+    let Some(found) = providers.remove_entry(provider) else {
+        let known: Vec<_> = providers.keys().map(ProviderName::as_str).collect();
+        let hint = Some(format!("the providers are: {}", known.join(", ")));
+        let message = format!("there is no provider `{provider}`");
+        return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
+    };
+    let guard = guard_of(options, found, records, true);
+    let count = count_leases(&guard, options).await.map_err(|why| {
+        let why = options.secrets.cleaned(why.as_str());
+        refuse(RefusalKind::Unavailable, format!("cannot reach provider `{provider}`: {why}"))
+    })?;
+    let (changed, backend) = (guard.check().is_err(), guard.binding().current.to_string());
+    if changed && count == 0 && !force {
+        let leases = leases(guard.binding().held().len());
+        let message = format!(
+            "provider `{provider}` has {leases}, and {backend} has none of them, so it looks like another backend"
+        );
+        let hint = Some(force_hint(provider));
+        return Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) });
+    }
+    let generation = if changed {
+        guard.confirm().map_err(|error| {
+            refuse(RefusalKind::Journal, format!("cannot record the backend: {error}"))
+        })?
+    } else {
+        guard.binding().wanted_record().generation
+    };
+    Ok(ConfirmedBackend { provider: provider.clone(), backend, generation, changed })
+}

@@ -1,0 +1,151 @@
+//! Confirms plans. This is the only way in which the desired state changes.
+
+use checkpoint::{model::event::Subject, store::Commit};
+use reconciler_core::{id::Generation, plan::LifecyclePlan, time::Timestamp};
+
+use super::state::Controller;
+use crate::{
+    controller::{
+        plan::{
+            planner::{Approval, PlanJob},
+            prerequisites::{Checks, MissingPrerequisite},
+            recovery::closes_only,
+            update_control::pauses,
+        },
+        state::Mode,
+        worklist::mark_changed,
+    },
+    view::{
+        Edit, PlanView, Refusal,
+        consent::Consent,
+        requester::{Frontend, Requester},
+    },
+};
+
+/// A confirmed plan.
+pub(crate) struct Confirmed {
+    /// The generation that is now live.
+    pub(crate) generation: Generation,
+    /// The reply to the client must wait until this is durable.
+    pub(crate) commit: Commit,
+    /// The confirmed plan, if the client was shown a different one.
+    pub(crate) instead: Option<Box<PlanView>>,
+}
+
+/// The result of an attempt to confirm a plan.
+pub(crate) enum Confirming {
+    Done(Box<Confirmed>),
+    /// Check this outside the event loop, then confirm again.
+    Needs(MissingPrerequisite),
+}
+
+impl Controller {
+    /// Captures the inputs for a plan of `edit`. The job can then run on any thread.
+    pub(crate) fn prepare_plan(&self, edit: &Edit, now: Timestamp) -> Result<PlanJob, Refusal> {
+        self.planner.prepare(self.state(), edit, now)
+    }
+
+    /// Confirms the plan of `edit` if `consent` covers it. `used` is true if the journal already
+    /// has the hash.
+    pub(crate) fn confirm(
+        &mut self,
+        edit: &Edit,
+        consent: Consent,
+        source: &Requester,
+        (used, checks): (bool, Checks),
+        now: Timestamp,
+    ) -> Result<Confirming, Refusal> {
+        let inputs = (self.state(), self.recorder.history());
+        let approval = self.planner.review(inputs, edit, consent, source, (used, checks), now)?;
+        self.accept(approval, edit, source, now)
+    }
+
+    /// Plans and confirms `edit` in one step, for a config file that is applied automatically.
+    pub(crate) fn confirm_file(
+        &mut self,
+        edit: &Edit,
+        source: &Requester,
+        checks: Checks,
+        now: Timestamp,
+    ) -> Result<Confirming, Refusal> {
+        let approval = self.planner.review_file(self.state(), edit, source, checks, now)?;
+        self.accept(approval, edit, source, now)
+    }
+
+    /// Plans and confirms an edit that the driver makes itself. Secrets are not checked in advance,
+    /// only before each effect.
+    pub(super) fn confirm_own(
+        &mut self,
+        edit: &Edit,
+        who: String,
+        now: Timestamp,
+    ) -> Result<Commit, Refusal> {
+        let source = Requester { face: Frontend::Driver, who, typed: None };
+        let plan = self.prepare_plan(edit, now)?.plan()?;
+        self.commit_plan(edit, &plan, &source, now)
+    }
+
+    fn accept(
+        &mut self,
+        approval: Approval,
+        edit: &Edit,
+        source: &Requester,
+        now: Timestamp,
+    ) -> Result<Confirming, Refusal> {
+        match approval {
+            Approval::Needs(missing) => Ok(Confirming::Needs(missing)),
+            Approval::Approved { plan, instead } => {
+                let commit = self.commit_plan(edit, &plan, source, now)?;
+                let generation = self.shape().generation;
+                Ok(Confirming::Done(Box::new(Confirmed { generation, commit, instead })))
+            }
+        }
+    }
+
+    /// Makes the target of `edit` the live shape, and opens the operations of `plan`.
+    fn commit_plan(
+        &mut self,
+        edit: &Edit,
+        plan: &LifecyclePlan,
+        source: &Requester,
+        now: Timestamp,
+    ) -> Result<Commit, Refusal> {
+        let target = self.state().target(edit)?;
+        let mut commit = Commit { at: now, ..Commit::default() };
+        let was_driving = self.is_driving();
+        if !closes_only(edit) {
+            self.mode = Mode::Driving;
+        }
+        let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
+        let (from, to) = (old.generation, target.generation);
+        if from != to || !plan.is_empty() || matches!(edit, Edit::Recover { .. }) {
+            commit.used_plan = Some(self.planner.consume(plan.hash));
+        }
+        if from != to {
+            let text =
+                format!("generation {from} -> {to} by {}, plan {}", source.who, plan.hash.short());
+            self.recorder.tell(Subject::Run, "shape", &text, now, &mut commit);
+        }
+        for fact in self.state().recovery_facts(edit) {
+            self.fold(fact, now);
+        }
+        let (operations, mut cx) = self.operations_mut();
+        if !operations.take_recovery(&mut cx, edit, plan.hash, source, &mut commit) {
+            operations.open_for(&mut cx, edit, plan, &old, &mut commit);
+        }
+        let mut pause_changed = false;
+        for fact in pauses(edit) {
+            pause_changed |= self.fold(fact, now);
+        }
+        if pause_changed {
+            // A pause must be durable before the reply. The next pass decides the slots it marked.
+            self.write_changes(&[], self.is_driving(), &mut commit);
+        }
+        if was_driving {
+            mark_changed(&mut self.cluster, self.desired.shape(), &old);
+        } else {
+            self.mark_all();
+        }
+        Ok(commit)
+    }
+}

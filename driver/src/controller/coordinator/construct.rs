@@ -1,0 +1,67 @@
+//! Builds a controller from the contents of the journal.
+
+use checkpoint::model::recovered::Recovered;
+use reconciler_core::{
+    fold::Fact,
+    id::{Fence, RunName, Uuid},
+    observed::ClusterState,
+    time::Timestamp,
+};
+
+use super::state::Controller;
+use crate::controller::{
+    desired::Desired,
+    operation::table::Operations,
+    plan::planner::Planner,
+    providers::ProviderInfo,
+    recorder::Recorder,
+    restore::{group_holds, mounts, note_unreadable},
+    state::{Mode, fold},
+    worklist::Worklist,
+};
+
+/// The settings of a controller that do not come from the journal.
+pub(crate) struct Setup {
+    pub(crate) run: RunName,
+    pub(crate) uuid: Uuid,
+    pub(crate) providers: ProviderInfo,
+    /// The fence that plan hashes include.
+    pub(crate) plan_fence: Fence,
+    pub(crate) mode: Mode,
+}
+
+impl Controller {
+    /// Restores the journaled state. With `take_over`, every pending effect becomes ambiguous,
+    /// because the previous driver may or may not have carried it out.
+    pub(crate) fn restore(
+        setup: Setup,
+        recovered: Recovered,
+        take_over: bool,
+        now: Timestamp,
+    ) -> Self {
+        let Setup { run, uuid, providers, plan_fence, mode } = setup;
+        let holds = group_holds(&recovered, now);
+        let desired = Desired::restore(&recovered, run, uuid);
+        let operations = Operations::restore(&recovered);
+        let mut recorder = Recorder::restore(&recovered, &holds);
+        let mut cluster = ClusterState::restore(recovered.records, holds, now)
+            .with_mounts(mounts(providers.capabilities()))
+            .with_retries(providers.fit().unlimited_retries(), now)
+            .with_rollouts(recovered.rollouts, now)
+            .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
+        note_unreadable(&mut cluster, desired.shape(), &recovered.unreadable, now);
+        if take_over {
+            drop(cluster.take_dirty());
+            fold(&mut cluster, Fact::Resumed, now);
+            recorder.mark_unwritten(cluster.take_dirty().iter());
+        }
+        let (worklist, planner) = (Worklist::default(), Planner::new(plan_fence, recovered.serial));
+        let mut controller =
+            Self { cluster, desired, providers, worklist, planner, operations, recorder, mode };
+        if controller.state().converged().is_some() {
+            controller.recorder.assume_converged(controller.desired.shape().generation);
+        }
+        controller.mark_all();
+        controller
+    }
+}

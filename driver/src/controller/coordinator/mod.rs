@@ -1,0 +1,12 @@
+//! The [`Controller`]. Only these files can reach its fields, and they only call its components.
+
+mod confirm;
+mod construct;
+mod pass;
+mod recover;
+mod state;
+
+pub(crate) use confirm::Confirming;
+pub(crate) use construct::Setup;
+pub(crate) use pass::Pass;
+pub(crate) use state::Controller;

@@ -1,0 +1,172 @@
+//! The controller's components, and the access that the event loop has to them.
+
+use std::sync::Arc;
+
+use checkpoint::{model::event::Subject, store::Commit};
+use executor::dispatch::Notice;
+use reconciler_core::{
+    desired::ClusterShape,
+    effect::OwnedLease,
+    fold::Fact,
+    id::{Fence, LogicalNodeId, ProviderName},
+    observed::ClusterState,
+    time::{Millis, Timestamp},
+};
+
+use crate::controller::{
+    desired::{Desired, FileChange},
+    log_event::LogEvent,
+    operation::{context::OperationContext, table::Operations},
+    plan::planner::Planner,
+    providers::ProviderInfo,
+    recorder::Recorder,
+    state::{Mode, StateRef, fold},
+    worklist::{Worklist, mark_all},
+};
+
+/// The state of a run between two passes.
+pub(crate) struct Controller {
+    /// The observed state. Records change only by folding facts.
+    pub(super) cluster: ClusterState,
+    pub(super) desired: Desired,
+    pub(super) providers: ProviderInfo,
+    pub(super) worklist: Worklist,
+    pub(super) planner: Planner,
+    pub(super) operations: Operations,
+    pub(super) recorder: Recorder,
+    pub(super) mode: Mode,
+}
+
+impl Controller {
+    pub(crate) const fn cluster(&self) -> &ClusterState {
+        &self.cluster
+    }
+
+    pub(crate) const fn shape(&self) -> &Arc<ClusterShape> {
+        self.desired.shape()
+    }
+
+    pub(crate) const fn desired(&self) -> &Desired {
+        &self.desired
+    }
+
+    pub(crate) const fn providers(&self) -> &ProviderInfo {
+        &self.providers
+    }
+
+    pub(crate) const fn worklist(&self) -> &Worklist {
+        &self.worklist
+    }
+
+    pub(crate) const fn planner(&self) -> &Planner {
+        &self.planner
+    }
+
+    pub(crate) const fn operations(&self) -> &Operations {
+        &self.operations
+    }
+
+    pub(crate) const fn recorder(&self) -> &Recorder {
+        &self.recorder
+    }
+
+    pub(crate) const fn fence(&self) -> Fence {
+        self.operations.fence()
+    }
+
+    pub(crate) fn is_driving(&self) -> bool {
+        self.mode == Mode::Driving
+    }
+
+    pub(crate) const fn state(&self) -> StateRef<'_> {
+        StateRef {
+            cluster: &self.cluster,
+            shape: self.desired.shape(),
+            operations: &self.operations,
+            providers: &self.providers,
+            mode: self.mode,
+        }
+    }
+
+    pub(super) fn operations_mut(&mut self) -> (&mut Operations, OperationContext<'_>) {
+        let Self { cluster, desired, operations, recorder, .. } = self;
+        (operations, OperationContext { cluster, shape: desired.shape(), recorder })
+    }
+
+    /// The next time at which a pass has work without new facts.
+    pub(crate) fn next_due(&self) -> Option<Timestamp> {
+        let times =
+            [self.cluster.next_due(), self.worklist.requeue_at(), self.operations.next_check()];
+        times.into_iter().flatten().min()
+    }
+
+    /// Applies `fact` outside a pass. Returns true if it changed anything.
+    pub(crate) fn fold(&mut self, fact: Fact, now: Timestamp) -> bool {
+        fold(&mut self.cluster, fact, now)
+    }
+
+    /// Adds orphans that are known only from the journal's events.
+    pub(crate) fn recall_orphans(
+        &mut self,
+        orphans: impl Iterator<Item = (ProviderName, OwnedLease)>,
+    ) {
+        self.cluster.recall_orphans(orphans);
+    }
+
+    /// Makes the next pass decide every slot.
+    pub(crate) fn mark_all(&mut self) {
+        mark_all(&mut self.cluster, self.desired.shape());
+    }
+
+    /// Stops making decisions, for a shutdown.
+    pub(crate) const fn stop_driving(&mut self) {
+        self.mode = Mode::ObserveOnly;
+    }
+
+    /// Postpones all deadlines by `gap`. The next pass journals them.
+    pub(crate) fn skip_time(&mut self, gap: Millis, now: Timestamp) {
+        self.recorder.mark_unwritten(self.cluster.skip_time(gap, now));
+    }
+
+    /// Makes the next pass journal the record of `slot` again.
+    pub(crate) fn mark_unwritten(&mut self, slot: LogicalNodeId) {
+        self.recorder.mark_unwritten([slot]);
+    }
+
+    /// Queues events from the dispatcher for the next commit.
+    pub(crate) fn add_notices(&mut self, notices: impl IntoIterator<Item = Notice>) {
+        self.recorder.add_notices(notices);
+    }
+
+    /// Returns a commit that holds only one event about the run.
+    pub(crate) fn record_event(
+        &mut self,
+        kind: &'static str,
+        text: &str,
+        now: Timestamp,
+    ) -> Commit {
+        let mut commit = Commit { at: now, ..Commit::default() };
+        self.recorder.tell(Subject::Run, kind, text, now, &mut commit);
+        commit
+    }
+
+    /// Takes the events to log once the commit that was just built is durable.
+    pub(crate) fn take_log_events(&mut self) -> Vec<LogEvent> {
+        self.recorder.take_log_events()
+    }
+
+    /// See [`Desired::compare_file`].
+    pub(crate) fn compare_file(
+        &mut self,
+        shape: &ClusterShape,
+        digest: &str,
+        now: Timestamp,
+    ) -> FileChange {
+        self.desired.compare_file(shape, digest, now)
+    }
+
+    /// See [`Desired::forget_file_if_down`].
+    pub(crate) fn forget_file_if_down(&mut self) {
+        self.desired.forget_file_if_down();
+    }
+}

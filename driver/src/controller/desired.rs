@@ -1,0 +1,217 @@
+//! Keeps track of the config file that was last applied, so that a reload can tell a change from a new comment.
+
+use std::sync::Arc;
+
+use checkpoint::{
+    model::{
+        record::{ShapeRow, ShapeSource},
+        recovered::Recovered,
+    },
+    store::Commit,
+};
+use reconciler_core::{
+    desired::{ClusterShape, Origin},
+    id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
+    redact::Redacted,
+    time::Timestamp,
+};
+
+use super::operation::rollback::recognise_older;
+use crate::view::{Edit, requester::Requester};
+
+/// How the config file differs from the one that was last applied.
+pub(crate) enum FileChange {
+    Unchanged,
+    /// Only its comments or layout differ. The commit records the new digest.
+    Reformatted(Box<Commit>),
+    Changed,
+}
+
+/// A digest of everything that `shape` declares.
+fn declared(shape: &ClusterShape) -> Option<String> {
+    let plain = shape.at_generation(Generation::new(1)).with_origin(Origin::default());
+    Some(RevisionDigest::of(&serde_json::to_vec(&plain).ok()?).to_string())
+}
+
+/// The live shape, with who set it and the config file that it came from.
+pub(crate) struct Desired {
+    shape: Arc<ClusterShape>,
+    source: Option<ShapeSource>,
+    who: Option<Arc<str>>,
+    /// The digest of the file's bytes when it was last applied.
+    file_digest: Option<String>,
+}
+
+impl Desired {
+    /// Restores the journaled shape. A new run starts with an empty one.
+    pub(crate) fn restore(recovered: &Recovered, run: RunName, uuid: Uuid) -> Self {
+        let row = recovered.shape.as_ref();
+        Self {
+            shape: row.map_or_else(|| Arc::new(ClusterShape::empty(run, uuid)), recognise_older),
+            source: row.map(|row| row.source),
+            who: row.map(|row| row.who.as_str().into()),
+            file_digest: recovered.file_digest.clone(),
+        }
+    }
+
+    pub(crate) const fn shape(&self) -> &Arc<ClusterShape> {
+        &self.shape
+    }
+
+    /// The kind of front end that last changed the shape.
+    pub(crate) const fn source(&self) -> Option<ShapeSource> {
+        self.source
+    }
+
+    /// The redacted name of the requester who last changed the shape.
+    pub(crate) const fn who(&self) -> Option<&Arc<str>> {
+        self.who.as_ref()
+    }
+
+    pub(crate) fn file_digest(&self) -> Option<&str> {
+        self.file_digest.as_deref()
+    }
+
+    /// Makes `target` the live shape, adds its row to `commit` if it differs, and returns the
+    /// previous shape.
+    pub(crate) fn replace(
+        &mut self,
+        edit: &Edit,
+        target: &ClusterShape,
+        plan: PlanHash,
+        source: &Requester,
+        commit: &mut Commit,
+    ) -> Arc<ClusterShape> {
+        let digest = if let Edit::File { digest, .. } = edit { Some(digest.clone()) } else { None };
+        let target = self.keeping_failed_updates(edit, target.with_origin(self.origin_after(edit)));
+        let reshaped = target.generation != self.shape.generation;
+        let file_changed = (digest.is_some() && digest != self.file_digest)
+            || (target.origin() != self.shape.origin() && self.source.is_some());
+        let failures_changed = target.failed_updates().ne(self.shape.failed_updates());
+        let old = std::mem::replace(&mut self.shape, Arc::new(target));
+        if digest.is_some() {
+            self.file_digest = digest;
+        }
+        if reshaped || file_changed || failures_changed {
+            let who = Redacted::new(&source.who);
+            (self.source, self.who) = (Some(source.face.into()), Some(who.as_str().into()));
+            commit.shape = Some(ShapeRow {
+                shape: Arc::clone(&self.shape),
+                source: source.face.into(),
+                who,
+                plan: Some(plan),
+                file_digest: self.file_digest.clone(),
+                at: commit.at,
+            });
+        }
+        old
+    }
+
+    /// Compares the config file with the one that was last applied.
+    pub(crate) fn compare_file(
+        &mut self,
+        shape: &ClusterShape,
+        digest: &str,
+        now: Timestamp,
+    ) -> FileChange {
+        if self.file_digest() == Some(digest) {
+            self.adopt_attempt_limits(shape);
+        }
+        if !self.has_applied(shape, digest) {
+            return FileChange::Changed;
+        }
+        let commit = self.record_reformatted(digest, now).map(Box::new);
+        commit.map_or(FileChange::Unchanged, FileChange::Reformatted)
+    }
+
+    /// Takes `limit_attempts` from a file that is applied already. Release 0.1 did not journal that setting.
+    fn adopt_attempt_limits(&mut self, file: &ClusterShape) {
+        let limits =
+            |shape: &ClusterShape, group| shape.settings(group).is_some_and(|s| s.limit_attempts);
+        for group in file.groups().map(|group| &group.group) {
+            if limits(file, group) && !limits(&self.shape, group) {
+                let mut settings = self.shape.settings(group).cloned().unwrap_or_default();
+                settings.limit_attempts = true;
+                self.shape =
+                    Arc::new(ClusterShape::clone(&self.shape).with_settings(group, settings));
+            }
+        }
+    }
+
+    /// Gives `target` the failed updates that `edit` does not settle.
+    fn keeping_failed_updates(&self, edit: &Edit, target: ClusterShape) -> ClusterShape {
+        let is_file = matches!(edit, Edit::File { .. });
+        let kept = self.shape.failed_updates();
+        let kept =
+            kept.filter(|(group, _)| !is_file && self.shape.group(group) == target.group(group));
+        let kept: Vec<_> = kept.map(|(group, why)| (group.clone(), why.clone())).collect();
+        target.with_failed_updates(kept)
+    }
+
+    /// Adds `failed` to the live shape, and to the row in `commit` that journals the rollback.
+    pub(crate) fn note_failed_updates(
+        &mut self,
+        failed: &[(GroupId, Redacted)],
+        commit: &mut Commit,
+    ) {
+        let known = self.shape.failed_updates().map(|(group, why)| (group.clone(), why.clone()));
+        let all = known.chain(failed.iter().cloned());
+        self.shape = Arc::new(ClusterShape::clone(&self.shape).with_failed_updates(all));
+        if let Some(row) = &mut commit.shape {
+            row.shape = Arc::clone(&self.shape);
+        }
+    }
+
+    /// The origin of the live shape once `edit` is applied.
+    fn origin_after(&self, edit: &Edit) -> Origin {
+        let mut origin = self.shape.origin().clone();
+        if let Edit::File { shape, .. } = edit {
+            origin.path = shape.origin().path.clone().or(origin.path);
+            origin.declared = declared(shape);
+        }
+        let raises = matches!(edit, Edit::File { .. } | Edit::Counts { .. });
+        origin.down = matches!(edit, Edit::Down) || (origin.down && !raises);
+        origin
+    }
+
+    /// True if `content` declares the same as the file that was last applied.
+    fn has_applied(&mut self, shape: &ClusterShape, digest: &str) -> bool {
+        let declared = declared(shape);
+        if self.file_digest() != Some(digest) {
+            return declared.is_some() && self.shape.origin().declared == declared;
+        }
+        // Older journals have only the digest of the file's bytes.
+        if self.shape.origin().declared != declared {
+            let mut origin = self.shape.origin().clone();
+            origin.declared = declared;
+            self.shape = Arc::new(self.shape.with_origin(origin));
+        }
+        true
+    }
+
+    /// Records `digest` as applied without changing the shape; returns the commit, if the digest is new.
+    fn record_reformatted(&mut self, digest: &str, now: Timestamp) -> Option<Commit> {
+        if self.file_digest.as_deref() == Some(digest) {
+            return None;
+        }
+        self.file_digest = Some(digest.to_owned());
+        let row = ShapeRow {
+            shape: Arc::clone(&self.shape),
+            source: self.source.unwrap_or(ShapeSource::File),
+            who: Redacted::new(self.who.as_deref().unwrap_or_default()),
+            plan: None,
+            file_digest: self.file_digest.clone(),
+            at: now,
+        };
+        Some(Commit { at: now, shape: Some(row), ..Commit::default() })
+    }
+
+    /// Forgets the applied file if the run is down, so that the next read of the file applies it.
+    pub(crate) fn forget_file_if_down(&mut self) {
+        if self.shape.origin().down {
+            let mut origin = self.shape.origin().clone();
+            (origin.declared, self.file_digest) = (None, None);
+            self.shape = Arc::new(self.shape.with_origin(origin));
+        }
+    }
+}

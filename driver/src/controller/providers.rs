@@ -1,0 +1,116 @@
+//! The capabilities and limits of a run's providers. They are fixed while a driver runs.
+
+use std::collections::BTreeMap;
+
+use executor::{plugin::Capabilities, secret::Secrets};
+use reconciler_core::{
+    id::{AttemptId, LogicalNodeId, ProviderName},
+    limits,
+    observed::ClusterState,
+    time::Millis,
+};
+
+use super::capacity::{Declared, declared};
+use crate::{
+    backend::{ProviderGuards, Providers},
+    config::Fit,
+    options::Options,
+    util::clock::millis,
+};
+
+/// The providers as the controller sees them. It never calls one.
+pub(crate) struct ProviderInfo {
+    capabilities: BTreeMap<ProviderName, Capabilities>,
+    backends: ProviderGuards,
+    secrets: Secrets,
+    declared: Declared,
+    fit: Fit,
+    parallelism: u32,
+}
+
+impl Default for ProviderInfo {
+    fn default() -> Self {
+        Self {
+            capabilities: BTreeMap::new(),
+            backends: ProviderGuards::default(),
+            secrets: Secrets::default(),
+            declared: Declared::new(),
+            fit: Fit::default(),
+            parallelism: limits::PARALLELISM_DEFAULT,
+        }
+    }
+}
+
+impl ProviderInfo {
+    pub(crate) fn new(options: &Options, providers: &Providers, backends: ProviderGuards) -> Self {
+        Self {
+            capabilities: providers
+                .iter()
+                .map(|(name, provider)| (name.clone(), provider.capabilities().clone()))
+                .collect(),
+            backends,
+            secrets: options.secrets.clone(),
+            declared: declared(&options.providers),
+            fit: Fit::new(&options.providers, &options.catalogue),
+            parallelism: options.parallelism,
+        }
+    }
+
+    pub(crate) const fn capabilities(&self) -> &BTreeMap<ProviderName, Capabilities> {
+        &self.capabilities
+    }
+
+    /// The guards that tie each provider to the backend of its leases.
+    pub(crate) const fn backends(&self) -> &ProviderGuards {
+        &self.backends
+    }
+
+    pub(crate) const fn secrets(&self) -> &Secrets {
+        &self.secrets
+    }
+
+    /// The capacities that the config file declares.
+    pub(crate) const fn declared(&self) -> &Declared {
+        &self.declared
+    }
+
+    /// Validates groups against their providers.
+    pub(crate) const fn fit(&self) -> &Fit {
+        &self.fit
+    }
+
+    /// The maximum number of effects in flight.
+    pub(crate) const fn parallelism(&self) -> u32 {
+        self.parallelism
+    }
+
+    /// How long a new resource of `attempt` may be missing from its provider's responses.
+    pub(crate) fn visibility(
+        &self,
+        cluster: &ClusterState,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
+    ) -> Millis {
+        let record = cluster.record(slot).and_then(|record| record.of_attempt(attempt));
+        let capabilities = record.and_then(|record| self.capabilities.get(&record.spec.provider));
+        capabilities.map_or(Millis::ZERO, |c| millis(c.visibility))
+    }
+
+    /// What each provider can do and how it is set, in words that are equal where both are (R78).
+    pub(crate) fn provider_texts(&self) -> BTreeMap<ProviderName, String> {
+        let text = |(name, capabilities): (&ProviderName, &Capabilities)| {
+            let mut text = capabilities.digest_text();
+            text.extend(self.fit.options_digest(name).map(|digest| format!(" options={digest}")));
+            text.push_str(&self.backends.digest_text(name));
+            (name.clone(), text)
+        };
+        self.capabilities.iter().map(text).collect()
+    }
+
+    /// The providers that a plan asks for warnings: those that run images and answered their last listing.
+    pub(crate) fn providers_with_warnings(&self, cluster: &ClusterState) -> Vec<ProviderName> {
+        let responds = |name| cluster.providers().get(name).is_none_or(|it| !it.is_blind());
+        let all = self.capabilities.iter().filter(|(name, can)| can.images && responds(*name));
+        all.map(|(name, _)| name.clone()).collect()
+    }
+}

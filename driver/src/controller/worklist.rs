@@ -1,0 +1,136 @@
+//! Tracks which slots need a decision, so that a pass costs only as much as what changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use executor::dispatch::AvailablePermits;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{GroupId, LogicalNodeId},
+    observed::{ClusterState, Slots},
+    ownership::Shortage,
+    reconcile::{Parked, ReconcilePlan, reconcile_some},
+    time::Timestamp,
+};
+
+use super::{
+    capacity::{Admissions, Gate},
+    permit_queue::PermitQueue,
+    state::StateRef,
+};
+
+/// The slots that the next pass decides, and those that wait for something else first.
+#[derive(Default)]
+pub(crate) struct Worklist {
+    /// Slots to decide in the next pass.
+    work: Slots,
+    /// Slots that have a command and wait for a permit. Disjoint from `work`.
+    queued: PermitQueue,
+    /// Slots that wait for other slots.
+    parked: Parked,
+    /// Slots that wait for capacity at their provider.
+    shortages: BTreeMap<LogicalNodeId, Shortage>,
+    /// When to retry the slots that wait for a provider.
+    requeue_at: Option<Timestamp>,
+}
+
+impl Worklist {
+    /// True if no slot waits for a decision or a permit.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.work.is_empty() && self.queued.is_empty()
+    }
+
+    pub(crate) const fn requeue_at(&self) -> Option<Timestamp> {
+        self.requeue_at
+    }
+
+    pub(crate) const fn shortages(&self) -> &BTreeMap<LogicalNodeId, Shortage> {
+        &self.shortages
+    }
+
+    pub(crate) fn extend(&mut self, slots: Vec<LogicalNodeId>) {
+        self.work.extend(slots);
+    }
+
+    /// Adds the cluster's dirty slots to the worklist and to `changed`. Returns true if there were
+    /// any.
+    pub(crate) fn collect_dirty(
+        &mut self,
+        cluster: &mut ClusterState,
+        changed: &mut Vec<LogicalNodeId>,
+    ) -> bool {
+        let dirty = cluster.take_dirty();
+        let any = !dirty.is_empty();
+        changed.extend(dirty.iter());
+        self.work.merge(dirty);
+        any
+    }
+
+    /// Makes the next decision retry the slots that wait for capacity.
+    pub(crate) fn retry_shortages(&mut self) {
+        self.work.extend(std::mem::take(&mut self.shortages).into_keys());
+    }
+
+    /// True if another pass could start a queued slot. Call it once, after deciding.
+    pub(crate) fn can_advance(&mut self, permits: &AvailablePermits) -> bool {
+        self.queued.can_advance(permits)
+    }
+
+    /// Decides the slots that are due, and keeps those whose command gets no permit or capacity.
+    ///
+    /// Returns the admitted plan and its capacity admissions, or `None` if no slot is due.
+    pub(crate) fn reconcile(
+        &mut self,
+        state: StateRef<'_>,
+        permits: &mut AvailablePermits,
+        now: Timestamp,
+    ) -> Option<(ReconcilePlan, Admissions)> {
+        let StateRef { cluster, shape, providers, .. } = state;
+        let mut slots = std::mem::take(&mut self.work);
+        for slot in slots.iter() {
+            self.shortages.remove(&slot);
+        }
+        self.parked.release(cluster, shape, &mut slots);
+        self.queued.pop_into(&mut slots, permits);
+        if slots.is_empty() {
+            return None;
+        }
+        let mut plan = reconcile_some(cluster, shape, now, &slots);
+        let already_waiting = plan.waiting.len();
+        let mut gate = Gate::new(providers.declared(), cluster, &plan, now);
+        self.queued.admit(&mut plan, cluster, &mut gate, permits);
+        let (admissions, mut shortages) = gate.finish();
+        let refused =
+            plan.waiting.drain(already_waiting..).filter(|slot| !shortages.contains_key(slot));
+        for record in refused.filter_map(|slot| cluster.record(&slot)) {
+            self.queued.push(record);
+        }
+        self.shortages.append(&mut shortages);
+        self.work = plan.waiting.drain(..).collect();
+        self.parked.park(&mut plan.parked);
+        self.requeue_at = plan.requeue_at.filter(|_| !self.work.is_empty());
+        Some((plan, admissions))
+    }
+}
+
+/// Marks every slot of every group that the new shape treats otherwise than the old one.
+pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old: &ClusterShape) {
+    let names: BTreeSet<GroupId> =
+        old.groups().chain(shape.groups()).map(|group| group.group.clone()).collect();
+    for name in names {
+        let (before, after) = (old.group(&name), shape.group(&name));
+        if before != after {
+            cluster.mark_group(&name, after.map_or(0, |group| group.count));
+        }
+    }
+}
+
+/// Marks every slot there is or should be, for the audit.
+pub(crate) fn mark_all(cluster: &mut ClusterState, shape: &ClusterShape) {
+    let known: Vec<GroupId> = cluster.groups().map(|(name, _)| name.clone()).collect();
+    for name in known {
+        cluster.mark_group(&name, 0);
+    }
+    for group in shape.groups() {
+        cluster.mark_group(&group.group, group.count);
+    }
+}

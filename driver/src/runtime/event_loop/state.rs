@@ -1,0 +1,93 @@
+//! The event loop's components, and the snapshot that is built from them.
+
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+
+use crate::{
+    mailbox::{
+        handle::Handle,
+        message::{Message, StopReason},
+    },
+    options::Options,
+    runtime::{
+        agents::registry::Agents, context::Context, inventory::collect::Inventory, pacer::Pacer,
+        probes::run::Probes, publisher::Publisher, reload::apply::Reload,
+        requests::queue::RequestQueue, time_gap::LastRun,
+    },
+    snapshot::published::Snapshot,
+};
+
+/// A running driver.
+pub(crate) struct EventLoop {
+    pub(super) cx: Context,
+    pub(super) inbox: mpsc::UnboundedReceiver<Message>,
+    pub(super) inventory: Inventory,
+    pub(super) probes: Probes,
+    pub(super) agents: Agents,
+    pub(super) reload: Reload,
+    pub(super) requests: RequestQueue,
+    pub(super) publisher: Publisher,
+    pub(super) pacer: Pacer,
+    pub(super) last_run: LastRun,
+    /// True once the workloads from the journal are being watched.
+    pub(super) adopted: bool,
+    pub(super) stop: Option<StopReason>,
+}
+
+impl EventLoop {
+    pub(crate) fn new(
+        options: &Options,
+        cx: Context,
+        inbox: mpsc::UnboundedReceiver<Message>,
+    ) -> Self {
+        let now = cx.now();
+        Self {
+            inventory: Inventory::new(cx.controller.providers()),
+            probes: Probes::new(),
+            agents: Agents::new(options.agents.clone(), options.paths.agents()),
+            reload: Reload::new(options),
+            requests: RequestQueue::default(),
+            publisher: Publisher::new(&cx.controller, now),
+            pacer: Pacer::new(options.pace),
+            last_run: LastRun::new(now),
+            adopted: false,
+            stop: None,
+            cx,
+            inbox,
+        }
+    }
+
+    pub(crate) fn handle(&self) -> Handle {
+        Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe())
+    }
+
+    /// Makes the next reload apply the config file again if the run was taken down.
+    pub(crate) fn forget_file_if_down(&mut self) {
+        self.cx.controller.forget_file_if_down();
+    }
+
+    /// True while work in progress may still change the state without anyone acting.
+    pub(super) fn is_in_progress(&self) -> bool {
+        !self.inventory.first_round_over()
+            || !self.cx.facts.is_empty()
+            || self.inventory.inspecting().next().is_some()
+            || self.reload.is_pending()
+            || self.cx.journal.has_barrier()
+            || self.cx.facts.is_pass_requested()
+            || self.cx.controller.cluster().has_dirty()
+    }
+
+    pub(super) fn publish(&mut self) {
+        self.inventory.retain_images(&self.cx);
+        let controller = &self.cx.controller;
+        let mut snapshot = Snapshot::live(controller, self.publisher.driver(), self.cx.now());
+        snapshot.file = self.reload.view(controller.desired()).map(Arc::new);
+        snapshot.warnings = Arc::clone(self.inventory.warnings());
+        snapshot.totals.store = self.cx.journal.stats();
+        snapshot.under_way = self.is_in_progress();
+        snapshot.proving |= self.reload.is_pending();
+        snapshot.observed = self.inventory.first_round_over();
+        self.publisher.publish(snapshot);
+    }
+}

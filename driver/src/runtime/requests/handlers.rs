@@ -1,0 +1,106 @@
+//! Answers requests to plan and apply. Slow work runs outside the event loop.
+
+use crate::{
+    controller::{
+        Confirming,
+        plan::prerequisites::{Checks, MissingPrerequisite},
+    },
+    mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
+    runtime::context::Context,
+    view::{AcceptedView, Edit, PlanView, consent::Consent, requester::Requester},
+};
+
+/// Before a plan is made, asks the backends in the background to identify themselves. The request
+/// then comes back as [`Message::Refreshed`]. Returns it at once if no refresh is needed.
+pub(crate) fn refresh_backends(cx: &Context, request: Request) -> Option<Request> {
+    let (controller, backends) = (&cx.controller, cx.controller.providers().backends());
+    // A driver that only observes has just listed its providers.
+    if request.edit().is_none()
+        || !controller.is_driving()
+        || !backends.can_refresh(controller.cluster())
+    {
+        return Some(request);
+    }
+    let (backends, mailbox) = (backends.clone(), cx.mailbox.clone());
+    #[expect(clippy::disallowed_methods, reason = "the task ends within its own timeout")]
+    tokio::spawn(async move {
+        backends.refresh().await;
+        drop(mailbox.send(Message::Refreshed(request)));
+    });
+    None
+}
+
+/// Plans `edit` on a blocking thread, because a large plan must not delay passes.
+pub(crate) fn plan(cx: &Context, edit: &Edit, responder: Responder<PlanView>) {
+    let (controller, providers) = (&cx.controller, cx.controller.providers());
+    let checked = providers.backends().check(controller.cluster());
+    let mut job = match checked.and_then(|()| controller.prepare_plan(edit, cx.now())) {
+        Ok(job) => job,
+        Err(refusal) => return drop(responder.send(Err(refusal))),
+    };
+    let recent = controller.planner().recent().clone();
+    let with_warnings = providers.providers_with_warnings(controller.cluster());
+    cx.dispatcher.images_and_warnings(
+        job.image_requests(),
+        with_warnings,
+        move |found, warnings| {
+            drop(tokio::task::spawn_blocking(move || {
+                job.add_warnings(warnings);
+                let view = job.set_images(found).and_then(|()| job.view());
+                if let Ok(view) = &view {
+                    recent.keep(view);
+                }
+                drop(responder.send(view));
+            }));
+        },
+    );
+}
+
+/// Confirms a plan, and replies once that is durable. Returns the edit if it was confirmed.
+pub(crate) fn apply(
+    cx: &mut Context,
+    (edit, consent, source): (Edit, Consent, Requester),
+    checks: Checks,
+    answer: Responder<AcceptedView>,
+) -> Option<Edit> {
+    let now = cx.now();
+    let used = cx.journal.is_used(&consent.hash);
+    match cx.controller.confirm(&edit, consent, &source, (used, checks), now) {
+        Err(refusal) => drop(answer.send(Err(refusal))),
+        Ok(Confirming::Needs(missing)) => {
+            check_prerequisite(cx, missing, DeferredApply::Apply { edit, consent, source, answer });
+        }
+        Ok(Confirming::Done(confirmed)) => {
+            let ticket = cx.submit(confirmed.commit);
+            let view = AcceptedView { generation: confirmed.generation, plan: confirmed.instead };
+            cx.journal.defer(ticket, view, answer);
+            cx.facts.set_trigger("shape");
+            return Some(edit);
+        }
+    }
+    None
+}
+
+/// Checks images and secrets outside the event loop, which a hanging engine or file system must
+/// not block. The result comes back as [`Message::Checked`].
+pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, then: DeferredApply) {
+    let (secrets, mailbox) = (cx.controller.providers().secrets().clone(), cx.mailbox.clone());
+    // If the driver has stopped by then, nothing is confirmed.
+    let send =
+        move |result| drop(mailbox.send(Message::Checked(Box::new(Checked { then, result }))));
+    match missing {
+        MissingPrerequisite::Look(mut images) => {
+            cx.dispatcher.images(images.looks(), move |found| {
+                send(images.found(found).map(|()| Checks { images, is_at_hand: false }));
+            })
+        }
+        MissingPrerequisite::Supply(images, needs) => {
+            cx.dispatcher.images(images.locks(), move |locked| {
+                drop(tokio::task::spawn_blocking(move || {
+                    let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
+                    send(result.map(|()| Checks { images, is_at_hand: true }));
+                }));
+            });
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Holds requests until the observations that they need have arrived.
+
+use std::collections::BTreeSet;
+
+use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash, ProviderName};
+
+use crate::{
+    controller::operation::release_hold::ReleaseTarget,
+    mailbox::message::{Request, Responder},
+    runtime::{context::Context, inventory::collect::Inventory},
+    view::{Refusal, ReleaseView},
+};
+
+/// A request to plan or apply that waits for inspections or listings.
+struct PendingPlan {
+    inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
+    listings: BTreeSet<ProviderName>,
+    request: Request,
+}
+
+impl PendingPlan {
+    fn is_ready(&self) -> bool {
+        self.inspections.is_empty() && self.listings.is_empty()
+    }
+}
+
+/// A request to release holds that waits for inspections.
+struct PendingRelease {
+    subject: ReleaseTarget,
+    confirm: Option<PlanHash>,
+    inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
+    responder: Responder<ReleaseView>,
+}
+
+/// The requests that cannot be answered yet.
+#[derive(Default)]
+pub(crate) struct RequestQueue {
+    /// Requests to try again in the next step.
+    postponed: Vec<Request>,
+    plans: Vec<PendingPlan>,
+    releases: Vec<PendingRelease>,
+}
+
+impl RequestQueue {
+    pub(crate) fn postpone(&mut self, request: Request) {
+        self.postponed.push(request);
+    }
+
+    pub(crate) fn take_postponed(&mut self) -> Vec<Request> {
+        std::mem::take(&mut self.postponed)
+    }
+
+    /// Queues a request to plan or apply until `inspections` and `listings` have arrived. Returns
+    /// the request if there is nothing to wait for.
+    pub(crate) fn push_plan(
+        &mut self,
+        request: Request,
+        inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
+        listings: BTreeSet<ProviderName>,
+    ) -> Option<Request> {
+        let pending = PendingPlan { inspections, listings, request };
+        if pending.is_ready() {
+            return Some(pending.request);
+        }
+        self.plans.push(pending);
+        None
+    }
+
+    /// Inspects the nodes of the slot or group `name`, and queues the release of its holds.
+    pub(crate) fn push_release(
+        &mut self,
+        cx: &Context,
+        inventory: &mut Inventory,
+        (name, confirm): (&str, Option<PlanHash>),
+        responder: Responder<ReleaseView>,
+    ) {
+        let state = cx.controller.state();
+        let subject = match state.release_subject(name) {
+            Ok(subject) => subject,
+            Err(refusal) => return drop(responder.send(Err(refusal))),
+        };
+        let attempts = state.release_looks(&subject);
+        for (slot, attempt) in &attempts {
+            inventory.look(cx, slot, *attempt);
+        }
+        let inspections = attempts.into_iter().collect();
+        self.releases.push(PendingRelease { subject, confirm, inspections, responder });
+    }
+
+    pub(crate) fn note_inspection(&mut self, target: &(LogicalNodeId, AttemptId)) {
+        for release in &mut self.releases {
+            release.inspections.remove(target);
+        }
+        for plan in &mut self.plans {
+            plan.inspections.remove(target);
+        }
+    }
+
+    pub(crate) fn note_listing(&mut self, provider: &ProviderName) {
+        for plan in &mut self.plans {
+            plan.listings.remove(provider);
+        }
+    }
+
+    pub(crate) fn take_ready_plans(&mut self) -> Vec<Request> {
+        self.plans.extract_if(.., |plan| plan.is_ready()).map(|plan| plan.request).collect()
+    }
+
+    pub(crate) fn has_ready_releases(&self) -> bool {
+        self.releases.iter().any(|release| release.inspections.is_empty())
+    }
+
+    /// Answers the releases whose inspections have all arrived.
+    pub(crate) fn answer_ready_releases(&mut self, cx: &mut Context) {
+        for release in self.releases.extract_if(.., |release| release.inspections.is_empty()) {
+            match cx.controller.release(&release.subject, release.confirm, cx.now()) {
+                Err(refusal) => drop(release.responder.send(Err(refusal))),
+                Ok((view, None)) => drop(release.responder.send(Ok(view))),
+                Ok((view, Some(commit))) => {
+                    let ticket = cx.submit(commit);
+                    cx.journal.defer(ticket, view, release.responder);
+                    cx.facts.set_trigger("release");
+                    cx.facts.request_pass();
+                }
+            }
+        }
+    }
+
+    /// Answers every queued request with `refusal`.
+    pub(crate) fn refuse_all(&mut self, refusal: &Refusal) {
+        for plan in self.plans.drain(..) {
+            plan.request.refuse(refusal);
+        }
+        for release in self.releases.drain(..) {
+            drop(release.responder.send(Err(refusal.clone())));
+        }
+        for request in self.postponed.drain(..) {
+            request.refuse(refusal);
+        }
+    }
+}
