@@ -14,7 +14,7 @@ use reconciler_core::redact::excerpt;
 use super::{
     args::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
-        flags::{ChangeFlags, UpdateArgs},
+        flags::ChangeFlags,
         global::Global,
         help,
         recovery::RecoveryCommand,
@@ -286,25 +286,23 @@ async fn open_console(
 }
 
 async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
-    let context = |file: &Path| Context::open(global, catalogue, file);
-    let lenient = |file: &Path| Context::open_lenient(global, catalogue, file);
-    let act = async |action, change: ChangeFlags| {
-        start_stop::run(&context(&change.file.file)?, action, &change).await
-    };
-    let updated = async |what, args: UpdateArgs| {
-        update::run(&context(&args.change.file.file)?, what, args).await
-    };
+    let file = file_of(&verb).to_owned();
+    let context = || Context::open(global, catalogue, &file);
+    // Verbs that only read also work when the file is invalid.
+    let lenient = || Context::open_lenient(global, catalogue, &file);
+    let act =
+        async |action, change: ChangeFlags| start_stop::run(&context()?, action, &change).await;
     match verb {
-        RunVerb::Plan { file, offline, detailed_exitcode: detailed } => {
-            plan::run(&context(&file.file)?, offline, detailed).await
+        RunVerb::Plan { offline, detailed_exitcode, .. } => {
+            plan::run(&context()?, offline, detailed_exitcode).await
         }
-        RunVerb::Apply { file, confirm, plan, flags } => {
-            apply::run(&context(&file.file)?, apply::Confirm { hash: confirm, plan }, &flags).await
+        RunVerb::Apply { confirm, plan, flags, .. } => {
+            apply::run(&context()?, apply::Confirm { hash: confirm, plan }, &flags).await
         }
-        RunVerb::Up { file, how, flags } => up::run(&context(&file.file)?, &how, &flags).await,
-        RunVerb::Down(args) => down::run(&context(&args.file.file)?, &args).await,
+        RunVerb::Up { how, flags, .. } => up::run(&context()?, &how, &flags).await,
+        RunVerb::Down(args) => down::run(&context()?, &args).await,
         RunVerb::Scale { counts, data, change } => {
-            scale::run(&context(&change.file.file)?, counts, data, &change).await
+            scale::run(&context()?, counts, data, &change).await
         }
         RunVerb::Stop { subjects, change } => act(Action::Stop(subjects), change).await,
         RunVerb::Start { subjects, change } => act(Action::Start(subjects), change).await,
@@ -312,57 +310,37 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
         RunVerb::Run { groups, change } => act(Action::Run(groups), change).await,
         RunVerb::Rm { groups, data, change } => act(Action::Remove(groups, data), change).await,
         RunVerb::Status { all: true, .. } => status_all::run(global).await,
-        RunVerb::Ownership(verb) => ownership::run(&lenient(verb.file())?, &verb),
-        RunVerb::Status { file, fixture, problems, watch, .. } => {
-            status::run(&lenient(&file.file)?, fixture, problems, watch).await
+        RunVerb::Ownership(verb) => ownership::run(&lenient()?, &verb),
+        RunVerb::Status { fixture, problems, watch, .. } => {
+            status::run(&lenient()?, fixture, problems, watch).await
         }
-        RunVerb::Update { what, args } => updated(what, args).await,
-        RunVerb::Resume(args) => updated(UpdateAction::RESUME, args).await,
-        RunVerb::Rollback(args) => updated(UpdateAction::ROLLBACK, args).await,
-        RunVerb::Watch { file } => watch::run(&lenient(&file.file)?).await,
-        RunVerb::Wait { file, what, timeout: limit } => {
-            wait::run(&lenient(&file.file)?, &what, limit).await
+        RunVerb::Update { what, args } => update::run(&context()?, what, args).await,
+        RunVerb::Resume(args) => update::run(&context()?, UpdateAction::RESUME, args).await,
+        RunVerb::Rollback(args) => update::run(&context()?, UpdateAction::ROLLBACK, args).await,
+        RunVerb::Watch { .. } => watch::run(&lenient()?).await,
+        RunVerb::Wait { what, timeout, .. } => wait::run(&lenient()?, &what, timeout).await,
+        RunVerb::Provider(verb) => provider::run(&context()?, &verb).await,
+        RunVerb::Token(verb) => token::run(&lenient()?, &verb),
+        RunVerb::Events { after, limit, follow, .. } => {
+            events::run(&lenient()?, after, limit, follow).await
         }
-        RunVerb::Provider(verb) => provider::run(&context(verb.file())?, &verb).await,
-        RunVerb::Token(verb) => token::run(&lenient(verb.file())?, &verb),
-        RunVerb::Events { file, after, limit, follow } => {
-            events::run(&lenient(&file.file)?, after, limit, follow).await
+        RunVerb::Explain { subject, short, .. } => explain::run(&lenient()?, &subject, short).await,
+        RunVerb::Logs { slot, follow, previous, lines, .. } => {
+            command::run(&lenient()?, &slot, follow, previous, lines).await
         }
-        RunVerb::Explain { subject, short, file } => {
-            explain::run(&lenient(&file.file)?, &subject, short).await
+        RunVerb::Release { subjects, confirm, yes, .. } => {
+            release::run(&context()?, &subjects, confirm, yes).await
         }
-        RunVerb::Logs { slot, file, follow, previous, lines } => {
-            command::run(&lenient(&file.file)?, &slot, follow, previous, lines).await
+        RunVerb::Recovery { verb, .. } => {
+            let only_reads = matches!(verb, None | Some(RecoveryCommand::Show { .. }));
+            recovery::run(&if only_reads { lenient()? } else { context()? }, verb).await
         }
-        RunVerb::Release { subjects, file, confirm, yes } => {
-            release::run(&context(&file.file)?, &subjects, confirm, yes).await
+        RunVerb::Export { write, .. } => export::run(&context()?, write).await,
+        RunVerb::Driver { pace, log_format, listening, .. } => {
+            supervise::run(&context()?, pace, log_format, &listening).await
         }
-        RunVerb::Recovery { file, verb } => recover(global, catalogue, &file.file, verb).await,
-        RunVerb::Export { file, write } => export::run(&context(&file.file)?, write).await,
-        RunVerb::Driver { file, pace, log_format, listening } => {
-            supervise::run(&context(&file.file)?, pace, log_format, &listening).await
-        }
-        RunVerb::Console { file, how } => open_console(global, catalogue, &file.file, &how).await,
-        RunVerb::Names { what, file } => names::run(&lenient(&file.file)?, what).await,
-        RunVerb::Doctor { file, provider } => {
-            doctor::run(&context(&file.file)?, provider.as_deref()).await
-        }
+        RunVerb::Console { how, .. } => open_console(global, catalogue, &file, &how).await,
+        RunVerb::Names { what, .. } => names::run(&lenient()?, what).await,
+        RunVerb::Doctor { provider, .. } => doctor::run(&context()?, provider.as_deref()).await,
     }
-}
-
-/// Runs `recovery`. Listing and showing work even if the file is invalid.
-async fn recover(
-    global: &Global,
-    catalogue: &ProviderRegistry,
-    file: &Path,
-    verb: Option<RecoveryCommand>,
-) -> Outcome {
-    let file = verb.as_ref().map_or(file, |verb| &verb.file().file);
-    let context = match &verb {
-        None | Some(RecoveryCommand::Show { .. }) => {
-            Context::open_lenient(global, catalogue, file)?
-        }
-        Some(_) => Context::open(global, catalogue, file)?,
-    };
-    recovery::run(&context, verb).await
 }
