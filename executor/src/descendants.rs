@@ -4,7 +4,8 @@ use std::fs;
 
 use rustix::process::Pid;
 
-/// The children of `parent`, zombies included. `None` if the kernel does not list children or `parent` is gone.
+/// The children of `parent`, zombies included. `None` if the kernel does not list children or
+/// `parent` is gone.
 ///
 /// A child can be missed if another one is reaped during the call.
 pub(crate) fn children(parent: Pid) -> Option<Vec<Pid>> {

@@ -1,9 +1,19 @@
-//! The seams to the world and what stands behind them.
+//! Performs Levelhead's side effects: creating nodes, running workloads and inspecting them.
 //!
-//! [`seam`] says what a provider must do and how it reports; [`dispatch`] carries durable intents to providers
-//! within their deadlines; [`provider`] has one module per provider; [`conformance`] is the battery that each
-//! must pass; [`secret`] reads secrets and keeps them out of texts. Nothing here decides what should happen: that
-//! is `reconciler-core`.
+//! `reconciler-core` decides what should happen, and the driver writes each decision to the journal
+//! as an *intent*. This crate takes over from there. The [`Dispatcher`](dispatch::Dispatcher) calls
+//! the right provider for each durable intent, within a deadline and a rate limit, and sends the
+//! result back as a [`Report`](dispatch::Report). Nothing here makes decisions.
+//!
+//! - [`plugin`]: the traits that a provider implements. Start here to add one.
+//! - [`provider`]: the built-in providers (`process`, `docker` and `exec`).
+//! - [`conformance`]: the test suite that every provider must pass.
+//! - [`dispatch`]: queues, limits and runs provider calls and health probes.
+//! - [`agent`]: the program that runs a workload on a node and reports to the driver.
+//! - [`secret`]: reads secrets and redacts their values from all text.
+//! - [`output`]: reads the log files of local workloads.
+//!
+//! The `docker` feature enables the Docker provider.
 
 pub mod agent;
 mod agent_api;

@@ -1,14 +1,16 @@
 //! A timeout that does not count time in which this process was stopped.
 //!
-//! The monotonic clock keeps running under SIGSTOP, in a frozen cgroup and in some paused virtual machines. With a
-//! plain timeout, all work in progress would expire at the moment the process resumes.
+//! The monotonic clock keeps running under SIGSTOP, in a frozen cgroup and in some paused virtual
+//! machines. With a plain timeout, all work in progress would expire at the moment the process
+//! resumes.
 
 use std::{future::Future, pin::pin, time::Duration};
 
 use tokio::time::{Instant, error::Elapsed, timeout_at};
 
-/// A timeout is waited out in slices of half the remaining time, and at least this long. A slice that ends later than
-/// planned by more than this is not counted, so a stop that goes unnoticed costs at most half of what was left.
+/// A timeout is waited out in slices of half the remaining time, and at least this long. A slice
+/// that ends later than planned by more than this is not counted, so a stop that goes unnoticed
+/// costs at most half of what was left.
 const SLICE: Duration = Duration::from_millis(500);
 
 /// Like [`tokio::time::timeout`], but counts only the time in which this process ran.

@@ -1,9 +1,9 @@
-//! Finds placeholders in a text. The config reader and the providers share this parser, so that a file that validates
-//! also starts.
+//! Finds placeholders in a text. The config reader and the providers share this parser, so that a
+//! file that validates also starts.
 //!
-//! A placeholder is a lower-case name in braces, such as `{slot}`, or `{port:NAME}`. Other braces (JSON, Go templates)
-//! and the shell's `${name}` are plain text. Placeholders stay in the spec as written, so that its revision does not
-//! depend on the machine.
+//! A placeholder is a lower-case name in braces, such as `{slot}`, or `{port:NAME}`. Other braces
+//! (JSON, Go templates) and the shell's `${name}` are plain text. Placeholders stay in the spec as
+//! written, so that its revision does not depend on the machine.
 
 use std::ops::Range;
 
@@ -69,7 +69,8 @@ pub fn uses_data(text: &str) -> bool {
     find(text).any(|found| found.name == DATA && !found.doubled)
 }
 
-/// The rest of a `workdir` that is in the data directory: empty for `{data}`, `/www` for `{data}/www`.
+/// The rest of a `workdir` that is in the data directory: empty for `{data}`, `/www` for
+/// `{data}/www`.
 pub fn below_data(workdir: &str) -> Option<&str> {
     workdir.strip_prefix("{data}").filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }

@@ -10,8 +10,9 @@ use std::{
 
 /// The path from which this program was started. After an upgrade it names the new binary.
 ///
-/// The kernel's answer follows the running file: it changes when that is renamed, and gains ` (deleted)` when it is
-/// replaced. The first answer is therefore cached, and the dispatcher asks for it at startup.
+/// The kernel's answer follows the running file: it changes when that is renamed, and gains `
+/// (deleted)` when it is replaced. The first answer is therefore cached, and the dispatcher asks
+/// for it at startup.
 pub(crate) fn path() -> io::Result<&'static Path> {
     static PATH: OnceLock<PathBuf> = OnceLock::new();
     if let Some(path) = PATH.get() {
@@ -23,7 +24,8 @@ pub(crate) fn path() -> io::Result<&'static Path> {
     Ok(PATH.get_or_init(|| OsStr::from_bytes(bytes).into()))
 }
 
-/// A path by which a local process can execute this program, even if the upgrade removed its old directory.
+/// A path by which a local process can execute this program, even if the upgrade removed its old
+/// directory.
 pub(crate) fn local_path() -> io::Result<PathBuf> {
     let path = path()?;
     let running = || format!("/proc/{}/exe", std::process::id()).into();

@@ -1,5 +1,6 @@
-//! The children of an agent: what it starts and, as the first process of a container or for what its workload leaves
-//! behind, whatever else ends below it.
+//! Starts, signals and reaps the agent's child processes.
+//!
+//! As a subreaper, or as PID 1 of a container, the agent also reaps orphaned descendants.
 
 use std::{
     collections::BTreeMap,
@@ -16,13 +17,13 @@ use rustix::{
 };
 use tokio::sync::oneshot;
 
-/// What was started, and is waited for.
+/// The child processes that have been started and not yet reaped.
 #[derive(Debug, Default)]
 pub(super) struct Children {
     waiting: BTreeMap<i32, oneshot::Sender<ExitStatus>>,
 }
 
-/// One that was started. It leads a process group of its own.
+/// A child that has just been started. It leads its own process group.
 #[derive(Debug)]
 pub(super) struct Started {
     pub(super) child: Child,
@@ -30,17 +31,18 @@ pub(super) struct Started {
     pub(super) end: oneshot::Receiver<ExitStatus>,
 }
 
-/// A process group that was started here.
+/// The process group of a child.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Group(Pid);
 
 impl Children {
-    /// Starts `command`. Nothing may be reaped until this returns, which holds on one thread.
+    /// Starts `command`. The caller must not reap until this returns; a single-threaded runtime
+    /// guarantees that.
     pub(super) fn start(&mut self, command: &mut Command) -> io::Result<Started> {
         use std::os::unix::process::CommandExt as _;
         let child = command.process_group(0).spawn()?;
         let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-        let pid = pid.ok_or_else(|| io::Error::other("the system gave no process id"))?;
+        let pid = pid.ok_or_else(|| io::Error::other("the child has no valid process id"))?;
         let (sender, end) = oneshot::channel();
         self.waiting.insert(pid.as_raw_nonzero().get(), sender);
         Ok(Started { child, group: Group(pid), end })
@@ -51,14 +53,14 @@ impl Children {
         self.waiting.is_empty()
     }
 
-    /// Lets go whatever ended, and says how to whoever waits for it.
+    /// Reaps every process that has exited, and sends each exit status to its waiter.
     pub(super) fn reap(&mut self) {
         loop {
             match wait(WaitOptions::NOHANG) {
                 Ok(Some((pid, status))) => {
-                    if let Some(waits) = self.waiting.remove(&pid.as_raw_nonzero().get()) {
-                        // Whoever does not wait any more needs no answer.
-                        drop(waits.send(status_of(status)));
+                    if let Some(waiter) = self.waiting.remove(&pid.as_raw_nonzero().get()) {
+                        // The receiver may have stopped waiting.
+                        drop(waiter.send(status_of(status)));
                     }
                 }
                 Err(Errno::INTR) => {}
@@ -69,7 +71,7 @@ impl Children {
 }
 
 impl Group {
-    /// Sends `signal` to its leader alone, or to all of it.
+    /// Sends `signal` to the group leader only, or to the whole group.
     pub(super) fn signal_to(self, main_only: bool, signal: Signal) {
         if main_only {
             kill_process(self.0, signal).unwrap_or_default();
@@ -82,7 +84,7 @@ impl Group {
         getpgid(Some(pid)) == Ok(self.0)
     }
 
-    /// Sends `signal` to all of it; one that is gone needs none.
+    /// Sends `signal` to the whole group. Does nothing if the group is gone.
     pub(super) fn signal(self, signal: Signal) {
         match kill_process_group(self.0, signal) {
             Ok(()) | Err(Errno::SRCH) => {}

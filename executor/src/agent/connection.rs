@@ -1,7 +1,8 @@
-//! The connection of an agent to its driver: made, lost, and made again, for as long as the agent lives.
+//! Keeps the agent connected to its driver.
 //!
-//! A driver that cannot be reached is waited for, with pauses that grow and are never quite the same, so that a fleet
-//! does not come back in one moment. One that has a lower fence than the highest seen is an old one, and not talked to.
+//! The agent reconnects with exponential backoff and jitter, so that a fleet does not reconnect all
+//! at once. It rejects a driver whose fence is lower than the highest it has seen, because that
+//! driver has been superseded.
 
 use std::{
     io,
@@ -26,139 +27,139 @@ use super::{
     settings::Settings,
 };
 
-/// How long a connection and its handshake may take, each.
-const CONNECT_TIME: Duration = Duration::from_secs(10);
-/// How long a driver may take to let an agent in: it may have to write down that it was started first.
-const ANSWER_TIME: Duration = Duration::from_mins(1);
-/// The first pause between two tries.
-const PAUSE_FIRST: Duration = Duration::from_millis(100);
-/// The longest pause: a driver that is back is found within it.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// Heartbeats that may be missed before the other side counts as gone.
+/// Timeout for the TCP connection, and again for the TLS handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the response to a join request. The driver may first have to journal the workload's
+/// start.
+const JOIN_TIMEOUT: Duration = Duration::from_mins(1);
+/// The initial reconnect delay.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+/// The maximum reconnect delay.
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
+/// Missed heartbeats after which the driver counts as unreachable.
 pub(super) const BEATS_MISSED: u32 = 3;
 
-/// What becomes of the connection.
+/// An event from the connection task.
 #[derive(Debug)]
-pub(super) enum News {
-    /// It stands; what is sent to `to` goes to the driver while it does.
+pub(super) enum Event {
+    /// The driver accepted the agent.
     Up {
-        /// What the driver said.
         welcome: Welcome,
-        /// The way to it.
+        /// Sends frames to the driver for as long as this connection lasts.
         to: UnboundedSender<FromAgent>,
     },
-    /// The driver said something.
-    Heard(ToAgent),
+    /// A frame from the driver.
+    Frame(ToAgent),
     /// The driver requests a probe with options.
     Probe(ProbeRequest),
-    /// The driver refuses this agent, for this reason.
+    /// The driver rejected the agent, for this reason.
     Refused(String),
-    /// It is gone.
+    /// The connection was lost.
     Down,
 }
 
-/// Why a connection is over, or never stood.
+/// Why a connection failed or ended.
 #[derive(Debug, thiserror::Error)]
-enum LinkError {
-    #[error("the driver cannot be reached")]
+enum ConnectionError {
+    #[error("cannot reach the driver")]
     Io(#[source] io::Error),
-    #[error("the driver hung up")]
-    HungUp,
-    #[error("the driver does not answer")]
-    Silent,
-    #[error("the driver has fence {theirs}, and {seen} was seen: it is an old one")]
-    Older { theirs: Fence, seen: Fence },
-    #[error("the driver refuses: {0}")]
+    #[error("the driver closed the connection")]
+    Closed,
+    #[error("the driver did not respond in time")]
+    TimedOut,
+    #[error("the driver is stale: its fence {theirs} is lower than {seen}")]
+    Stale { theirs: Fence, seen: Fence },
+    #[error("the driver rejected the agent: {0}")]
     Refused(String),
     #[error("the driver is not ready: {0}")]
-    Later(String),
-    #[error("the driver says something else than it was asked")]
-    Nonsense,
+    NotReady(String),
+    #[error("the driver sent an unexpected response to the join request")]
+    Unexpected,
 }
 
-impl From<io::Error> for LinkError {
+impl From<io::Error> for ConnectionError {
     fn from(error: io::Error) -> Self {
-        // A driver that is killed takes no leave, and what TLS makes of that helps nobody.
-        if error.kind() == io::ErrorKind::UnexpectedEof { Self::HungUp } else { Self::Io(error) }
+        // A killed driver sends no `close_notify`, and the TLS error for that is confusing.
+        if error.kind() == io::ErrorKind::UnexpectedEof { Self::Closed } else { Self::Io(error) }
     }
 }
 
-/// A connection that is kept.
-pub(super) struct Link {
+/// The reconnecting connection to the driver.
+pub(super) struct Connection {
     settings: Settings,
     fence: Fence,
     session: Option<SessionId>,
-    news: UnboundedSender<News>,
-    /// Why the driver is not there, as it was told last, while it is not.
-    told: Option<Discriminant<LinkError>>,
+    events: UnboundedSender<Event>,
+    /// The kind of error that was logged last, so that an outage is logged once.
+    last_logged: Option<Discriminant<ConnectionError>>,
 }
 
-impl Link {
-    pub(super) const fn new(settings: Settings, news: UnboundedSender<News>) -> Self {
+impl Connection {
+    pub(super) const fn new(settings: Settings, events: UnboundedSender<Event>) -> Self {
         let fence = settings.fence;
-        Self { settings, fence, session: None, news, told: None }
+        Self { settings, fence, session: None, events, last_logged: None }
     }
 
-    /// Keeps it until nobody wants its news any more.
-    pub(super) async fn keep(mut self) {
-        let mut pause = PAUSE_FIRST;
-        while !self.news.is_closed() {
-            let Err(error) = self.once(&mut pause).await else { return };
+    /// Connects and reconnects until the event receiver is dropped.
+    pub(super) async fn run(mut self) {
+        let mut pause = BACKOFF_MIN;
+        while !self.events.is_closed() {
+            let Err(error) = self.connect(&mut pause).await else { return };
             let why = Some(discriminant(&error));
-            if std::mem::replace(&mut self.told, why) != why {
+            if std::mem::replace(&mut self.last_logged, why) != why {
                 tracing::warn!(error = chain(&error), driver = %self.settings.driver, "waiting for the driver");
             }
-            if let LinkError::Refused(why) = error {
-                drop(self.news.send(News::Refused(why)));
-                pause = PAUSE_MAX;
+            if let ConnectionError::Refused(why) = error {
+                drop(self.events.send(Event::Refused(why)));
+                pause = BACKOFF_MAX;
             }
-            drop(self.news.send(News::Down));
+            drop(self.events.send(Event::Down));
             sleep(jittered(pause)).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            pause = (pause * 2).min(BACKOFF_MAX);
         }
     }
 
-    /// Makes the connection and keeps it while it stands; ends well where nobody wants it any more.
-    async fn once(&mut self, pause: &mut Duration) -> Result<(), LinkError> {
-        let stream = timeout(CONNECT_TIME, TcpStream::connect(self.settings.driver.as_str()));
-        let stream = stream.await.map_err(|_late| LinkError::Silent)??;
+    /// Connects once and serves the connection. Returns `Ok` if the agent no longer needs it.
+    async fn connect(&mut self, pause: &mut Duration) -> Result<(), ConnectionError> {
+        let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(self.settings.driver.as_str()));
+        let stream = stream.await.map_err(|_late| ConnectionError::TimedOut)??;
         stream.set_nodelay(true)?;
         let connector = TlsConnector::from(std::sync::Arc::clone(&self.settings.tls));
-        let stream = timeout(CONNECT_TIME, connector.connect(self.settings.name.clone(), stream));
-        let stream = stream.await.map_err(|_late| LinkError::Silent)??;
+        let stream = timeout(CONNECT_TIMEOUT, connector.connect(self.settings.name.clone(), stream));
+        let stream = stream.await.map_err(|_late| ConnectionError::TimedOut)??;
         let (read, mut write) = tokio::io::split(stream);
         let mut frames = Frames::new(read);
         let hello = Hello { session: self.session, ..self.settings.hello.clone() };
         send(&mut write, &Greeting { hello, probe_options: true }).await?;
-        let answer = timeout(ANSWER_TIME, frames.next::<ToAgent>());
-        let welcome = match answer.await.map_err(|_late| LinkError::Silent)?? {
+        let answer = timeout(JOIN_TIMEOUT, frames.next::<ToAgent>());
+        let welcome = match answer.await.map_err(|_late| ConnectionError::TimedOut)?? {
             ToAgent::Welcome(welcome) => welcome,
-            ToAgent::Refused { why, again: true } => return Err(LinkError::Later(why)),
-            ToAgent::Refused { why, again: false } => return Err(LinkError::Refused(why)),
+            ToAgent::Refused { why, again: true } => return Err(ConnectionError::NotReady(why)),
+            ToAgent::Refused { why, again: false } => return Err(ConnectionError::Refused(why)),
             ToAgent::Beat | ToAgent::Taken | ToAgent::Ask { .. } => {
-                return Err(LinkError::Nonsense);
+                return Err(ConnectionError::Unexpected);
             }
         };
         if welcome.fence < self.fence {
-            return Err(LinkError::Older { theirs: welcome.fence, seen: self.fence });
+            return Err(ConnectionError::Stale { theirs: welcome.fence, seen: self.fence });
         }
         self.fence = welcome.fence;
         self.session = Some(welcome.session);
-        (*pause, self.told) = (PAUSE_FIRST, None);
+        (*pause, self.last_logged) = (BACKOFF_MIN, None);
         tracing::info!(driver = %self.settings.driver, fence = %self.fence, "joined the driver");
-        let beat = Duration::from_millis(welcome.heartbeat_ms).max(PAUSE_FIRST);
-        let (to, said) = unbounded_channel();
-        drop(self.news.send(News::Up { welcome, to }));
-        self.talk(&mut frames, &mut write, said, beat).await
+        let beat = Duration::from_millis(welcome.heartbeat_ms).max(BACKOFF_MIN);
+        let (to, outgoing) = unbounded_channel();
+        drop(self.events.send(Event::Up { welcome, to }));
+        self.serve(&mut frames, &mut write, outgoing, beat).await
     }
 
-    async fn talk<R, W>(
+    async fn serve<R, W>(
         &self,
         frames: &mut Frames<R>,
         write: &mut W,
-        mut said: UnboundedReceiver<FromAgent>,
+        mut outgoing: UnboundedReceiver<FromAgent>,
         beat: Duration,
-    ) -> Result<(), LinkError>
+    ) -> Result<(), ConnectionError>
     where
         R: AsyncRead + Unpin,
         W: AsyncWrite + Unpin,
@@ -168,32 +169,32 @@ impl Link {
         let mut silent_at = Instant::now() + silence;
         loop {
             let frame = tokio::select! {
-                heard = timeout_at(silent_at, frames.next::<FromDriver>()) => {
-                    let heard = heard.map_err(|_late| LinkError::Silent)??;
+                received = timeout_at(silent_at, frames.next::<FromDriver>()) => {
+                    let received = received.map_err(|_late| ConnectionError::TimedOut)??;
                     silent_at = Instant::now() + silence;
-                    match heard {
+                    match received {
                         FromDriver::Basic(ToAgent::Beat) => {}
-                        FromDriver::Basic(heard) => drop(self.news.send(News::Heard(heard))),
-                        FromDriver::Probe(request) => drop(self.news.send(News::Probe(request))),
+                        FromDriver::Basic(received) => drop(self.events.send(Event::Frame(received))),
+                        FromDriver::Probe(request) => drop(self.events.send(Event::Probe(request))),
                     }
                     continue;
                 }
-                said = said.recv() => match said {
-                    Some(said) => said,
+                outgoing = outgoing.recv() => match outgoing {
+                    Some(outgoing) => outgoing,
                     None => return Ok(()),
                 },
                 _ = beats.tick() => FromAgent::Beat,
             };
             let sent = timeout(silence, send(write, &frame));
-            sent.await.map_err(|_late| LinkError::Silent)??;
+            sent.await.map_err(|_late| ConnectionError::TimedOut)??;
         }
     }
 }
 
-/// Half of `pause` to all of it.
+/// A random duration between half of `pause` and all of it.
 fn jittered(pause: Duration) -> Duration {
     let mut byte = [0];
-    // Without random bytes it is half: shorter, and still a pause.
+    // The lower bound will do if there is no randomness.
     if SystemRandom::new().fill(&mut byte).is_err() {
         return pause / 2;
     }

@@ -1,8 +1,8 @@
-//! The agent: what runs a workload on its node and speaks for it to the driver.
+//! The agent, which runs a workload on its node and reports to the driver.
 //!
-//! [`protocol`] is what the two say to each other and what a node's environment tells its agent; `grant` is the driver's
-//! side of a token, and [`run`] the agent itself. Who is let in is decided by `reconciler-core`; the driver's door to
-//! agents stands in `driver`.
+//! [`run`] is the agent's main loop, configured by [`Settings`] from the environment. [`protocol`]
+//! defines the messages and those environment variables, and [`Grants`] issues join tokens on the
+//! driver's side. `reconciler-core` decides whether an agent may join; the listener is in `driver`.
 
 mod children;
 mod connection;

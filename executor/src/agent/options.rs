@@ -1,6 +1,7 @@
 //! The node settings that an agent applies to its workload. They reach it in its environment.
 //!
-//! Providers always stop an agent with SIGTERM, and the agent sends the configured signal in its place.
+//! Providers always stop an agent with SIGTERM, and the agent sends the configured signal in its
+//! place.
 
 use reconciler_core::desired::{StopSignal, StopTarget};
 use rustix::process::Signal;

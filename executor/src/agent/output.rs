@@ -1,4 +1,4 @@
-//! The output of a workload on its way through its agent: passed on as it is, its end kept to be told.
+//! Forwards a workload's output unchanged, and keeps its tail for the driver.
 
 use std::{
     io,
@@ -13,61 +13,61 @@ use tokio::{
 
 use super::protocol::TAIL_BYTES;
 
-/// The last bytes that were written.
+/// The last bytes of one output stream.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tail(Arc<Mutex<Kept>>);
+pub(super) struct Tail(Arc<Mutex<Buffer>>);
 
 #[derive(Debug, Default)]
-struct Kept {
+struct Buffer {
     bytes: Vec<u8>,
-    /// True if they were not told yet.
-    news: bool,
+    /// True if the bytes changed since they were last reported.
+    changed: bool,
 }
 
 impl Tail {
-    fn push(&self, piece: &[u8]) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.bytes.extend_from_slice(piece);
-        let over = kept.bytes.len().saturating_sub(TAIL_BYTES);
-        kept.bytes.drain(..over);
-        kept.news = true;
+    fn push(&self, chunk: &[u8]) {
+        let mut buffer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        buffer.bytes.extend_from_slice(chunk);
+        let over = buffer.bytes.len().saturating_sub(TAIL_BYTES);
+        buffer.bytes.drain(..over);
+        buffer.changed = true;
     }
 
-    /// All that is kept, as text.
+    /// The whole tail, as text.
     pub(super) fn text(&self) -> String {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        String::from_utf8_lossy(&kept.bytes).into_owned()
+        let buffer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        String::from_utf8_lossy(&buffer.bytes).into_owned()
     }
 
-    /// The same if it is other than it was told last.
-    pub(super) fn news(&self) -> Option<String> {
-        let news = {
-            let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            std::mem::take(&mut kept.news)
+    /// The tail, if it changed since the last call.
+    pub(super) fn take_changed(&self) -> Option<String> {
+        let changed = {
+            let mut buffer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            std::mem::take(&mut buffer.changed)
         };
-        news.then(|| self.text())
+        changed.then(|| self.text())
     }
 }
 
-/// Passes on what comes from `pipe` to `to` until its last writer is gone.
+/// Copies `pipe` to `to` until its last writer closes it.
 ///
-/// What cannot be passed on is dropped: nobody reads it, and the workload must not wait for that.
-pub(super) async fn pass_on(
+/// After a write to `to` fails, output is discarded, so that the workload never blocks on it.
+pub(super) async fn forward_output(
     pipe: OwnedFd,
     mut to: impl AsyncWrite + Unpin,
     tail: Tail,
 ) -> io::Result<()> {
     let mut pipe = Receiver::from_owned_fd(pipe)?;
-    let mut piece = vec![0; 16 * 1_024];
-    let mut is_read = true;
+    let mut chunk = vec![0; 16 * 1_024];
+    let mut is_open = true;
     loop {
-        let n = pipe.read(&mut piece).await?;
-        let read = piece.get(..n).unwrap_or_default();
+        let n = pipe.read(&mut chunk).await?;
+        let read = chunk.get(..n).unwrap_or_default();
         if read.is_empty() {
             return Ok(());
         }
         tail.push(read);
-        is_read = is_read && to.write_all(read).await.is_ok() && to.flush().await.is_ok();
+        is_open = is_open && to.write_all(read).await.is_ok() && to.flush().await.is_ok();
     }
 }
 
@@ -75,17 +75,16 @@ pub(super) async fn pass_on(
 mod tests {
     use super::*;
 
-    /// Only the end is kept, and told once.
     #[test]
-    fn the_end_of_an_output_is_kept() {
+    fn only_the_tail_is_kept_and_it_is_reported_once() {
         let tail = Tail::default();
-        assert_eq!(tail.news(), None);
+        assert_eq!(tail.take_changed(), None);
         for _ in 0..3 {
             tail.push(&[b'a'; TAIL_BYTES]);
         }
         tail.push(b"end");
-        let told = tail.news().unwrap();
-        assert!(told.len() == TAIL_BYTES && told.ends_with("aend"));
-        assert_eq!((tail.news(), tail.text()), (None, told));
+        let reported = tail.take_changed().unwrap();
+        assert!(reported.len() == TAIL_BYTES && reported.ends_with("aend"));
+        assert_eq!((tail.take_changed(), tail.text()), (None, reported));
     }
 }

@@ -1,7 +1,7 @@
-//! The agent's loop: joins, starts its workload, and stands by it to its end.
+//! The agent's main loop: joins the driver, starts the workload and supervises it until it exits.
 //!
-//! The workload begins once the driver let the agent in, so that none runs under a token that is not good. From then on
-//! nothing that happens to the connection or the driver ends it.
+//! The workload starts only after the driver has accepted the agent, so it never runs under an
+//! invalid token. From then on, losing the connection or the driver does not stop it.
 
 use std::{ffi::OsString, io, time::Duration};
 
@@ -16,23 +16,23 @@ use tokio::{
 
 use super::{
     children::{Children, Group},
-    connection::{Link, News},
+    connection::{Connection, Event},
     options::Options,
     protocol::{FromAgent, ProbeRequest, ToAgent, Welcome},
-    settings::{Place, Settings},
-    workload::{Questions, Workload},
+    settings::{LocalNode, Settings},
+    workload::{Probes, Workload},
 };
 use crate::{descendants::descendants, provider::process::DAEMONIZED};
 
-/// How often it is told what the workload wrote, if that is anything new.
+/// How often new output is sent to the driver.
 const TAIL_PERIOD: Duration = Duration::from_secs(2);
-/// Time between the polite and the forced end of the workload where no driver said anything.
+/// The grace period before SIGKILL, until the driver sends one.
 const GRACE_DEFAULT: Duration = Duration::from_secs(10);
-/// The longest that is taken for one: an instant can always hold it.
+/// Caps the grace period, so that adding it to an `Instant` cannot overflow.
 const GRACE_MAX: Duration = Duration::from_hours(24);
-/// How long the end of a workload waits for a driver that writes it down: over a weekend.
+/// How long the agent waits for a driver to acknowledge the workload's exit. It covers a weekend.
 const EXIT_WAIT: Duration = Duration::from_hours(72);
-/// The same for an agent that was told to stop: who told it is waiting.
+/// The same wait after a stop signal, whose sender is waiting for the agent to exit.
 const EXIT_WAIT_STOPPED: Duration = Duration::from_secs(1);
 
 /// The grace period for the processes that outlive a workload that exited by itself.
@@ -41,72 +41,73 @@ const LEFTOVER_GRACE: Duration = Duration::from_secs(1);
 const LEFTOVER_POLL: Duration = Duration::from_millis(10);
 const KILL_WAIT: Duration = Duration::from_secs(5);
 
-/// How an agent ended.
+/// Why the agent exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ended {
-    /// As its workload did.
+    /// The workload exited with this status.
     Exited(ExitStatus),
-    /// It was not let in, for this reason, and started nothing.
+    /// The driver rejected the agent for this reason. The workload was not started.
     Refused(String),
 }
 
-/// Why an agent could not begin; nothing was started.
+/// Why the agent could not start. The workload was not started either.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// Signals cannot be listened for.
-    #[error("cannot listen for signals")]
+    /// The signal handlers could not be installed.
+    #[error("cannot install signal handlers")]
     Signals(#[source] io::Error),
-    /// What the workload leaves behind cannot be taken over.
-    #[error("cannot take over what the workload leaves behind")]
+    /// The agent could not become a child subreaper.
+    #[error("cannot become the subreaper of the workload's processes")]
     Subreaper(#[source] io::Error),
 }
 
-/// Joins the driver, then runs `argv` to its end.
+/// Joins the driver, then runs `argv` until it exits.
 ///
-/// Must be called on a runtime of one thread: children are started and reaped on it.
+/// Call this on a single-threaded runtime, because children are started and reaped on that thread.
 ///
 /// # Errors
-/// Fails before anything was started.
+///
+/// Fails if signal handling or subreaping cannot be set up. Nothing has been started by then.
 pub async fn run(settings: Settings, argv: &[OsString]) -> Result<Ended, AgentError> {
     set_child_subreaper(Some(getpid())).map_err(|error| AgentError::Subreaper(error.into()))?;
-    let told = Told::listen().map_err(AgentError::Signals)?;
-    let (sender, news) = unbounded_channel();
-    let (place, options) = (settings.place.clone(), settings.options);
-    let mut link = JoinSet::new();
-    link.spawn(Link::new(settings, sender).keep());
+    let signals = SignalListener::listen().map_err(AgentError::Signals)?;
+    let (sender, events) = unbounded_channel();
+    let (node, options) = (settings.node.clone(), settings.options);
+    let mut connection = JoinSet::new();
+    connection.spawn(Connection::new(settings, sender).run());
     let agent = Agent {
-        told,
-        news,
-        place,
+        signals,
+        events,
+        node,
         options,
         children: Children::default(),
-        questions: Questions::default(),
+        probes: Probes::default(),
         driver: None,
         reports: Reports::default(),
         grace: GRACE_DEFAULT,
         stop: None,
     };
-    Ok(agent.live(argv).await)
+    Ok(agent.run(argv).await)
 }
 
-/// The signals that it listens to: what ends the workload, and what is passed on to it.
-struct Told {
+/// The signals that the agent handles.
+struct SignalListener {
     child: Signals,
-    /// TERM, INT and QUIT.
+    /// TERM, INT and QUIT, which stop the workload.
     stop: [Signals; 3],
-    /// HUP, USR1 and USR2.
-    pass: [Signals; 3],
+    /// HUP, USR1 and USR2, which are forwarded to it.
+    forward: [Signals; 3],
 }
 
-/// A signal that came.
+/// A received signal.
 #[derive(Clone, Copy, Debug)]
-enum Tell {
+enum Received {
     Child,
     Stop(Signal),
-    Pass(Signal),
+    Forward(Signal),
 }
 
-impl Told {
+impl SignalListener {
     fn listen() -> io::Result<Self> {
         Ok(Self {
             child: signal(SignalKind::child())?,
@@ -115,7 +116,7 @@ impl Told {
                 signal(SignalKind::interrupt())?,
                 signal(SignalKind::quit())?,
             ],
-            pass: [
+            forward: [
                 signal(SignalKind::hangup())?,
                 signal(SignalKind::user_defined1())?,
                 signal(SignalKind::user_defined2())?,
@@ -123,21 +124,21 @@ impl Told {
         })
     }
 
-    async fn next(&mut self) -> Tell {
-        let ([s0, s1, s2], [p0, p1, p2]) = (&mut self.stop, &mut self.pass);
+    async fn next(&mut self) -> Received {
+        let ([s0, s1, s2], [p0, p1, p2]) = (&mut self.stop, &mut self.forward);
         tokio::select! {
-            _ = self.child.recv() => Tell::Child,
-            _ = s0.recv() => Tell::Stop(Signal::TERM),
-            _ = s1.recv() => Tell::Stop(Signal::INT),
-            _ = s2.recv() => Tell::Stop(Signal::QUIT),
-            _ = p0.recv() => Tell::Pass(Signal::HUP),
-            _ = p1.recv() => Tell::Pass(Signal::USR1),
-            _ = p2.recv() => Tell::Pass(Signal::USR2),
+            _ = self.child.recv() => Received::Child,
+            _ = s0.recv() => Received::Stop(Signal::TERM),
+            _ = s1.recv() => Received::Stop(Signal::INT),
+            _ = s2.recv() => Received::Stop(Signal::QUIT),
+            _ = p0.recv() => Received::Forward(Signal::HUP),
+            _ = p1.recv() => Received::Forward(Signal::USR1),
+            _ = p2.recv() => Received::Forward(Signal::USR2),
         }
     }
 }
 
-/// What is to be told to the driver, with numbers that rise.
+/// The latest reports, kept so that they can be resent after a reconnect.
 #[derive(Default)]
 struct Reports {
     seq: u64,
@@ -157,24 +158,24 @@ impl Reports {
     }
 }
 
-/// An agent at work.
+/// The state of a running agent.
 struct Agent {
-    told: Told,
-    news: UnboundedReceiver<News>,
-    place: Place,
+    signals: SignalListener,
+    events: UnboundedReceiver<Event>,
+    node: LocalNode,
     options: Options,
     children: Children,
-    questions: Questions,
-    /// The way to the driver, while there is one.
+    probes: Probes,
+    /// Sends to the driver. `None` while disconnected.
     driver: Option<UnboundedSender<FromAgent>>,
     reports: Reports,
     grace: Duration,
-    /// When it was told to stop.
+    /// When a stop signal arrived.
     stop: Option<Instant>,
 }
 
 impl Agent {
-    async fn live(mut self, argv: &[OsString]) -> Ended {
+    async fn run(mut self, argv: &[OsString]) -> Ended {
         if let Some(ended) = self.join().await {
             return ended;
         }
@@ -183,9 +184,9 @@ impl Agent {
             match Workload::start(&mut self.children, argv, self.options.open_stdin) {
                 Ok(mut workload) => {
                     self.report(SessionStage::Converged);
-                    let status = self.stand_by(&mut workload).await;
+                    let status = self.supervise(&mut workload).await;
                     let had_leftovers = self.stop_leftovers(workload.group).await;
-                    let mut tail = workload.last_words().await;
+                    let mut tail = workload.final_output().await;
                     if had_leftovers && status == ExitStatus::Code(0) {
                         tail = format!("{tail}\n{DAEMONIZED}");
                     }
@@ -201,62 +202,62 @@ impl Agent {
             };
         let seq = self.reports.next();
         self.reports.exit = Some(FromAgent::Exit { seq, status: status.clone(), tail });
-        self.take_leave().await;
+        self.report_exit().await;
         Ended::Exited(status)
     }
 
-    /// Waits until the driver lets it in; says how it ended if it does not.
+    /// Waits until the driver accepts the agent. Returns `Some` if the agent must exit instead.
     async fn join(&mut self) -> Option<Ended> {
         loop {
             tokio::select! {
-                tell = self.told.next() => match tell {
-                    Tell::Child => self.children.reap(),
-                    Tell::Stop(signal) => {
+                received = self.signals.next() => match received {
+                    Received::Child => self.children.reap(),
+                    Received::Stop(signal) => {
                         return Some(Ended::Exited(ExitStatus::Signal(signal.as_raw())));
                     }
-                    Tell::Pass(_) => {}
+                    Received::Forward(_) => {}
                 },
-                Some(news) = self.news.recv() => match news {
-                    News::Up { welcome, to } => {
-                        self.up(&welcome, to);
+                Some(event) = self.events.recv() => match event {
+                    Event::Up { welcome, to } => {
+                        self.connected(&welcome, to);
                         return None;
                     }
-                    News::Refused(why) => return Some(Ended::Refused(why)),
-                    News::Heard(_) | News::Probe(_) | News::Down => {}
+                    Event::Refused(why) => return Some(Ended::Refused(why)),
+                    Event::Frame(_) | Event::Probe(_) | Event::Down => {}
                 },
             }
         }
     }
 
-    /// Stands by the workload until it ends.
-    async fn stand_by(&mut self, workload: &mut Workload) -> ExitStatus {
-        let (mut tails, mut is_forced) = (interval(TAIL_PERIOD), false);
+    /// Supervises the workload until it exits.
+    async fn supervise(&mut self, workload: &mut Workload) -> ExitStatus {
+        let (mut tails, mut is_killed) = (interval(TAIL_PERIOD), false);
         loop {
-            let forced = self.stop.map(|at| at + self.grace).filter(|_| !is_forced);
+            let kill_at = self.stop.map(|at| at + self.grace).filter(|_| !is_killed);
             tokio::select! {
-                // Who ended is seen before anything else is begun.
+                // Reap exited children before starting anything else.
                 biased;
-                tell = self.told.next() => match tell {
-                    Tell::Child => self.children.reap(),
-                    Tell::Stop(signal) => {
+                received = self.signals.next() => match received {
+                    Received::Child => self.children.reap(),
+                    Received::Stop(signal) => {
                         self.stop.get_or_insert_with(Instant::now);
                         let signal = if signal == Signal::TERM { self.options.stop_signal } else { signal };
                         workload.group.signal_to(self.options.main_only, signal);
-                        // One that was stopped would not notice.
+                        // A suspended process would not handle the signal.
                         workload.group.signal(Signal::CONT);
                     }
-                    Tell::Pass(signal) => workload.group.signal(signal),
+                    Received::Forward(signal) => workload.group.signal(signal),
                 },
                 ended = &mut workload.end => return ended.unwrap_or(ExitStatus::Unknown),
-                () = sleep_until(forced.unwrap_or_else(Instant::now)), if forced.is_some() => {
+                () = sleep_until(kill_at.unwrap_or_else(Instant::now)), if kill_at.is_some() => {
                     workload.group.signal(Signal::KILL);
-                    is_forced = true;
+                    is_killed = true;
                 }
-                Some(news) = self.news.recv() => self.hear(news),
-                (id, answer) = self.questions.next() => self.tell(FromAgent::Answer { id, answer }),
-                _ = tails.tick() => if self.driver.is_some() && let Some(text) = workload.news() {
+                Some(event) = self.events.recv() => self.handle_event(event),
+                (id, answer) = self.probes.next() => self.send(FromAgent::Answer { id, answer }),
+                _ = tails.tick() => if self.driver.is_some() && let Some(text) = workload.new_output() {
                     let seq = self.reports.next();
-                    self.tell(FromAgent::Tail { seq, text });
+                    self.send(FromAgent::Tail { seq, text });
                 },
             }
         }
@@ -292,69 +293,69 @@ impl Agent {
         is_certain && !found.is_empty()
     }
 
-    /// Reports the end until a driver wrote it down, or it is not worth waiting for.
-    async fn take_leave(&mut self) {
-        self.repeat();
-        let begun = Instant::now();
+    /// Reports the exit, and waits for the driver's acknowledgement or a timeout.
+    async fn report_exit(&mut self) {
+        self.resend();
+        let started = Instant::now();
         loop {
             let wait = if self.stop.is_some() { EXIT_WAIT_STOPPED } else { EXIT_WAIT };
             tokio::select! {
-                tell = self.told.next() => match tell {
-                    Tell::Child => self.children.reap(),
-                    Tell::Stop(_) => self.stop = Some(Instant::now()),
-                    Tell::Pass(_) => {}
+                received = self.signals.next() => match received {
+                    Received::Child => self.children.reap(),
+                    Received::Stop(_) => self.stop = Some(Instant::now()),
+                    Received::Forward(_) => {}
                 },
-                () = sleep_until(begun + wait) => return,
-                news = self.news.recv() => match news {
-                    // An attempt that is over has nobody to take it.
-                    Some(News::Heard(ToAgent::Taken) | News::Refused(_)) | None => return,
-                    Some(news) => self.hear(news),
+                () = sleep_until(started + wait) => return,
+                event = self.events.recv() => match event {
+                    // A rejection means that the attempt is over, so no acknowledgement will come.
+                    Some(Event::Frame(ToAgent::Taken) | Event::Refused(_)) | None => return,
+                    Some(event) => self.handle_event(event),
                 },
             }
         }
     }
 
-    fn hear(&mut self, news: News) {
-        match news {
-            News::Up { welcome, to } => {
-                self.up(&welcome, to);
-                self.repeat();
+    fn handle_event(&mut self, event: Event) {
+        match event {
+            Event::Up { welcome, to } => {
+                self.connected(&welcome, to);
+                self.resend();
             }
-            News::Heard(ToAgent::Ask { id, check, timeout_ms }) => {
+            Event::Frame(ToAgent::Ask { id, check, timeout_ms }) => {
                 let request = ProbeRequest::new(id, check, ProbeOptions::default(), timeout_ms);
-                self.questions.ask(&mut self.children, &self.place, request);
+                self.probes.start(&mut self.children, &self.node, request);
             }
-            News::Probe(request) => self.questions.ask(&mut self.children, &self.place, request),
-            News::Down => self.driver = None,
-            // It runs, and whoever is to end it ends it: an agent that is not wanted any more is no reason.
-            News::Refused(why) => tracing::warn!(why, "the workload goes on without the driver"),
-            News::Heard(
+            Event::Probe(request) => self.probes.start(&mut self.children, &self.node, request),
+            Event::Down => self.driver = None,
+            // Only the provider stops a running workload. A rejected agent leaves it running.
+            Event::Refused(why) => tracing::warn!(why, "the driver rejected the agent; the workload keeps running"),
+            Event::Frame(
                 ToAgent::Welcome(_) | ToAgent::Refused { .. } | ToAgent::Beat | ToAgent::Taken,
             ) => {}
         }
     }
 
-    fn up(&mut self, welcome: &Welcome, to: UnboundedSender<FromAgent>) {
+    fn connected(&mut self, welcome: &Welcome, to: UnboundedSender<FromAgent>) {
         self.driver = Some(to);
         self.grace = Duration::from_millis(welcome.grace_ms).min(GRACE_MAX);
     }
 
-    /// Says how far it has come.
+    /// Reports a new stage.
     fn report(&mut self, stage: SessionStage) {
         self.reports.stage(stage);
-        self.repeat();
+        self.resend();
     }
 
-    /// Says anew what a driver must know.
-    fn repeat(&mut self) {
+    /// Resends the latest stage and the exit, if any.
+    fn resend(&mut self) {
         let known = [self.reports.stage.clone(), self.reports.exit.clone()];
-        known.into_iter().flatten().for_each(|report| self.tell(report));
+        known.into_iter().flatten().for_each(|report| self.send(report));
     }
 
-    /// Says it to the driver that is there; one that comes later hears what it must know.
-    fn tell(&self, said: FromAgent) {
+    /// Sends a frame if connected. Anything essential is resent after a reconnect.
+    fn send(&self, frame: FromAgent) {
         if let Some(driver) = &self.driver {
-            drop(driver.send(said));
+            drop(driver.send(frame));
         }
     }
 }

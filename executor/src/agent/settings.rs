@@ -1,4 +1,4 @@
-//! What an agent is told by its environment.
+//! The agent's settings, read from its environment.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -31,49 +31,49 @@ use crate::provider::common::{
     template::{DATA_VAR, Values},
 };
 
-/// Why an environment is not that of an agent.
+/// Why the agent's settings could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
-    /// A variable is not set.
+    /// A required variable is not set.
     #[error("{0} is not set")]
     Unset(&'static str),
-    /// A variable makes no sense.
-    #[error("{0} makes no sense")]
+    /// A variable has an invalid value.
+    #[error("{0} has an invalid value")]
     Bad(&'static str),
-    /// The driver's certificate is of no use.
-    #[error("the certificate in {CERT_VAR} cannot be used")]
+    /// The driver's certificate is invalid.
+    #[error("the certificate in {CERT_VAR} is invalid")]
     Certificate(#[source] rustls::Error),
-    /// The system gives no random bytes.
-    #[error("the system gives no random bytes")]
+    /// The system's random number generator failed.
+    #[error("cannot get random bytes from the system")]
     Random,
 }
 
-/// What an agent knows from its start. It holds a secret, so it is never shown.
+/// The agent's settings. They contain the token, so this type does not implement `Debug`.
 pub struct Settings {
     pub(super) driver: String,
     pub(super) tls: Arc<ClientConfig>,
     pub(super) name: ServerName<'static>,
     pub(super) hello: Hello,
     pub(super) fence: Fence,
-    pub(super) place: Place,
+    pub(super) node: LocalNode,
     pub(super) options: Options,
 }
 
-/// Where the workload is asked: on the node itself.
+/// The node as seen from inside, for running probes.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct LocalNode {
     pub(super) slot: LogicalNodeId,
     pub(super) attempt: Uuid,
     pub(super) endpoint: Endpoint,
-    /// The one that `{port}` means.
+    /// The port that `{port}` expands to.
     pub(super) first_port: Option<u16>,
     data: Option<String>,
-    /// Where `./program` is looked for; empty for the working directory.
+    /// The directories searched for `./program`. Empty means the working directory.
     program_dirs: Vec<PathBuf>,
 }
 
-impl Place {
-    /// `argv` with its placeholders filled and a relative program found.
+impl LocalNode {
+    /// Fills the placeholders in `argv` and resolves a relative program path.
     pub(super) fn filled(&self, argv: &[String]) -> io::Result<Vec<OsString>> {
         let Self { slot, attempt, endpoint, first_port, data, program_dirs } = self;
         let (attempt, first_port, data) = (*attempt, *first_port, data.clone());
@@ -91,10 +91,11 @@ impl Place {
 }
 
 impl Settings {
-    /// Reads them through `variable`.
+    /// Reads the settings, using `variable` to look up environment variables.
     ///
     /// # Errors
-    /// Names the first variable that lacks or makes no sense.
+    ///
+    /// Names the first variable that is missing or invalid.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, SettingsError> {
         let var = |name| variable(name).ok_or(SettingsError::Unset(name));
         let cert = hex::decode(var(CERT_VAR)?).map_err(|_not_hex| SettingsError::Bad(CERT_VAR))?;
@@ -125,7 +126,7 @@ impl Settings {
             },
             fence: Fence::new(fence),
             options: Options::read(&variable),
-            place: Place {
+            node: LocalNode {
                 slot,
                 attempt,
                 endpoint,
@@ -150,7 +151,7 @@ fn ports(text: &str) -> Result<Vec<(String, u16)>, SettingsError> {
     text.split(',').filter(|pair| !pair.is_empty()).map(one).collect()
 }
 
-/// Trusts the one certificate, and no other.
+/// A TLS configuration that trusts only `cert`.
 fn config(cert: Vec<u8>) -> Result<ClientConfig, rustls::Error> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from(cert))?;

@@ -1,4 +1,4 @@
-//! The workload of an agent: started, told to end, and asked by its probes.
+//! Starts the agent's workload and runs its probes.
 
 use std::{
     ffi::OsString,
@@ -14,9 +14,9 @@ use tokio::{sync::oneshot, task::JoinSet, time::timeout};
 
 use super::{
     children::{Children, Group},
-    output::{Tail, pass_on},
+    output::{Tail, forward_output},
     protocol::{Answer, CERT_VAR, DRIVER_VAR, FENCE_VAR, PORTS_VAR, ProbeRequest, TOKEN_VAR},
-    settings::Place,
+    settings::LocalNode,
 };
 use crate::{
     agent_api::workload_env,
@@ -29,10 +29,11 @@ use crate::{
     },
 };
 
-/// How long the rest of the output of a workload that ended is waited for: what it left behind may hold its pipes open.
+/// How long to wait for remaining output after the workload exits. Leftover processes may hold its
+/// pipes open.
 const DRAIN_TIME: Duration = Duration::from_millis(500);
 
-/// A workload that was started.
+/// A running workload.
 #[derive(Debug)]
 pub(super) struct Workload {
     pub(super) group: Group,
@@ -45,13 +46,13 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    /// Starts `argv` with the agent's environment, without what is the agent's own in it.
+    /// Starts `argv` with the agent's environment, minus the agent's own variables.
     pub(super) fn start(
         children: &mut Children,
         argv: &[OsString],
         open_stdin: bool,
     ) -> io::Result<Self> {
-        // Started through this program, which sees to it that the workload ends with its agent.
+        // Start it through this program, which arranges for it to die with the agent.
         let below = ["/proc/self/exe", "agent", "--below", &std::process::id().to_string(), "--"];
         let argv: Vec<OsString> =
             below.into_iter().map(OsString::from).chain(argv.iter().cloned()).collect();
@@ -61,10 +62,10 @@ impl Workload {
         let mut started = children.start(&mut command)?;
         let (mut pumps, out, err) = (JoinSet::new(), Tail::default(), Tail::default());
         if let Some(pipe) = started.child.stdout.take() {
-            pumps.spawn(pass_on(OwnedFd::from(pipe), tokio::io::stdout(), out.clone()));
+            pumps.spawn(forward_output(OwnedFd::from(pipe), tokio::io::stdout(), out.clone()));
         }
         if let Some(pipe) = started.child.stderr.take() {
-            pumps.spawn(pass_on(OwnedFd::from(pipe), tokio::io::stderr(), err.clone()));
+            pumps.spawn(forward_output(OwnedFd::from(pipe), tokio::io::stderr(), err.clone()));
         }
         Ok(Self {
             group: started.group,
@@ -76,54 +77,58 @@ impl Workload {
         })
     }
 
-    /// What it wrote last if that is other than it was told.
-    pub(super) fn news(&self) -> Option<String> {
-        let (out, err) = (self.out.news(), self.err.news());
+    /// The output tail, if it changed since the last call. Standard error takes precedence.
+    pub(super) fn new_output(&self) -> Option<String> {
+        let (out, err) = (self.out.take_changed(), self.err.take_changed());
         err.filter(|text| !text.is_empty()).or(out)
     }
 
-    /// The last that it wrote once it ended: of its errors if it wrote any, else of its output.
-    pub(super) async fn last_words(&mut self) -> String {
+    /// The output tail after the workload has exited: standard error, or standard output if that is
+    /// empty.
+    pub(super) async fn final_output(&mut self) -> String {
         let drained = async { while self.pumps.join_next().await.is_some() {} };
         if timeout(DRAIN_TIME, drained).await.is_err() {
-            tracing::debug!("something that the workload left behind holds its output open");
+            tracing::debug!("a leftover process holds the workload's output open");
         }
         let err = self.err.text();
         if err.is_empty() { self.out.text() } else { err }
     }
 }
 
-/// Becomes `argv`, as the child of the agent with the process id `agent`: when that ends, however it does, so does this.
+/// Replaces this process with `argv`, set up to be killed when its parent exits.
 ///
-/// A program that takes on other rights than its caller's loses this bond.
+/// `agent` is the process id of the parent. The kernel clears the parent-death signal if the
+/// program changes its user or group.
 ///
 /// # Errors
-/// Comes back only if it fails.
+///
+/// Returns only on failure: if the agent has already exited, or `argv` cannot be executed.
 pub fn exec_as_agent_child(agent: u32, argv: &[OsString]) -> io::Error {
     use std::os::unix::process::{CommandExt as _, parent_id};
-    let become_it = || -> io::Result<io::Error> {
+    let exec = || -> io::Result<io::Error> {
         set_parent_process_death_signal(Some(Signal::KILL))?;
         if parent_id() != agent {
-            return Err(io::Error::other("its agent is gone"));
+            return Err(io::Error::other("the agent has already exited"));
         }
         Ok(command(argv)?.exec())
     };
-    become_it().unwrap_or_else(|error| error)
+    exec().unwrap_or_else(|error| error)
 }
 
-/// The questions to a workload that are under way.
+/// The probes in progress.
 #[derive(Debug, Default)]
-pub(super) struct Questions(JoinSet<(u64, Answer)>);
+pub(super) struct Probes(JoinSet<(u64, Answer)>);
 
-impl Questions {
-    /// Asks `check` of the workload at `place`.
-    pub(super) fn ask(&mut self, children: &mut Children, place: &Place, request: ProbeRequest) {
+impl Probes {
+    /// Starts a probe. Its result comes from [`Self::next`].
+    pub(super) fn start(&mut self, children: &mut Children, node: &LocalNode, request: ProbeRequest) {
         let ProbeRequest { id, check, options, timeout_ms } = request;
         let time = Duration::from_millis(timeout_ms);
         let ProbeCheck::Exec { argv } = &check else {
-            let endpoint = place.endpoint.clone();
+            let endpoint = node.endpoint.clone();
             self.0.spawn(async move {
-                // The agent has the node's secrets in its environment, so none is sent with the request.
+                // The agent has the node's secrets in its environment, so none is sent with the
+                // request.
                 let options = match with_secrets(&options, |name| std::env::var(name).ok()) {
                     Ok(options) => options,
                     Err(why) => return (id, Answer::Unknown(why)),
@@ -131,17 +136,17 @@ impl Questions {
                 let route = Route { endpoint: &endpoint, translated: None, relay: None };
                 let answer = match pause::timeout(time, over_network(&check, &options, route)).await
                 {
-                    Ok(Some(answer)) => told(answer),
-                    Ok(None) => Answer::Unknown("there is nothing to ask".to_owned()),
-                    Err(_late) => late(time),
+                    Ok(Some(answer)) => to_answer(answer),
+                    Ok(None) => Answer::Unknown("the probe has no network check".to_owned()),
+                    Err(_late) => timed_out(time),
                 };
                 (id, answer)
             });
             return;
         };
         // Each run has its own tag, so that probes that overlap do not kill each other.
-        let tag = Tag::new(&id.to_le_bytes(), place.attempt, Role::ANY_PROBE);
-        let filled = place.filled(argv);
+        let tag = Tag::new(&id.to_le_bytes(), node.attempt, Role::ANY_PROBE);
+        let filled = node.filled(argv);
         let started = filled.and_then(|argv| command(&argv)).and_then(|mut command| {
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
             tag.lend(|| children.start(&mut command))
@@ -149,10 +154,10 @@ impl Questions {
         self.0.spawn(async move {
             let started = match started {
                 Ok(started) => started,
-                Err(error) => return (id, Answer::Failed(format!("cannot start it: {error}"))),
+                Err(error) => return (id, Answer::Failed(format!("cannot start the command: {error}"))),
             };
             let ended = pause::timeout(time, started.end).await;
-            // Also what it left in the background.
+            // Also kill any processes that it left in the background.
             started.group.signal(Signal::KILL);
             kill_tagged(tag);
             let answer = match ended {
@@ -161,26 +166,27 @@ impl Questions {
                     Answer::Failed(format!("the command exited with {code}"))
                 }
                 Ok(Ok(ExitStatus::Signal(signal))) => {
-                    Answer::Failed(format!("the command was ended by signal {signal}"))
+                    Answer::Failed(format!("the command was killed by signal {signal}"))
                 }
                 Ok(Ok(ExitStatus::Unknown) | Err(_)) => {
-                    Answer::Unknown("how the command ended was not seen".to_owned())
+                    Answer::Unknown("the command's exit status is unknown".to_owned())
                 }
-                Err(_late) => late(time),
+                Err(_late) => timed_out(time),
             };
             (id, answer)
         });
     }
 
-    /// The next answer; never comes while nothing is asked.
+    /// Waits for the next result. Stays pending while no probe is running.
     ///
     /// # Cancel safety
-    /// Dropping the future loses no answer.
+    ///
+    /// Dropping the future loses no result.
     pub(super) async fn next(&mut self) -> (u64, Answer) {
         loop {
             match self.0.join_next().await {
                 Some(Ok(answer)) => return answer,
-                Some(Err(error)) => tracing::warn!(%error, "a question broke off"),
+                Some(Err(error)) => tracing::warn!(%error, "a probe task failed"),
                 None => std::future::pending().await,
             }
         }
@@ -194,19 +200,19 @@ fn kill_tagged(tag: Tag) {
     }
 }
 
-fn late(time: Duration) -> Answer {
-    Answer::Failed(format!("no answer within {} ms", time.as_millis()))
+fn timed_out(time: Duration) -> Answer {
+    Answer::Failed(format!("timed out after {} ms", time.as_millis()))
 }
 
-fn told(answer: ProbeAnswer) -> Answer {
+fn to_answer(answer: ProbeAnswer) -> Answer {
     match answer {
         ProbeAnswer::Passed => Answer::Passed,
-        ProbeAnswer::Failed(said) => Answer::Failed(said.to_string()),
+        ProbeAnswer::Failed(why) => Answer::Failed(why.to_string()),
         ProbeAnswer::Unknown(why) => Answer::Unknown(why.to_string()),
     }
 }
 
-/// A command that gets none of what is the agent's own.
+/// Builds a command that does not inherit the agent's own variables.
 fn command(argv: &[OsString]) -> io::Result<Command> {
     let Some((program, rest)) = argv.split_first() else {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "the command is empty"));

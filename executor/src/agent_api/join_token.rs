@@ -1,4 +1,6 @@
-//! What lets an agent in: a token for each attempt, derived from a key that the run keeps, and kept nowhere.
+//! Join tokens, which authenticate agents to their driver.
+//!
+//! Each attempt's token is derived from the run's key, so no token has to be stored.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -12,7 +14,7 @@ use super::protocol::{
     ATTEMPT_VAR, CERT_VAR, DRIVER_VAR, FENCE_VAR, Hello, PORTS_VAR, RUN_VAR, SLOT_VAR, TOKEN_VAR,
 };
 
-/// Makes and knows the tokens of a run, and says where its driver is reached. It is never shown.
+/// Issues and verifies the join tokens of a run. Its `Debug` output omits the key.
 pub struct Grants {
     run: Uuid,
     key: hmac::Key,
@@ -21,15 +23,17 @@ pub struct Grants {
 }
 
 impl Grants {
-    /// The tokens of `run` by its `secret`; agents reach its driver at `address`, where it shows the certificate whose
-    /// DER is `certificate`.
+    /// Creates the token issuer for `run`, keyed by `secret`.
+    ///
+    /// Agents connect to `address` and expect the DER-encoded `certificate` there.
     pub fn new(run: Uuid, secret: &[u8; 32], address: String, certificate: &[u8]) -> Self {
         let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
         Self { run, key, address, certificate: hex::encode(certificate) }
     }
 
-    /// What the environment of a node tells its agent; the token stands in it, so it is given to the node and shown to
-    /// nobody.
+    /// The environment variables that configure the agent of an attempt.
+    ///
+    /// They include the token: pass them to the node, and never log them.
     pub fn env(
         &self,
         slot: &LogicalNodeId,
@@ -37,7 +41,7 @@ impl Grants {
         fence: Fence,
         (boot, ports): (&BootSpec, &BTreeMap<String, u16>),
     ) -> BTreeMap<&'static str, String> {
-        // The first that is listed comes first: it is the one that `{port}` means.
+        // `{port}` means the first declared port, so that one goes first.
         let first = boot.ports.first();
         let (head, rest): (Vec<_>, Vec<_>) =
             ports.iter().partition(|(name, _)| Some(*name) == first);
@@ -54,7 +58,7 @@ impl Grants {
         ])
     }
 
-    /// True if the token is that of the attempt that `hello` names, in this run.
+    /// True if `hello` carries the valid token of its attempt in this run.
     pub fn knows(&self, hello: &Hello) -> bool {
         let Ok(token) = hex::decode(&hello.token) else { return false };
         let claim = claim(self.run, hello.attempt);
@@ -69,13 +73,13 @@ impl fmt::Debug for Grants {
 }
 
 impl Hello {
-    /// What tells this agent from any other that shows its token.
+    /// A fingerprint that distinguishes this agent from any other with the same token.
     pub fn seal(&self) -> AgentSeal {
         AgentSeal::of(format!("{}/{}", self.attempt, self.instance).as_bytes())
     }
 }
 
-/// What a token is made for.
+/// The message that a token signs.
 fn claim(run: Uuid, attempt: Uuid) -> Vec<u8> {
     [b"levelhead agent 1".as_slice(), run.as_bytes(), attempt.as_bytes()].concat()
 }
@@ -98,9 +102,8 @@ mod tests {
         }
     }
 
-    /// A token is good for its attempt, its run and its key, and for nothing else.
     #[test]
-    fn a_token_is_of_one_attempt() {
+    fn a_token_is_valid_only_for_its_attempt_run_and_key() {
         let [run, one, other] = [1, 2, 3].map(|n| Uuid::from_bytes([n; 16]));
         let grants = Grants::new(run, &[7; 32], "127.0.0.1:1".to_owned(), b"der");
         let good = hello(&grants, one, one);

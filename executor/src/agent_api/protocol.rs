@@ -1,6 +1,7 @@
-//! What an agent and its driver say to each other: JSON, a line each, inside TLS.
+//! The protocol between an agent and its driver: newline-delimited JSON over TLS.
 //!
-//! The agent speaks first and says who it is. Whatever is not understood ends the connection; the agent comes back.
+//! The agent sends a [`Greeting`] first. A frame that cannot be parsed ends the connection, and the
+//! agent reconnects.
 
 use std::io;
 
@@ -13,48 +14,49 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-/// The version of the protocol; it rises when an old side would misread a new one.
+/// The protocol version. It increases only if an older peer would misread a newer one.
 pub const VERSION: u32 = 1;
-/// The name in a driver's certificate; agents pin the certificate itself, wherever they reach it.
+/// The server name in the driver's certificate. Agents pin the certificate, so the address does not
+/// matter.
 pub const DRIVER_NAME: &str = "levelhead-driver";
-/// Longest frame: the last lines of an output, and much room.
+/// Maximum frame size, well above the largest output tail.
 const FRAME_MAX: usize = 64 * 1_024;
-/// Most bytes of output that are told at once: what free text may have, before it is cleaned.
+/// Maximum size of the output tail in one frame, before redaction.
 pub const TAIL_BYTES: usize = 4 * 1_024;
 
-/// Where the driver is reached, as `HOST:PORT`.
+/// Environment variable with the driver's address, as `HOST:PORT`.
 pub const DRIVER_VAR: &str = "LEVELHEAD_AGENT_DRIVER";
-/// The driver's certificate, DER in hexadecimal digits.
+/// Environment variable with the driver's certificate, as hex-encoded DER.
 pub const CERT_VAR: &str = "LEVELHEAD_AGENT_CERT";
-/// The token of the attempt.
+/// Environment variable with the attempt's join token.
 pub const TOKEN_VAR: &str = "LEVELHEAD_AGENT_TOKEN";
-/// The fence under which the node was made.
+/// Environment variable with the fence under which the node was created.
 pub const FENCE_VAR: &str = "LEVELHEAD_AGENT_FENCE";
-/// The ports of the node as they are inside of it, as `NAME=PORT` with commas between.
+/// Environment variable with the node's internal ports, as comma-separated `NAME=PORT` pairs.
 pub const PORTS_VAR: &str = "LEVELHEAD_AGENT_PORTS";
-/// The run.
+/// Environment variable with the run's UUID.
 pub const RUN_VAR: &str = "LEVELHEAD_RUN";
-/// The slot.
+/// Environment variable with the slot.
 pub const SLOT_VAR: &str = "LEVELHEAD_SLOT";
-/// The attempt.
+/// Environment variable with the attempt's UUID.
 pub const ATTEMPT_VAR: &str = "LEVELHEAD_ATTEMPT";
 
-/// Who an agent is; the first thing that it says. It holds a secret, so it is never shown.
+/// An agent's identity and credentials. It contains the token, so it does not implement `Debug`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The version that it speaks.
+    /// The agent's protocol version.
     pub version: u32,
-    /// Its run.
+    /// The run.
     pub run: Uuid,
-    /// Its slot.
+    /// The slot.
     pub slot: LogicalNodeId,
-    /// Its attempt.
+    /// The attempt.
     pub attempt: Uuid,
-    /// The token of the attempt.
+    /// The attempt's join token.
     pub token: String,
-    /// What only this agent knows; made anew by each.
+    /// A random value that each agent process generates at startup.
     pub instance: String,
-    /// The session that it joined before, if it did.
+    /// The session that the agent joined earlier, if it is reconnecting.
     pub session: Option<SessionId>,
 }
 
@@ -72,7 +74,8 @@ pub struct Greeting {
     pub probe_options: bool,
 }
 
-/// Like [`ToAgent::Ask`], for a probe with options or a port number. Sent only to an agent that announced support.
+/// Like [`ToAgent::Ask`], for a probe with options or a port number. Sent only to an agent that
+/// announced support.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeRequest {
     pub(crate) id: u64,
@@ -96,100 +99,100 @@ pub(crate) enum FromDriver {
     Probe(ProbeRequest),
 }
 
-/// What an agent says once it was let in.
+/// A frame from an agent that has joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FromAgent {
-    /// How far it has come.
+    /// Bootstrap progress.
     Stage {
-        /// Rises by one with each report, from 1; a report that is repeated keeps its number.
+        /// Sequence number, starting at 1. A resent report keeps its number.
         seq: u64,
-        /// How far.
+        /// The stage reached.
         stage: SessionStage,
-        /// A line to show, if there is one.
+        /// An optional line to display.
         line: Option<String>,
     },
-    /// What the workload wrote last, if that is other than it was.
+    /// The workload's latest output, sent when it changes.
     Tail {
-        /// Counted with the stages.
+        /// Sequence number, shared with the other reports.
         seq: u64,
-        /// The last bytes of it.
+        /// The tail of the output.
         text: String,
     },
-    /// It lives.
+    /// A heartbeat.
     Beat,
-    /// The workload ended; repeated until it is taken.
+    /// The workload exited. Resent after each reconnect until the driver sends [`ToAgent::Taken`].
     Exit {
-        /// Counted with the stages.
+        /// Sequence number, shared with the other reports.
         seq: u64,
-        /// How.
+        /// The exit status.
         status: ExitStatus,
-        /// The last bytes that it wrote.
+        /// The tail of the output.
         tail: String,
     },
-    /// What came of a question.
+    /// The result of a probe.
     Answer {
-        /// Which question.
+        /// The id of the request.
         id: u64,
-        /// What.
+        /// The result.
         answer: Answer,
     },
 }
 
-/// What came of asking a workload.
+/// The result of a probe that an agent ran.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
-    /// It passed.
+    /// The probe passed.
     Passed,
-    /// It failed, as this says.
+    /// The probe failed, for this reason.
     Failed(String),
-    /// It could not be asked, as this says.
+    /// The probe could not be run, for this reason.
     Unknown(String),
 }
 
-/// What a driver says.
+/// A frame from the driver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ToAgent {
-    /// It is let in.
+    /// The agent is accepted.
     Welcome(Welcome),
-    /// It is not let in.
+    /// The agent is rejected.
     Refused {
-        /// Why.
+        /// The reason.
         why: String,
-        /// True if it may be let in when it asks again.
+        /// True if a later retry may succeed.
         again: bool,
     },
-    /// The driver lives.
+    /// A heartbeat.
     Beat,
-    /// The end of the workload is written down: the agent may go.
+    /// The workload's exit is in the journal, so the agent may exit.
     Taken,
-    /// A question to the workload.
+    /// A request to run a probe.
     Ask {
-        /// The number that its answer carries.
+        /// The id that the answer must carry.
         id: u64,
-        /// What is asked.
+        /// The check to run.
         check: ProbeCheck,
-        /// How long it may take, in milliseconds.
+        /// The timeout, in milliseconds.
         timeout_ms: u64,
     },
 }
 
-/// What an agent is told that is let in.
+/// The driver's response to an accepted agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Welcome {
-    /// The session of its workload.
+    /// The workload's session.
     pub session: SessionId,
-    /// The fence of the driver.
+    /// The driver's fence.
     pub fence: Fence,
-    /// How far apart heartbeats are, in milliseconds, either way.
+    /// The heartbeat interval in both directions, in milliseconds.
     pub heartbeat_ms: u64,
-    /// Time between the polite and the forced end of the workload, in milliseconds.
+    /// The grace period between the stop signal and SIGKILL, in milliseconds.
     pub grace_ms: u64,
 }
 
-/// Reads frames from one side.
+/// Reads frames from a stream.
 #[derive(Debug)]
 pub struct Frames<R> {
     from: R,
@@ -197,18 +200,20 @@ pub struct Frames<R> {
 }
 
 impl<R: AsyncRead + Unpin> Frames<R> {
-    /// Reads from `from`.
+    /// Creates a reader for `from`.
     pub fn new(from: R) -> Self {
         Self { from, read: Vec::new() }
     }
 
-    /// The next frame.
+    /// Reads the next frame.
     ///
     /// # Errors
-    /// Fails at the end of what is read, on a frame that is too long, and on one that is none.
+    ///
+    /// Fails at the end of the stream, and if a frame is too long or malformed.
     ///
     /// # Cancel safety
-    /// Dropping the future loses nothing.
+    ///
+    /// Dropping the future loses no data.
     pub async fn next<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         loop {
             if let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
@@ -217,7 +222,7 @@ impl<R: AsyncRead + Unpin> Frames<R> {
                 return Ok(serde_json::from_slice(&frame)?);
             }
             if self.read.len() > FRAME_MAX {
-                let text = format!("a frame has more than {FRAME_MAX} bytes");
+                let text = format!("frame is larger than {FRAME_MAX} bytes");
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
             if self.from.read_buf(&mut self.read).await? == 0 {
@@ -230,10 +235,12 @@ impl<R: AsyncRead + Unpin> Frames<R> {
 /// Writes one frame.
 ///
 /// # Errors
-/// Fails if the other side is gone.
+///
+/// Fails if the connection is broken.
 ///
 /// # Cancel safety
-/// None: a frame that is written in part ends the connection.
+///
+/// Not cancel safe: after a partial write the connection must be closed.
 pub async fn send<T: Serialize + Sync>(
     to: &mut (impl AsyncWrite + Unpin),
     frame: &T,
@@ -248,14 +255,14 @@ pub async fn send<T: Serialize + Sync>(
 mod tests {
     use super::*;
 
-    /// Frames come as they were sent, however they are cut on their way; what is none ends the talk.
+    /// Frames survive being split across reads, and a malformed one is an error.
     #[tokio::test]
-    async fn frames_come_as_they_were_sent() {
+    async fn frames_round_trip() {
         let (mut to, from) = tokio::io::duplex(7);
         let sent = [ToAgent::Beat, ToAgent::Refused { why: "no\nline".into(), again: true }];
-        let told = sent.clone();
-        let telling = tokio::spawn(async move {
-            for frame in &told {
+        let to_send = sent.clone();
+        let sender = tokio::spawn(async move {
+            for frame in &to_send {
                 send(&mut to, frame).await.unwrap();
             }
             to.write_all(b"nonsense\n").await.unwrap();
@@ -266,18 +273,18 @@ mod tests {
         }
         let error = frames.next::<ToAgent>().await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
-        telling.await.unwrap();
+        sender.await.unwrap();
         assert!(frames.next::<ToAgent>().await.is_err(), "the other side is gone");
     }
 
-    /// S32: nobody makes the other side keep more than a frame.
+    /// A peer cannot make the reader buffer without limit.
     #[tokio::test]
-    async fn a_frame_without_end_is_refused() {
+    async fn an_unterminated_frame_is_rejected() {
         let (mut to, from) = tokio::io::duplex(1_024);
-        let telling =
+        let sender =
             tokio::spawn(async move { while to.write_all(&[b' '; 512]).await.is_ok() {} });
         let error = Frames::new(from).next::<ToAgent>().await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
-        telling.await.unwrap();
+        sender.await.unwrap();
     }
 }

@@ -1,4 +1,4 @@
-//! The bench that the checks work on: nodes to try, calls with a bound, looks until something shows.
+//! The harness that the checks use: test nodes, provider calls with a timeout, and polling.
 
 use std::{
     future::Future,
@@ -30,10 +30,10 @@ use crate::plugin::{
     EffectContext, Leased, Provider, SessionObservation, SessionSink, StartRequest,
 };
 
-/// Time between two looks while something is waited for.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+/// The delay between polls.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// One attempt that the battery tries things on.
+/// One test attempt.
 #[derive(Clone, Debug)]
 pub(super) struct Node {
     pub(super) slot: LogicalNodeId,
@@ -41,20 +41,20 @@ pub(super) struct Node {
     pub(super) request: NodeRequest,
 }
 
-/// The provider under trial and how to call it.
-pub(super) struct Bench {
+/// The provider under test, with the suite's options.
+pub(super) struct Harness {
     pub(super) provider: Arc<dyn Provider>,
     pub(super) options: SuiteOptions,
     steps: AtomicU64,
-    heard: Arc<Mutex<Vec<SessionObservation>>>,
+    reports: Arc<Mutex<Vec<SessionObservation>>>,
 }
 
-impl Bench {
+impl Harness {
     pub(super) fn new(provider: Arc<dyn Provider>, options: SuiteOptions) -> Self {
-        Self { provider, options, steps: AtomicU64::new(0), heard: Arc::default() }
+        Self { provider, options, steps: AtomicU64::new(0), reports: Arc::default() }
     }
 
-    /// The attempt `index` of the trial group, with `command` as its workload.
+    /// The attempt for slot `index` of the test group, with `command` as its workload.
     pub(super) fn node(&self, index: u32, command: &[String]) -> Node {
         let slot = LogicalNodeId::new(self.options.group.clone(), index);
         let attempt =
@@ -77,7 +77,8 @@ impl Bench {
         Node { slot, attempt, request }
     }
 
-    /// What accompanies a call; the same command for the same node has the same key.
+    /// The context for a call. The same command for the same node always gets the same idempotency
+    /// key.
     pub(super) fn context(
         &self,
         node: &Node,
@@ -97,7 +98,7 @@ impl Bench {
         }
     }
 
-    /// A lease as the battery would know it of a node that was never created.
+    /// A lease that was never created.
     pub(super) fn unknown_lease(&self) -> LeaseFacts {
         LeaseFacts {
             id: LeaseId::new("conformance-unknown"),
@@ -124,7 +125,7 @@ impl Bench {
         self.start_session(node, lease, endpoint, SessionId::new(1)).await
     }
 
-    /// Starts the workload of one session; each session's request has a key of its own.
+    /// Starts the workload of one session. Each session has its own idempotency key.
     pub(super) async fn start_session(
         &self,
         node: &Node,
@@ -142,18 +143,18 @@ impl Bench {
             session,
             timeout: self.options.bound,
         };
-        let heard = Arc::clone(&self.heard);
-        heard.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        let reports = Arc::clone(&self.reports);
+        reports.lock().unwrap_or_else(PoisonError::into_inner).clear();
         let sink: SessionSink = Arc::new(move |report| {
-            heard.lock().unwrap_or_else(PoisonError::into_inner).push(report);
+            reports.lock().unwrap_or_else(PoisonError::into_inner).push(report);
         });
         let call = self.provider.start_bootstrap(&ctx, &start, sink);
         must("start_bootstrap", self.bounded("start_bootstrap", call).await?)
     }
 
     /// The reports of the last session.
-    pub(super) fn heard(&self) -> Vec<SessionObservation> {
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(super) fn reports(&self) -> Vec<SessionObservation> {
+        self.reports.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(super) async fn cancel(
@@ -179,7 +180,7 @@ impl Bench {
         self.bounded("destroy_lease", self.provider.destroy_lease(&ctx, lease)).await
     }
 
-    pub(super) async fn look(
+    pub(super) async fn inspect(
         &self,
         node: &Node,
         lease: Option<&LeaseFacts>,
@@ -188,8 +189,8 @@ impl Bench {
         self.bounded("inspect", call).await
     }
 
-    /// Looks until `wanted` is seen; fails with what was seen last.
-    pub(super) async fn see(
+    /// Inspects until `wanted` returns true. On timeout, fails with the last result.
+    pub(super) async fn inspect_until(
         &self,
         node: &Node,
         lease: Option<&LeaseFacts>,
@@ -198,37 +199,37 @@ impl Bench {
     ) -> Verdict<Inspection> {
         let end = Instant::now() + self.options.bound;
         loop {
-            let look = self.look(node, lease).await?;
-            if wanted(&look) {
-                return Ok(look);
+            let inspection = self.inspect(node, lease).await?;
+            if wanted(&inspection) {
+                return Ok(inspection);
             }
             if Instant::now() >= end {
-                return failed(format!("inspect should show {what}; it showed {look:?}"));
+                return failed(format!("inspect should show {what}; it showed {inspection:?}"));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Everything listed for the trial run; the provider must vouch for it.
+    /// Lists the test run's leases. Fails unless the listing is complete.
     pub(super) async fn list(&self) -> Verdict<Vec<OwnedLease>> {
         let listing = self.provider.list_owned(self.options.run);
         match self.bounded("list_owned", listing).await? {
             Listing::Complete(leases) => Ok(leases),
             Listing::Partial(_, why) => {
-                failed(format!("list_owned vouches only for a part of its list: {why}"))
+                failed(format!("list_owned returned a partial listing: {why}"))
             }
             Listing::Unknown(why) => failed(format!("list_owned could not list: {why}")),
         }
     }
 
-    /// Lists until `wanted` holds; a new thing may lack as long as the provider says.
+    /// Lists until `wanted` returns true, allowing for the provider's visibility delay.
     pub(super) async fn list_until(
         &self,
         what: &str,
         wanted: impl Fn(&[OwnedLease]) -> bool,
     ) -> Verdict<Vec<OwnedLease>> {
-        let patience = self.options.bound.max(self.provider.capabilities().visibility);
-        let end = Instant::now() + patience;
+        let timeout = self.options.bound.max(self.provider.capabilities().visibility);
+        let end = Instant::now() + timeout;
         loop {
             let listed = self.list().await?;
             if wanted(&listed) {
@@ -237,11 +238,11 @@ impl Bench {
             if Instant::now() >= end {
                 return failed(format!("list_owned should show {what}; it showed {listed:?}"));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Waits for a call, but no longer than the bound.
+    /// Awaits a call, and fails if it exceeds the suite's timeout.
     pub(super) async fn bounded<T>(
         &self,
         what: &str,
@@ -250,25 +251,24 @@ impl Bench {
         let bound = self.options.bound;
         match tokio::time::timeout(bound, call).await {
             Ok(value) => Ok(value),
-            Err(_) => failed(format!("{what} gave no answer within {} s", bound.as_secs_f32())),
+            Err(_) => failed(format!("{what} did not respond within {} s", bound.as_secs_f32())),
         }
     }
 }
 
-/// The value of a call that must succeed.
+/// Unwraps the result of a call that must succeed.
 pub(super) fn must<T>(what: &str, result: Result<T, EffectFailure>) -> Verdict<T> {
     match result {
         Ok(value) => Ok(value),
-        Err(failure) => failed(format!("{what} should succeed; it failed: {}", told(&failure))),
+        Err(failure) => failed(format!("{what} should succeed; it failed: {}", describe(&failure))),
     }
 }
 
-/// A failure in words.
-pub(super) fn told(failure: &EffectFailure) -> String {
+pub(super) fn describe(failure: &EffectFailure) -> String {
     format!("{:?}, {:?}: {}", failure.class, failure.certainty, failure.message)
 }
 
-/// How many of `listed` are the given attempt's.
+/// Counts the leases of `attempt` in `listed`.
 pub(super) fn count(listed: &[OwnedLease], attempt: Uuid) -> usize {
     listed.iter().filter(|lease| lease.attempt == attempt).count()
 }

@@ -1,4 +1,5 @@
-//! The checks of hooks: completed once for each key, failures told as such, each seen by a look afterwards.
+//! Hook checks: a hook runs once per key, its failures are classified, and inspections show its
+//! result.
 
 use std::time::Duration;
 
@@ -13,29 +14,29 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Bench, Node, must, told},
-    observed::Seen,
+    harness::{Harness, Node, must, describe},
+    observed::Observed,
     report::{Verdict, failed, skipped},
 };
 use crate::plugin::{EffectContext, Fencing};
 
-/// How long the hook may take that never ends by itself.
+/// The timeout for the hook that never exits.
 const SHORT: Duration = Duration::from_millis(300);
 
-impl Bench {
+impl Harness {
     fn runs_hooks(&self) -> Verdict {
         if self.provider.capabilities().hooks {
             Ok(())
         } else {
-            skipped("the provider does not claim to run hooks")
+            skipped("the provider does not support hooks")
         }
     }
 
-    /// Runs a hook of one session; each session's request has a key of its own.
+    /// Runs a hook of one session. Each session has its own idempotency key.
     async fn hook(
         &self,
         node: &Node,
-        seen: &Seen,
+        observed: &Observed,
         (argv, timeout): (&[String], Duration),
         session: u64,
         fence: Fence,
@@ -49,52 +50,55 @@ impl Bench {
             session: SessionId::new(session),
             hook: Hook { argv: argv.to_vec(), timeout },
             request: node.request.clone(),
-            lease: seen.lease()?.clone(),
-            endpoint: seen.endpoint()?.clone(),
+            lease: observed.lease()?.clone(),
+            endpoint: observed.endpoint()?.clone(),
         };
         self.bounded("run_hook", self.provider.run_hook(&ctx, &run)).await
     }
 
-    /// Until one was begun, a look says that none was: a driver that died before relies on that.
+    /// Before the first hook, an inspection reports that none has started. Crash recovery relies on
+    /// this.
     pub(super) async fn no_hook_is_seen_before_the_first(
         &self,
         node: &Node,
-        seen: &Seen,
+        observed: &Observed,
     ) -> Verdict {
         self.runs_hooks()?;
-        match self.sight(node, seen).await? {
+        match self.inspect_hook(node, observed).await? {
             HookSight::Nothing => Ok(()),
             other @ (HookSight::Untold | HookSight::Begun { .. }) => {
-                failed(format!("inspect should say that no hook was begun; it showed {other:?}"))
+                failed(format!("inspect should show that no hook has started; it showed {other:?}"))
             }
         }
     }
 
-    /// A hook that completed succeeds again under its key and is not run again; a look knows how it ended.
-    pub(super) async fn a_hook_completes_once(&self, node: &Node, seen: &Seen) -> Verdict {
+    /// Repeating a completed hook with the same key succeeds without running it, and an inspection
+    /// shows its status.
+    pub(super) async fn a_hook_completes_once(&self, node: &Node, observed: &Observed) -> Verdict {
         self.runs_hooks()?;
         let (once, fence) =
             ((self.options.once.as_slice(), self.options.bound), self.options.fence);
-        must("run_hook", self.hook(node, seen, once, 1, fence).await?)?;
-        self.ended(node, seen, |status| *status == ExitStatus::Code(0)).await?;
-        // It cannot succeed twice: that it does says that it was not run.
-        must("run_hook with the same key", self.hook(node, seen, once, 1, fence).await?)?;
-        match self.hook(node, seen, once, 2, fence).await? {
+        must("run_hook", self.hook(node, observed, once, 1, fence).await?)?;
+        self.ended(node, observed, |status| *status == ExitStatus::Code(0)).await?;
+        // The command cannot succeed twice, so a success proves that it did not run again.
+        must("run_hook with the same key", self.hook(node, observed, once, 1, fence).await?)?;
+        match self.hook(node, observed, once, 2, fence).await? {
             Ok(()) => failed("run_hook with another key should run the hook again"),
             Err(failure) => workload(&failure),
         }
     }
 
-    /// A hook that fails, or takes too long, is a definite failure of the workload, and a look shows that it ended.
-    pub(super) async fn a_failed_hook_is_told(&self, node: &Node, seen: &Seen) -> Verdict {
+    /// A hook that fails or times out is a definite workload failure, and an inspection shows that
+    /// it ended.
+    pub(super) async fn a_failed_hook_is_reported(&self, node: &Node, observed: &Observed) -> Verdict {
         self.runs_hooks()?;
         let (fails, stays) = (self.options.fails.as_slice(), self.options.stays.as_slice());
         for (session, hook) in [(3, (fails, self.options.bound)), (4, (stays, SHORT))] {
-            match self.hook(node, seen, hook, session, self.options.fence).await? {
+            match self.hook(node, observed, hook, session, self.options.fence).await? {
                 Ok(()) => return failed("run_hook of a command that fails should fail"),
                 Err(failure) => workload(&failure)?,
             }
-            self.ended(node, seen, |status| {
+            self.ended(node, observed, |status| {
                 !matches!(status, ExitStatus::Code(0) | ExitStatus::Unknown)
             })
             .await?;
@@ -102,26 +106,26 @@ impl Bench {
         Ok(())
     }
 
-    /// A controller with a lower fence runs no hook.
-    pub(super) async fn a_stale_fence_runs_no_hook(&self, node: &Node, seen: &Seen) -> Verdict {
+    /// A driver with a stale fence cannot run a hook.
+    pub(super) async fn a_stale_fence_runs_no_hook(&self, node: &Node, observed: &Observed) -> Verdict {
         self.runs_hooks()?;
         if self.provider.capabilities().fencing == Fencing::Advisory {
-            return skipped("the provider does not claim to refuse a stale controller");
+            return skipped("the provider does not enforce fencing");
         }
         let Some(stale) = self.options.fence.get().checked_sub(1).map(Fence::new) else {
-            return skipped("the trial's fence is zero, and none is lower");
+            return skipped("the suite's fence is zero, so there is no lower one to test");
         };
         let hook = (self.options.stays.as_slice(), SHORT);
-        match self.hook(node, seen, hook, 5, stale).await? {
+        match self.hook(node, observed, hook, 5, stale).await? {
             Err(EffectFailure {
                 class: FailureClass::Fenced,
                 certainty: Certainty::Definite,
                 ..
             }) => Ok(()),
-            Ok(()) => failed("run_hook with a lower fence than was seen should be refused"),
+            Ok(()) => failed("run_hook with a stale fence should be refused"),
             Err(failure) => failed(format!(
                 "run_hook with a lower fence should fail as fenced and definite; it failed: {}",
-                told(&failure)
+                describe(&failure)
             )),
         }
     }
@@ -129,10 +133,10 @@ impl Bench {
     async fn ended(
         &self,
         node: &Node,
-        seen: &Seen,
+        observed: &Observed,
         wanted: impl Fn(&ExitStatus) -> bool,
     ) -> Verdict {
-        match self.sight(node, seen).await? {
+        match self.inspect_hook(node, observed).await? {
             HookSight::Begun { state: HookState::Ended { status, .. }, .. } if wanted(&status) => {
                 Ok(())
             }
@@ -142,11 +146,11 @@ impl Bench {
         }
     }
 
-    async fn sight(&self, node: &Node, seen: &Seen) -> Verdict<HookSight> {
-        match self.look(node, Some(seen.lease()?)).await? {
+    async fn inspect_hook(&self, node: &Node, observed: &Observed) -> Verdict<HookSight> {
+        match self.inspect(node, Some(observed.lease()?)).await? {
             Inspection::Present { hook, .. } => Ok(hook),
-            look @ (Inspection::Absent | Inspection::Unknown { .. }) => {
-                failed(format!("inspect should show the lease; it showed {look:?}"))
+            inspection @ (Inspection::Absent | Inspection::Unknown { .. }) => {
+                failed(format!("inspect should show the lease; it showed {inspection:?}"))
             }
         }
     }
@@ -158,6 +162,6 @@ fn workload(failure: &EffectFailure) -> Verdict {
     }
     failed(format!(
         "a hook that failed should be a definite failure of class workload; it was: {}",
-        told(failure)
+        describe(failure)
     ))
 }

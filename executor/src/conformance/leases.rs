@@ -1,4 +1,5 @@
-//! The checks of the lease side: made once, found by id and in the listing, given back for good.
+//! Lease checks: creation is idempotent, leases can be inspected and listed, and destruction is
+//! final.
 
 use reconciler_core::{
     effect::{Certainty, CommandKind, EffectFailure, FailureClass, Inspection, LeaseRevision},
@@ -6,30 +7,30 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Bench, Node, count, must, told},
-    observed::Seen,
+    harness::{Harness, Node, count, must, describe},
+    observed::Observed,
     report::{Verdict, failed, skipped},
 };
 use crate::plugin::Fencing;
 
-impl Bench {
-    /// `create_lease` gives a lease, and a look by id finds it.
-    pub(super) async fn create_gives_a_lease(&self, node: &Node, seen: &mut Seen) -> Verdict {
+impl Harness {
+    /// `create_lease` returns a lease, and an inspection finds it.
+    pub(super) async fn create_gives_a_lease(&self, node: &Node, observed: &mut Observed) -> Verdict {
         let leased = must("create_lease", self.create(node, self.options.fence).await?)?;
-        seen.lease = Some(leased.lease.clone());
-        seen.endpoint = leased.endpoint;
-        let present = |look: &Inspection| matches!(look, Inspection::Present { .. });
-        self.see(node, Some(&leased.lease), "the new lease", present).await?;
+        observed.lease = Some(leased.lease.clone());
+        observed.endpoint = leased.endpoint;
+        let present = |inspection: &Inspection| matches!(inspection, Inspection::Present { .. });
+        self.inspect_until(node, Some(&leased.lease), "the new lease", present).await?;
         Ok(())
     }
 
-    /// A second `create_lease` with the same key gives the same lease.
-    pub(super) async fn create_again_adopts(&self, node: &Node, seen: &Seen) -> Verdict {
-        let first = seen.lease()?;
+    /// A second `create_lease` with the same key returns the same lease.
+    pub(super) async fn create_again_adopts(&self, node: &Node, observed: &Observed) -> Verdict {
+        let first = observed.lease()?;
         let again = must("create_lease", self.create(node, self.options.fence).await?)?;
         if again.lease.id != first.id {
             return failed(format!(
-                "the same key made two leases, {} and {}; the second call must find the first's",
+                "the same key created two leases, {} and {}; the second call must return the first",
                 first.id, again.lease.id
             ));
         }
@@ -38,9 +39,9 @@ impl Bench {
         Ok(())
     }
 
-    /// The listing vouches for itself and names slot, attempt and fence, and no other revision.
-    pub(super) async fn listing_is_complete(&self, node: &Node, seen: &Seen) -> Verdict {
-        let lease = seen.lease()?;
+    /// The listing is complete and has the right slot, attempt, fence and revision.
+    pub(super) async fn listing_is_complete(&self, node: &Node, observed: &Observed) -> Verdict {
+        let lease = observed.lease()?;
         let uuid = node.attempt.uuid;
         let listed = self.list_until("the lease", |listed| count(listed, uuid) > 0).await?;
         let Some(found) = listed.iter().find(|found| found.attempt == uuid) else {
@@ -55,18 +56,18 @@ impl Bench {
         }
         let want = LeaseRevision::new(node.request.revision);
         if let Some(is) = found.revision.filter(|is| *is != want) {
-            return failed(format!("the listing says revision {is}; it was made of {want}"));
+            return failed(format!("the listing says revision {is}; it was created with {want}"));
         }
         if found.lease.id != lease.id {
             let (is, want) = (&found.lease.id, &lease.id);
-            return failed(format!("the listing says lease {is}; create_lease said {want}"));
+            return failed(format!("the listing says lease {is}; create_lease returned {want}"));
         }
         Ok(())
     }
 
     /// The endpoint becomes known.
-    pub(super) async fn endpoint_becomes_known(&self, node: &Node, seen: &mut Seen) -> Verdict {
-        let lease = seen.lease()?.clone();
+    pub(super) async fn endpoint_becomes_known(&self, node: &Node, observed: &mut Observed) -> Verdict {
+        let lease = observed.lease()?.clone();
         let end = std::time::Instant::now() + self.options.bound;
         loop {
             let ctx = self.context(node, CommandKind::LookupEndpoint, self.options.fence);
@@ -74,74 +75,76 @@ impl Bench {
             let answer = self.bounded("lookup_endpoint", call).await?;
             if let Some(endpoint) = must("lookup_endpoint", answer)? {
                 if endpoint.host.is_empty() {
-                    return failed("lookup_endpoint gave an endpoint without a host");
+                    return failed("lookup_endpoint returned an endpoint without a host");
                 }
-                seen.endpoint = Some(endpoint);
+                observed.endpoint = Some(endpoint);
                 return Ok(());
             }
             if std::time::Instant::now() >= end {
-                return failed("lookup_endpoint never gave an endpoint");
+                return failed("lookup_endpoint never returned an endpoint");
             }
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     }
 
-    /// A controller with a lower fence can neither make, end nor take anything.
+    /// A driver with a stale fence cannot create, stop or destroy anything.
     pub(super) async fn stale_fence_is_refused(
         &self,
         node: &Node,
         other: &Node,
-        seen: &Seen,
+        observed: &Observed,
     ) -> Verdict {
         if self.provider.capabilities().fencing == Fencing::Advisory {
-            return skipped("the provider does not claim to refuse a stale controller");
+            return skipped("the provider does not enforce fencing");
         }
-        let (lease, workload) = (seen.lease()?, seen.workload()?);
+        let (lease, workload) = (observed.lease()?, observed.workload()?);
         let Some(stale) = self.options.fence.get().checked_sub(1).map(Fence::new) else {
-            return skipped("the trial's fence is zero, and none is lower");
+            return skipped("the suite's fence is zero, so there is no lower one to test");
         };
         refused("create_lease", self.create(other, stale).await?)?;
         refused("cancel_bootstrap", self.cancel(node, lease, workload, stale).await?)?;
         refused("destroy_lease", self.destroy(node, lease, stale).await?)?;
-        self.see_running(node, lease).await?;
-        match self.look(other, None).await? {
+        self.wait_until_running(node, lease).await?;
+        match self.inspect(other, None).await? {
             Inspection::Absent => Ok(()),
-            look @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => failed(format!(
-                "the refused create_lease should have made nothing; inspect showed {look:?}"
+            inspection @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => failed(format!(
+                "the refused create_lease should have created nothing; inspect showed {inspection:?}"
             )),
         }
     }
 
-    /// After `destroy_lease` a look by id says absent, and destroying again succeeds.
-    pub(super) async fn destroy_leaves_absence(&self, node: &Node, seen: &Seen) -> Verdict {
-        let lease = seen.lease()?;
+    /// After `destroy_lease` an inspection reports the lease absent, and destroying it again
+    /// succeeds.
+    pub(super) async fn destroy_leaves_absence(&self, node: &Node, observed: &Observed) -> Verdict {
+        let lease = observed.lease()?;
         must("destroy_lease", self.destroy(node, lease, self.options.fence).await?)?;
-        let absent = |look: &Inspection| matches!(look, Inspection::Absent);
-        self.see(node, Some(lease), "absence", absent).await?;
+        let absent = |inspection: &Inspection| matches!(inspection, Inspection::Absent);
+        self.inspect_until(node, Some(lease), "absence", absent).await?;
         must("a second destroy_lease", self.destroy(node, lease, self.options.fence).await?)
     }
 
-    /// `destroy_lease` of something that never was succeeds.
+    /// `destroy_lease` succeeds for a lease that never existed.
     pub(super) async fn destroy_of_unknown_succeeds(&self, node: &Node) -> Verdict {
         let lease = self.unknown_lease();
         must("destroy_lease", self.destroy(node, &lease, self.options.fence).await?)
     }
 
-    /// A look at something that never was says absent, not unknown.
+    /// Inspecting an attempt that never existed gives `Absent`, not `Unknown`.
     pub(super) async fn unknown_is_absent(&self, node: &Node) -> Verdict {
-        match self.look(node, None).await? {
+        match self.inspect(node, None).await? {
             Inspection::Absent => Ok(()),
-            look @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => {
-                failed(format!("inspect of an attempt that never was showed {look:?}"))
+            inspection @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => {
+                failed(format!("inspect of an attempt that never existed showed {inspection:?}"))
             }
         }
     }
 
-    /// Nothing of the trial is left.
+    /// Destroys the remaining test leases, and checks that the listing is empty.
     pub(super) async fn nothing_is_left(&self, nodes: &[Node]) -> Verdict {
         for node in nodes {
-            // Gives back also what a failed check left; the lease may be unknown here, the attempt never is.
-            let lease = match self.look(node, None).await? {
+            // Find leases by attempt, because a failed check may have left one that was never
+            // recorded.
+            let lease = match self.inspect(node, None).await? {
                 Inspection::Absent => continue,
                 Inspection::Present { lease, .. } => lease,
                 Inspection::Unknown { .. } => self.unknown_lease(),
@@ -155,7 +158,7 @@ impl Bench {
 
 fn refused<T>(what: &str, result: Result<T, EffectFailure>) -> Verdict {
     match result {
-        Ok(_) => failed(format!("{what} with a lower fence than was seen should be refused")),
+        Ok(_) => failed(format!("{what} with a stale fence should be refused")),
         Err(failure)
             if failure.class == FailureClass::Fenced
                 && failure.certainty == Certainty::Definite =>
@@ -164,7 +167,7 @@ fn refused<T>(what: &str, result: Result<T, EffectFailure>) -> Verdict {
         }
         Err(failure) => failed(format!(
             "{what} with a lower fence should fail as fenced and definite; it failed: {}",
-            told(&failure)
+            describe(&failure)
         )),
     }
 }

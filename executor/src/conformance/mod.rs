@@ -1,4 +1,6 @@
-//! The battery that every provider must pass, also those that others write.
+//! The conformance suite, which every provider must pass, including third-party ones.
+//!
+//! [`run`] creates a few real nodes, exercises each provider method, and cleans up.
 
 mod harness;
 mod hooks;

@@ -1,20 +1,20 @@
-//! What one check learned and later ones build on; a check whose ground was not laid is skipped.
+//! Results that later checks depend on. A check is skipped if its prerequisite is missing.
 
 use reconciler_core::observed::{Endpoint, LeaseFacts, ProviderMetadata};
 
 use super::report::{Verdict, skipped};
 
-/// What the checks so far learned of the node under trial.
+/// The facts about the test node that the checks have collected so far.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct Observed {
     pub(super) lease: Option<LeaseFacts>,
     pub(super) endpoint: Option<Endpoint>,
     pub(super) workload: Option<ProviderMetadata>,
 }
 
-impl Seen {
+impl Observed {
     pub(super) fn lease(&self) -> Verdict<&LeaseFacts> {
-        self.lease.as_ref().map_or_else(|| skipped("no lease was made"), Ok)
+        self.lease.as_ref().map_or_else(|| skipped("no lease was created"), Ok)
     }
 
     pub(super) fn endpoint(&self) -> Verdict<&Endpoint> {

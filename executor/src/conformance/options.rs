@@ -1,4 +1,4 @@
-//! What the battery may use, and the usual choice of it.
+//! Options of the conformance suite.
 
 use std::time::Duration;
 
@@ -7,33 +7,34 @@ use reconciler_core::{
     id::{Fence, GroupId, ProviderName, Uuid},
 };
 
-/// What the battery may use.
+/// The names, commands and timeouts that the conformance suite uses.
 #[derive(Clone, Debug)]
 pub struct SuiteOptions {
     /// The name of the provider in specs.
     pub provider: ProviderName,
-    /// A run of its own: whatever is listed for it counts as the battery's.
+    /// A run used only by the suite. Every lease listed for it counts as a test lease.
     pub run: Uuid,
-    /// The group of its nodes.
+    /// The group of the test nodes.
     pub group: GroupId,
-    /// What its nodes need; an image where the provider wants one.
+    /// The shape of the test nodes, including an image if the provider needs one.
     pub shape: DesiredNodeShape,
-    /// A workload that goes on until it is ended.
+    /// A workload that runs until it is stopped.
     pub stays: Vec<String>,
-    /// A workload that ends by itself with a status other than zero.
+    /// A workload that exits with a non-zero status.
     pub fails: Vec<String>,
-    /// A command that succeeds on a fresh node, and fails where it has succeeded before.
+    /// A command that succeeds the first time on a node and fails after that.
     pub once: Vec<String>,
-    /// The longest wait for one answer, and for one thing to show.
+    /// The timeout for one call, and for an expected state to appear.
     pub bound: Duration,
-    /// Time between the polite and the forced end of a workload.
+    /// The grace period between SIGTERM and SIGKILL.
     pub grace: Duration,
-    /// The fence of the trial; the provider must not have seen a higher one.
+    /// The fence to use. The provider must not have seen a higher one.
     pub fence: Fence,
 }
 
 impl SuiteOptions {
-    /// The usual options; `run` must be a fresh UUID, because providers remember keys that derive from it.
+    /// The default options. `run` must be a fresh UUID, because providers remember keys derived
+    /// from it.
     pub fn new(provider: ProviderName, group: GroupId, run: Uuid) -> Self {
         let owned = |argv: &[&str]| argv.iter().map(|&text| text.to_owned()).collect();
         Self {

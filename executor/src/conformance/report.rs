@@ -1,26 +1,26 @@
-//! What the battery found: one value per check, written for the author of the provider.
+//! The results of the conformance suite.
 
 use std::fmt;
 
-/// How a check went.
+/// The outcome of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The provider does what callers rely on.
+    /// The provider behaved as required.
     Passed,
-    /// It does not; the text says what was expected and what came.
+    /// The provider misbehaved. The text gives the expected and the actual behaviour.
     Failed(String),
-    /// It could not be tried; the text says why.
+    /// The check could not run, for this reason.
     Skipped(String),
 }
 
-/// One check.
+/// One check and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
-    /// Its name, as a law.
+    /// The check's stable name.
     pub name: &'static str,
-    /// The decisions and requirements that it comes from.
+    /// The provider requirements that it tests, such as `idempotency`.
     pub cites: &'static [&'static str],
-    /// How it went.
+    /// The outcome.
     pub outcome: Outcome,
 }
 
@@ -34,7 +34,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// True if no check failed; a skipped one does not count against a provider.
+    /// True if no check failed. Skipped checks do not count as failures.
     pub fn passed(&self) -> bool {
         self.failures().next().is_none()
     }
@@ -63,24 +63,22 @@ impl fmt::Display for Report {
     }
 }
 
-/// Why a check went no further.
+/// Why a check ended early.
 #[derive(Debug)]
 pub(super) enum Stop {
-    /// The provider does something else than it must.
+    /// The provider misbehaved.
     Failed(String),
-    /// What the check builds on is missing.
+    /// A prerequisite is missing.
     Skipped(String),
 }
 
-/// How one check went.
+/// The result of a check, or of one step in it.
 pub(super) type Verdict<T = ()> = Result<T, Stop>;
 
-/// A failed verdict.
 pub(super) fn failed<T>(why: impl Into<String>) -> Verdict<T> {
     Err(Stop::Failed(why.into()))
 }
 
-/// A skipped verdict.
 pub(super) fn skipped<T>(why: impl Into<String>) -> Verdict<T> {
     Err(Stop::Skipped(why.into()))
 }

@@ -1,4 +1,4 @@
-//! The checks of the bootstrap side: started once, seen to run, seen to end, ended on demand.
+//! Workload checks: starting is idempotent, the state can be inspected, and stopping works.
 
 use reconciler_core::{
     effect::{ExitStatus, Inspection, WorkloadState},
@@ -7,120 +7,118 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Bench, Node, must},
-    observed::Seen,
+    harness::{Harness, Node, must},
+    observed::Observed,
     report::{Verdict, failed},
 };
 
-impl Bench {
+impl Harness {
     /// `start_bootstrap` runs the workload and numbers its reports from 1.
-    pub(super) async fn start_runs(&self, node: &Node, seen: &mut Seen) -> Verdict {
-        let lease = seen.lease()?.clone();
-        let workload = self.start(node, &lease, seen.endpoint()?).await?;
-        seen.workload = Some(workload);
-        let numbers: Vec<u64> = self.heard().iter().map(|report| report.seq).collect();
+    pub(super) async fn start_runs(&self, node: &Node, observed: &mut Observed) -> Verdict {
+        let lease = observed.lease()?.clone();
+        let workload = self.start(node, &lease, observed.endpoint()?).await?;
+        observed.workload = Some(workload);
+        let numbers: Vec<u64> = self.reports().iter().map(|report| report.seq).collect();
         let wanted = 1_u64..;
         if !numbers.iter().copied().eq(wanted.take(numbers.len())) {
             return failed(format!("reports must count 1, 2, 3 and so on; they were {numbers:?}"));
         }
-        self.see_running(node, &lease).await.map(drop)
+        self.wait_until_running(node, &lease).await.map(drop)
     }
 
-    /// A second `start_bootstrap` with the same key gives the same workload.
-    pub(super) async fn start_again_adopts(&self, node: &Node, seen: &Seen) -> Verdict {
-        let (lease, first) = (seen.lease()?, seen.workload()?);
-        let again = self.start(node, lease, seen.endpoint()?).await?;
+    /// A second `start_bootstrap` with the same key returns the same workload.
+    pub(super) async fn start_again_adopts(&self, node: &Node, observed: &Observed) -> Verdict {
+        let (lease, first) = (observed.lease()?, observed.workload()?);
+        let again = self.start(node, lease, observed.endpoint()?).await?;
         if again != *first {
             return failed(format!(
-                "the same key started two workloads, {first:?} and {again:?}; the second call must \
-                 find the first's"
+                "the same key started two workloads, {first:?} and {again:?}; the second call must return the first"
             ));
         }
-        let running = self.see_running(node, lease).await?;
+        let running = self.wait_until_running(node, lease).await?;
         if running == *first {
             Ok(())
         } else {
-            failed(format!("inspect shows {running:?}; start_bootstrap said {first:?}"))
+            failed(format!("inspect shows {running:?}; start_bootstrap returned {first:?}"))
         }
     }
 
-    /// `complete_bootstrap` closes the session and leaves the workload alone.
-    pub(super) async fn complete_keeps_running(&self, node: &Node, seen: &Seen) -> Verdict {
-        let (lease, workload) = (seen.lease()?, seen.workload()?);
+    /// `complete_bootstrap` closes the session and leaves the workload running.
+    pub(super) async fn complete_keeps_running(&self, node: &Node, observed: &Observed) -> Verdict {
+        let (lease, workload) = (observed.lease()?, observed.workload()?);
         let kind = reconciler_core::effect::CommandKind::BootstrapConvergenceObserved;
         let ctx = self.context(node, kind, self.options.fence);
         let call = self.provider.complete_bootstrap(&ctx, lease, workload);
         must("complete_bootstrap", self.bounded("complete_bootstrap", call).await?)?;
-        self.see_running(node, lease).await.map(drop)
+        self.wait_until_running(node, lease).await.map(drop)
     }
 
-    /// `cancel_bootstrap` ends the workload, and cancelling again succeeds.
-    pub(super) async fn cancel_ends_the_workload(&self, node: &Node, seen: &Seen) -> Verdict {
-        let (lease, workload) = (seen.lease()?, seen.workload()?);
+    /// `cancel_bootstrap` stops the workload, and cancelling again succeeds.
+    pub(super) async fn cancel_ends_the_workload(&self, node: &Node, observed: &Observed) -> Verdict {
+        let (lease, workload) = (observed.lease()?, observed.workload()?);
         let fence = self.options.fence;
         must("cancel_bootstrap", self.cancel(node, lease, workload, fence).await?)?;
-        self.see(node, Some(lease), "no running workload", |look| !may_run(look)).await?;
+        self.inspect_until(node, Some(lease), "no running workload", |inspection| !may_run(inspection)).await?;
         must("a second cancel_bootstrap", self.cancel(node, lease, workload, fence).await?)
     }
 
-    /// After a cancel, the start of another session runs the workload anew on the same lease: what is stopped can be
-    /// started.
-    pub(super) async fn start_after_cancel_runs(&self, node: &Node, seen: &Seen) -> Verdict {
-        let (lease, first) = (seen.lease()?, seen.workload()?);
-        let endpoint = seen.endpoint()?;
-        let anew = self.start_session(node, lease, endpoint, SessionId::new(2)).await?;
-        let running = self.see_running(node, lease).await?;
-        if running != anew {
-            return failed(format!("inspect shows {running:?}; start_bootstrap said {anew:?}"));
+    /// After a cancel, a new session restarts the workload on the same lease.
+    pub(super) async fn start_after_cancel_runs(&self, node: &Node, observed: &Observed) -> Verdict {
+        let (lease, first) = (observed.lease()?, observed.workload()?);
+        let endpoint = observed.endpoint()?;
+        let restarted = self.start_session(node, lease, endpoint, SessionId::new(2)).await?;
+        let running = self.wait_until_running(node, lease).await?;
+        if running != restarted {
+            return failed(format!("inspect shows {running:?}; start_bootstrap returned {restarted:?}"));
         }
-        if anew == *first {
+        if restarted == *first {
             return failed(format!(
-                "both sessions have the handle {anew:?}; the end of the first could be taken for that of the second"
+                "both sessions have the handle {restarted:?}; their exits could not be told apart"
             ));
         }
-        must("cancel_bootstrap", self.cancel(node, lease, &anew, self.options.fence).await?)
+        must("cancel_bootstrap", self.cancel(node, lease, &restarted, self.options.fence).await?)
     }
 
-    /// The end of a workload that fails is noticed, and is no success.
+    /// The provider notices that a workload has failed, and does not report success.
     pub(super) async fn exit_is_noticed(&self, node: &Node) -> Verdict {
         let leased = must("create_lease", self.create(node, self.options.fence).await?)?;
         let lease = leased.lease.clone();
-        let mut seen =
-            Seen { lease: Some(leased.lease), endpoint: leased.endpoint, workload: None };
-        if seen.endpoint.is_none() {
-            self.endpoint_becomes_known(node, &mut seen).await?;
+        let mut observed =
+            Observed { lease: Some(leased.lease), endpoint: leased.endpoint, workload: None };
+        if observed.endpoint.is_none() {
+            self.endpoint_becomes_known(node, &mut observed).await?;
         }
-        let workload = self.start(node, &lease, seen.endpoint()?).await?;
+        let workload = self.start(node, &lease, observed.endpoint()?).await?;
         let status = match self.provider.watch(&lease, &workload) {
             Some(watch) => self.bounded("watch", watch).await?.status,
-            None => self.exit_seen(node, &lease).await?,
+            None => self.wait_for_exit(node, &lease).await?,
         };
         if status == ExitStatus::Code(0) {
-            return failed("the workload failed, and the provider says that it exited with 0");
+            return failed("the workload failed, but the provider reported exit code 0");
         }
-        self.exit_seen(node, &lease).await.map(drop)
+        self.wait_for_exit(node, &lease).await.map(drop)
     }
 
-    async fn exit_seen(&self, node: &Node, lease: &LeaseFacts) -> Verdict<ExitStatus> {
-        let ended = |look: &Inspection| exit_of(look).is_some();
-        let look = self.see(node, Some(lease), "that the workload ended", ended).await?;
-        exit_of(&look).map_or_else(|| failed("the end of the workload vanished again"), Ok)
+    async fn wait_for_exit(&self, node: &Node, lease: &LeaseFacts) -> Verdict<ExitStatus> {
+        let ended = |inspection: &Inspection| exit_of(inspection).is_some();
+        let inspection = self.inspect_until(node, Some(lease), "that the workload ended", ended).await?;
+        exit_of(&inspection).map_or_else(|| failed("inspect no longer shows the workload's exit"), Ok)
     }
 
-    /// Looks until the workload runs.
-    pub(super) async fn see_running(
+    /// Inspects until the workload is running.
+    pub(super) async fn wait_until_running(
         &self,
         node: &Node,
         lease: &LeaseFacts,
     ) -> Verdict<ProviderMetadata> {
-        let runs = |look: &Inspection| running(look).is_some();
-        let look = self.see(node, Some(lease), "a running workload", runs).await?;
-        running(&look).map_or_else(|| failed("the running workload vanished again"), Ok)
+        let runs = |inspection: &Inspection| running(inspection).is_some();
+        let inspection = self.inspect_until(node, Some(lease), "a running workload", runs).await?;
+        running(&inspection).map_or_else(|| failed("inspect no longer shows the running workload"), Ok)
     }
 }
 
-fn running(look: &Inspection) -> Option<ProviderMetadata> {
-    match look {
+fn running(inspection: &Inspection) -> Option<ProviderMetadata> {
+    match inspection {
         Inspection::Present { workload: WorkloadState::Running { workload }, .. } => {
             Some(workload.clone())
         }
@@ -128,8 +126,8 @@ fn running(look: &Inspection) -> Option<ProviderMetadata> {
     }
 }
 
-fn exit_of(look: &Inspection) -> Option<ExitStatus> {
-    match look {
+fn exit_of(inspection: &Inspection) -> Option<ExitStatus> {
+    match inspection {
         Inspection::Present { workload: WorkloadState::Exited { status, .. }, .. } => {
             Some(status.clone())
         }
@@ -137,9 +135,9 @@ fn exit_of(look: &Inspection) -> Option<ExitStatus> {
     }
 }
 
-/// What is unknown may run.
-fn may_run(look: &Inspection) -> bool {
-    match look {
+/// True unless the workload is known not to be running.
+fn may_run(inspection: &Inspection) -> bool {
+    match inspection {
         Inspection::Unknown { .. } => true,
         Inspection::Absent => false,
         Inspection::Present { workload, .. } => match workload {

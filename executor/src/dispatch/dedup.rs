@@ -1,4 +1,4 @@
-//! Which steps were dispatched, so that a step has one effect however often it comes (R66).
+//! Deduplicates steps, so that a step that is dispatched twice is performed once.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,10 +7,10 @@ use reconciler_core::{
     id::{AttemptId, IdempotencyKey, LogicalNodeId, ProviderName, StepId},
 };
 
-/// Results that are kept for a repeat: many times what is under way at once, and little memory.
+/// Results kept for replay. This is far more than can be in flight at once.
 const RESULTS_MAX: usize = 512;
 
-/// What makes two dispatches of one step the same request.
+/// The fields that must match for two dispatches of a step to be the same request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Identity {
     pub(super) step: StepId,
@@ -22,7 +22,6 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// The identity of `intent`.
     pub(super) fn of(intent: &Intent) -> Self {
         Self {
             step: intent.step,
@@ -35,22 +34,22 @@ impl Identity {
     }
 }
 
-/// What is to be done with a step that comes in.
+/// The status of an incoming step.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Admission {
-    /// It is new: perform it.
+    /// The step is new and must be performed.
     Fresh,
-    /// It is under way; its one report will come.
-    UnderWay,
-    /// It is done: this is its result.
+    /// The step is in flight, and will be reported when it ends.
+    InFlight,
+    /// The step has finished with this result.
     Done(Box<EffectReport>),
-    /// Its number belongs to another request.
+    /// The step id belongs to a different request.
     Reused,
-    /// It is older than anything remembered: it may have been performed.
+    /// The step is older than the remembered results, so it may have been performed.
     Forgotten,
 }
 
-/// The steps that are under way, and the last results.
+/// The steps in flight and the most recent results.
 #[derive(Default)]
 pub(crate) struct Ledger {
     steps: BTreeMap<StepId, Box<(Identity, Option<EffectReport>)>>,
@@ -59,11 +58,11 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// Notes that a step came in, and says what to do with it.
+    /// Registers an incoming step and returns its status.
     pub(super) fn admit(&mut self, identity: &Identity) -> Admission {
         match self.steps.get(&identity.step).map(AsRef::as_ref) {
             Some((known, _)) if known != identity => Admission::Reused,
-            Some((_, None)) => Admission::UnderWay,
+            Some((_, None)) => Admission::InFlight,
             Some((_, Some(report))) => Admission::Done(Box::new(report.clone())),
             None if self.forgotten_to.is_some_and(|last| identity.step <= last) => {
                 Admission::Forgotten
@@ -75,9 +74,9 @@ impl Ledger {
         }
     }
 
-    /// Keeps a step's result, and forgets the oldest if there are too many.
+    /// Stores a step's result, and evicts the oldest if there are too many.
     ///
-    /// A refusal of another request under the same number is not the step's result.
+    /// The rejection of a different request with the same id is not stored.
     pub(super) fn settle(&mut self, identity: &Identity, report: &EffectReport) {
         let Some((known, result)) = self.steps.get_mut(&report.step).map(AsMut::as_mut) else {
             return;
@@ -122,19 +121,19 @@ mod tests {
         EffectReport { step, slot, attempt, command: kind, result, look: None }
     }
 
-    /// R66: the same step replays its result, and its number serves no other request.
+    /// A repeated step replays its result, and its id cannot be used for another request.
     #[test]
     fn a_step_is_fresh_once() {
         let mut ledger = Ledger::default();
         assert_eq!(ledger.admit(&identity(1)), Admission::Fresh);
-        assert_eq!(ledger.admit(&identity(1)), Admission::UnderWay);
+        assert_eq!(ledger.admit(&identity(1)), Admission::InFlight);
         ledger.settle(&identity(1), &report(1));
         assert_eq!(ledger.admit(&identity(1)), Admission::Done(Box::new(report(1))));
         let other = Identity { kind: CommandKind::LookupEndpoint.into(), ..identity(1) };
         assert_eq!(ledger.admit(&other), Admission::Reused);
     }
 
-    /// R66: memory is bounded, and what was forgotten is never taken for new.
+    /// Memory is bounded, and an evicted step is never mistaken for a new one.
     #[test]
     fn a_forgotten_step_is_not_fresh_again() {
         let mut ledger = Ledger::default();

@@ -1,8 +1,7 @@
-//! The dispatcher: admits durable intents, and starts each when its provider's turn, share and permit allow.
+//! The dispatcher, which queues durable intents and starts each when its provider's limits allow.
 //!
-//! It upholds: one effect per step (R66), at most `parallelism` effects at once (R98), exactly one report per
-//! step and never silence (R65), a fence read anew before each effect (D11). What one effect does stands in
-//! `perform`, what one look or listing does in `look`; how they and watches are asked for in `observe`. Nothing here decides what should happen.
+//! `perform` runs one effect, `inspect` runs one inspection or listing, and `observe` has the
+//! methods that request those.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +23,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 use super::{
     dedup::{Admission, Identity},
     inspect,
-    job::{Job, LaneKind},
+    job::{Job, QueueKind},
     perform::{ambiguous, definite, perform},
     preflights::{Now, built_in},
     redact::redact_report,
@@ -38,23 +37,33 @@ use super::{
 };
 use crate::{plugin::Provider, secret::Secrets};
 
-/// How a dispatcher works.
+/// Settings of a [`Dispatcher`].
 #[derive(Clone)]
 pub struct Settings {
     /// The run.
     pub run: Uuid,
-    /// Effects under way at once, at most; held between 1 and the specification's upper bound. Each provider can
-    /// run one effect even if there are more providers than this; see [`AvailablePermits`].
+    /// Maximum concurrent effects, clamped between 1 and `limits::PARALLELISM_MAX`. Each provider
+    /// can run one effect even if there are more providers than this; see [`AvailablePermits`].
     pub parallelism: usize,
-    /// The secrets of nodes: there before an effect that needs them, and in no report.
+    /// The nodes' secrets. They are checked before an effect that needs them, and redacted from
+    /// every report.
     pub secrets: Secrets,
-    /// The providers whose capacity is declared: they give no lease that was not admitted.
+    /// The providers with a declared capacity. Creating a lease there requires a valid admission.
     pub metered: BTreeSet<ProviderName>,
-    /// The time.
+    /// The clock.
     pub now: Now,
 }
 
-/// Carries durable intents to providers; every method must be called from within the driver's runtime.
+/// Sends durable intents to providers and reports the results.
+///
+/// The dispatcher guarantees that:
+///
+/// - a step is performed at most once, however often it is dispatched;
+/// - every step gets a report, even if its provider hangs or panics;
+/// - concurrent effects stay within [`Settings::parallelism`];
+/// - the fence is checked again immediately before each effect.
+///
+/// Call its methods from within a Tokio runtime.
 pub struct Dispatcher {
     pub(super) shared: Arc<Shared>,
 }
@@ -63,7 +72,7 @@ pub struct Dispatcher {
 type Held = (Option<Permit>, Option<OwnedSemaphorePermit>);
 
 impl Dispatcher {
-    /// A dispatcher at rest.
+    /// Creates an idle dispatcher.
     pub fn new(
         settings: Settings,
         providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
@@ -75,7 +84,7 @@ impl Dispatcher {
         let most = usize::try_from(limits::PARALLELISM_MAX).unwrap_or(usize::MAX);
         let parallelism = settings.parallelism.clamp(1, most);
         let permits = Permits::new(parallelism, providers.len());
-        let grounds = providers
+        let providers = providers
             .into_iter()
             .enumerate()
             .map(|(at, (name, provider))| {
@@ -88,7 +97,7 @@ impl Dispatcher {
             fence,
             report: Arc::new(move |given| report(redact_report(&secrets, given))),
             preflights: built_in(settings.secrets, settings.metered, settings.now),
-            grounds,
+            providers,
             watched: Mutex::default(),
             parallelism,
             permits,
@@ -101,7 +110,7 @@ impl Dispatcher {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Takes an intent whose record stands on disk; never blocks. What became of it is reported, once.
+    /// Queues a durable intent without blocking. Its result arrives as a [`Report::Effect`].
     pub fn dispatch(&self, intent: Durable<Intent>) {
         let proven = (intent.operation(), intent.step(), intent.fence());
         let intent = Arc::new(intent.redeem());
@@ -109,8 +118,8 @@ impl Dispatcher {
         let identity = Identity::of(&intent);
         let shared = &self.shared;
         let admission = shared.ledger().admit(&identity);
-        let refusal = match admission {
-            Admission::UnderWay => return,
+        let failure = match admission {
+            Admission::InFlight => return,
             Admission::Done(report) => {
                 let shared = Arc::clone(shared);
                 tokio::spawn(async move { (shared.report)(Report::Effect(*report)) });
@@ -118,19 +127,19 @@ impl Dispatcher {
             }
             Admission::Reused => definite(
                 FailureClass::Invalid,
-                &format!("step {} was dispatched for another request", identity.step),
+                &format!("step {} was already dispatched with a different request", identity.step),
             ),
             Admission::Forgotten => ambiguous(
                 FailureClass::Unavailable,
                 &format!("step {} is too old to tell whether it was performed", identity.step),
             ),
             Admission::Fresh if proven != claimed => {
-                definite(FailureClass::Invalid, "the intent on disk is for another step")
+                definite(FailureClass::Invalid, "the journaled intent belongs to a different step")
             }
             Admission::Fresh => return shared.accept(intent),
         };
-        shared.count_in(&identity.provider);
-        shared.refuse(identity, refusal);
+        shared.count_in_flight(&identity.provider);
+        shared.reject(identity, failure);
     }
 
     /// Effects that were dispatched and not yet reported.
@@ -138,20 +147,21 @@ impl Dispatcher {
         self.shared.in_flight.load(Ordering::SeqCst)
     }
 
-    /// How many more effects may go out now.
-    pub fn room(&self) -> AvailablePermits {
-        let grounds = self.shared.grounds.iter();
-        let busy = grounds.map(|(name, at)| (name.clone(), at.in_flight.load(Ordering::SeqCst)));
+    /// A snapshot of how many more effects may start now.
+    pub fn available_permits(&self) -> AvailablePermits {
+        let providers = self.shared.providers.iter();
+        let busy = providers.map(|(name, at)| (name.clone(), at.in_flight.load(Ordering::SeqCst)));
         AvailablePermits::new(self.shared.parallelism, busy.collect())
     }
 
-    /// Stops accepting, reports everything that has not begun as not done, and waits up to `bound` for what has.
+    /// Stops accepting work, fails the queued effects, and waits up to `bound` for the running
+    /// ones.
     ///
-    /// Returns how many effects were still under way at the end; their steps stay pending in the journal.
-    /// Workloads are left alone.
+    /// Returns how many effects were still running; their steps stay pending in the journal.
+    /// Workloads keep running.
     pub async fn shutdown(&self, bound: Duration) -> usize {
         self.shared.closed.store(true, Ordering::SeqCst);
-        self.shared.refuse_waiting();
+        self.shared.reject_queued();
         let idle = async {
             loop {
                 let mut settled = std::pin::pin!(self.shared.settled.notified());
@@ -164,8 +174,8 @@ impl Dispatcher {
         };
         let closed = async {
             idle.await;
-            for ground in self.shared.grounds.values() {
-                ground.provider.close().await;
+            for throttled in self.shared.providers.values() {
+                throttled.provider.close().await;
             }
         };
         match tokio::time::timeout(bound, closed).await {
@@ -176,112 +186,115 @@ impl Dispatcher {
 }
 
 impl Shared {
-    /// Queues `job` in its lane at `ground`.
-    pub(super) fn queue(self: &Arc<Self>, ground: &Arc<ThrottledProvider>, job: Job) {
-        let kind = job.lane();
-        if ground.lane(kind).push(job) {
-            let (shared, ground) = (Arc::clone(self), Arc::clone(ground));
-            tokio::spawn(async move { shared.pump(&ground, kind).await });
+    /// Adds `job` to the matching queue of `throttled`.
+    pub(super) fn enqueue(self: &Arc<Self>, throttled: &Arc<ThrottledProvider>, job: Job) {
+        let kind = job.queue_kind();
+        if throttled.queue(kind).push(job) {
+            let (shared, throttled) = (Arc::clone(self), Arc::clone(throttled));
+            tokio::spawn(async move { shared.run_queue(&throttled, kind).await });
         }
     }
 
     fn accept(self: &Arc<Self>, intent: Arc<Intent>) {
-        self.count_in(&intent.provider);
-        let Some(ground) = self.grounds.get(&intent.provider) else {
-            let message = format!("there is no provider `{}`", intent.provider);
-            let refusal = definite(FailureClass::Invalid, &message);
-            return self.refuse(Identity::of(&intent), refusal);
+        self.count_in_flight(&intent.provider);
+        let Some(throttled) = self.providers.get(&intent.provider) else {
+            let message = format!("provider `{}` does not exist", intent.provider);
+            let failure = definite(FailureClass::Invalid, &message);
+            return self.reject(Identity::of(&intent), failure);
         };
-        self.queue(ground, Job::Effect(intent));
+        self.enqueue(throttled, Job::Effect(intent));
         if self.is_closed() {
-            // Also right for one that was queued just after the shutdown emptied the lanes.
-            self.refuse_waiting();
+            // This also covers a job that was queued just after shutdown drained the queues.
+            self.reject_queued();
         }
     }
 
-    /// Starts the jobs of one lane in order until none is left.
-    async fn pump(self: &Arc<Self>, ground: &Arc<ThrottledProvider>, kind: LaneKind) {
-        while ground.lane(kind).goes_on() {
-            ground.rate_limit.take().await;
-            let permits = self.permit(ground, kind).await;
-            // The wait for a permit may have been long; a pause that began meanwhile holds.
-            if ground.rate_limit.is_paused() {
+    /// Starts the jobs of one queue in order, until it is empty.
+    async fn run_queue(self: &Arc<Self>, throttled: &Arc<ThrottledProvider>, kind: QueueKind) {
+        while throttled.queue(kind).keep_working() {
+            throttled.rate_limit.take().await;
+            let permits = self.permit(throttled, kind).await;
+            // The provider may have requested a pause while this waited for the permit.
+            if throttled.rate_limit.is_paused() {
                 continue;
             }
-            if let Some(job) = ground.lane(kind).pop() {
-                Arc::clone(self).start(Arc::clone(ground), job, permits);
+            if let Some(job) = throttled.queue(kind).pop() {
+                Arc::clone(self).start(Arc::clone(throttled), job, permits);
             }
         }
     }
 
-    /// Waits for the permit that a job of this lane needs.
-    async fn permit(&self, ground: &ThrottledProvider, kind: LaneKind) -> Held {
+    /// Waits for the permit that a job of this queue needs.
+    async fn permit(&self, throttled: &ThrottledProvider, kind: QueueKind) -> Held {
         match kind {
-            LaneKind::Make | LaneKind::Tend => {
-                (Some(self.permits.acquire(ground.index).await), None)
+            QueueKind::Create | QueueKind::Other => {
+                (Some(self.permits.acquire(throttled.index).await), None)
             }
             // The semaphore is never closed.
-            LaneKind::Look => (None, Arc::clone(&ground.looks).acquire_owned().await.ok()),
+            QueueKind::Inspect => (None, Arc::clone(&throttled.inspections).acquire_owned().await.ok()),
         }
     }
 
-    /// Starts a task for `job`, each kind with a future of its own: one for all would be as large as the largest.
-    fn start(self: Arc<Self>, ground: Arc<ThrottledProvider>, job: Job, permits: Held) {
+    /// Spawns a task for `job`. Each kind has its own future, because a shared one would be as
+    /// large as the largest.
+    fn start(self: Arc<Self>, throttled: Arc<ThrottledProvider>, job: Job, permits: Held) {
         match job {
             Job::Effect(intent) => tokio::spawn(async move {
                 let _held = permits;
-                let (result, look) = perform(&self, &ground, &intent).await;
-                self.answer(&Identity::of(&intent), result, look);
+                let (result, look) = perform(&self, &throttled, &intent).await;
+                self.finish(&Identity::of(&intent), result, look);
             }),
             Job::List => tokio::spawn(async move {
                 let _held = permits;
-                inspect::list(&self, &ground).await;
+                inspect::list(&self, &throttled).await;
             }),
-            Job::Look { slot, attempt, lease } => tokio::spawn(async move {
+            Job::Inspect { slot, attempt, lease } => tokio::spawn(async move {
                 let _held = permits;
-                inspect::look(&self, &ground, slot, attempt, lease).await;
+                inspect::attempt(&self, &throttled, slot, attempt, lease).await;
             }),
             Job::LastLines { slot, attempt, session, lease } => tokio::spawn(async move {
                 let _held = permits;
-                inspect::last_lines(&self, &ground, (slot, attempt, session), lease).await;
+                inspect::last_lines(&self, &throttled, (slot, attempt, session), lease).await;
             }),
         };
     }
 
-    fn refuse_waiting(self: &Arc<Self>) {
-        let jobs = self.grounds.values().flat_map(|ground| {
-            LaneKind::ALL.into_iter().flat_map(|kind| ground.lane(kind).drain())
+    fn reject_queued(self: &Arc<Self>) {
+        let jobs = self.providers.values().flat_map(|throttled| {
+            QueueKind::ALL.into_iter().flat_map(|kind| throttled.queue(kind).drain())
         });
         for job in jobs {
             if let Job::Effect(intent) = job {
-                let refusal =
-                    definite(FailureClass::Withdrawn, "the controller is stopping; not begun");
-                self.refuse(Identity::of(&intent), refusal);
+                let failure =
+                    definite(FailureClass::Withdrawn, "not started because the driver is shutting down");
+                self.reject(Identity::of(&intent), failure);
             }
         }
     }
 
-    /// Answers a step without its effect; from a task of its own, as the caller may hold what the report needs.
-    fn refuse(self: &Arc<Self>, identity: Identity, refusal: EffectFailure) {
+    /// Fails a step without performing it. The report is sent from a new task, because the caller
+    /// may hold a lock that the sink needs.
+    fn reject(self: &Arc<Self>, identity: Identity, failure: EffectFailure) {
         let shared = Arc::clone(self);
-        tokio::spawn(async move { shared.answer(&identity, Err(refusal), None) });
+        tokio::spawn(async move { shared.finish(&identity, Err(failure), None) });
     }
 
-    fn count_in(&self, provider: &ProviderName) {
+    fn count_in_flight(&self, provider: &ProviderName) {
         self.in_flight.fetch_add(1, Ordering::SeqCst);
-        if let Some(ground) = self.grounds.get(provider) {
-            ground.in_flight.fetch_add(1, Ordering::SeqCst);
+        if let Some(throttled) = self.providers.get(provider) {
+            throttled.in_flight.fetch_add(1, Ordering::SeqCst);
         }
     }
 
-    fn answer(&self, identity: &Identity, result: EffectResult, look: Option<Inspection>) {
+    fn finish(&self, identity: &Identity, result: EffectResult, look: Option<Inspection>) {
         let Identity { step, attempt, kind: command, .. } = *identity;
         let slot = identity.slot.clone();
         let report = EffectReport { step, slot, attempt, command, result, look };
         self.ledger().settle(identity, &report);
-        // The place is free before anybody hears of it: nothing else would wake a pass that found it taken.
-        if let Some(ground) = self.grounds.get(&identity.provider) {
-            ground.in_flight.fetch_sub(1, Ordering::SeqCst);
+        // Free the permit before reporting: the report wakes the next pass, which must see it as
+        // free.
+        if let Some(throttled) = self.providers.get(&identity.provider) {
+            throttled.in_flight.fetch_sub(1, Ordering::SeqCst);
         }
         (self.report)(Report::Effect(report));
         if self.in_flight.fetch_sub(1, Ordering::SeqCst) == 1 {

@@ -1,4 +1,4 @@
-//! Asks providers about images, beside the effects: a pull that takes long keeps none of them waiting.
+//! Resolves images through providers. This takes no permit, so a slow pull delays no effect.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -10,30 +10,31 @@ use crate::plugin::{ImageRequest, ImageResponse};
 impl Dispatcher {
     /// Tells every provider which revisions still need their locked images.
     pub fn retain_images(&self, in_use: &BTreeSet<RevisionDigest>) {
-        for ground in self.shared.grounds.values() {
-            ground.provider.retain_images(self.shared.run, in_use);
+        for throttled in self.shared.providers.values() {
+            throttled.provider.retain_images(self.shared.run, in_use);
         }
     }
 
-    /// Hands `then` an answer to each of `asks`, in their order; at once if there are none.
+    /// Calls `then` with one response per request, in order. With no requests, it is called
+    /// immediately.
     pub fn images(
         &self,
-        asks: Vec<ImageRequest>,
+        requests: Vec<ImageRequest>,
         then: impl FnOnce(Vec<ImageResponse>) + Send + 'static,
     ) {
-        if asks.is_empty() {
+        if requests.is_empty() {
             return then(Vec::new());
         }
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
-            let mut answers = Vec::with_capacity(asks.len());
-            for ask in &asks {
-                answers.push(match shared.grounds.get(&ask.provider) {
-                    Some(ground) => ground.provider.image(ask).await,
+            let mut responses = Vec::with_capacity(requests.len());
+            for request in &requests {
+                responses.push(match shared.providers.get(&request.provider) {
+                    Some(throttled) => throttled.provider.image(request).await,
                     None => Ok(None),
                 });
             }
-            then(answers);
+            then(responses);
         });
     }
 }

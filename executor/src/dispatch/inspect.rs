@@ -1,4 +1,4 @@
-//! One listing or one look from its turn to its report; whatever goes wrong, nothing is claimed.
+//! Runs one listing or inspection and reports it. A timeout or a panic gives an unknown result.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -21,67 +21,67 @@ use super::{
     },
 };
 
-/// How long one listing may take; a longer one tells of a past that is over.
+/// Timeout for a listing. A slower one would be out of date.
 const LISTING_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// How long one look may take; what cannot be seen in that time is unknown.
-pub(super) const LOOK_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for an inspection.
+pub(super) const INSPECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Performs a listing whose turn has come.
-pub(super) async fn list(shared: &Shared, ground: &ThrottledProvider) {
-    let (run, provider) = (shared.run, Arc::clone(&ground.provider));
+/// Lists a provider's leases.
+pub(super) async fn list(shared: &Shared, throttled: &ThrottledProvider) {
+    let (run, provider) = (shared.run, Arc::clone(&throttled.provider));
     let why = match within(LISTING_TIMEOUT, async move { provider.list_owned(run).await }).await {
         Finish::Done(listing) => Ok(listing),
-        Finish::Late(_) => Err("the listing took too long".to_owned()),
-        Finish::Crashed(words) => Err(format!("the listing crashed: {words}")),
+        Finish::TimedOut(_) => Err("the listing timed out".to_owned()),
+        Finish::Crashed(message) => Err(format!("the listing crashed: {message}")),
     };
     let listing = why.unwrap_or_else(|why| Listing::Unknown(Redacted::new(&why)));
-    let visibility = ground.provider.capabilities().visibility;
-    ground.listing.store(false, Ordering::SeqCst);
-    (shared.report)(Report::Listed { provider: ground.name.clone(), listing, visibility });
+    let visibility = throttled.provider.capabilities().visibility;
+    throttled.listing.store(false, Ordering::SeqCst);
+    (shared.report)(Report::Listed { provider: throttled.name.clone(), listing, visibility });
 }
 
-/// Performs a look whose turn has come.
-pub(super) async fn look(
+/// Inspects one attempt.
+pub(super) async fn attempt(
     shared: &Shared,
-    ground: &ThrottledProvider,
+    throttled: &ThrottledProvider,
     slot: LogicalNodeId,
     attempt: AttemptId,
     lease: Option<LeaseFacts>,
 ) {
-    let (run, provider, of) = (shared.run, Arc::clone(&ground.provider), slot.clone());
+    let (run, provider, of) = (shared.run, Arc::clone(&throttled.provider), slot.clone());
     let work = async move { provider.inspect(run, &of, attempt, lease.as_ref()).await };
-    let look = seen(within(LOOK_TIMEOUT, work).await);
-    (shared.report)(Report::Looked { provider: ground.name.clone(), slot, attempt, look });
+    let look = or_unknown(within(INSPECT_TIMEOUT, work).await);
+    (shared.report)(Report::Looked { provider: throttled.name.clone(), slot, attempt, look });
 }
 
-/// Performs a look at what was written last in a session; where that shows nothing, nothing is said.
+/// Fetches the last output lines of a session. Reports nothing if there are none.
 pub(super) async fn last_lines(
     shared: &Shared,
-    ground: &ThrottledProvider,
+    throttled: &ThrottledProvider,
     (slot, attempt, session): (LogicalNodeId, AttemptId, SessionId),
     lease: LeaseFacts,
 ) {
-    let provider = Arc::clone(&ground.provider);
+    let provider = Arc::clone(&throttled.provider);
     let work = async move { provider.last_lines(&lease).await };
-    match within(LOOK_TIMEOUT, work).await {
+    match within(INSPECT_TIMEOUT, work).await {
         Finish::Done(tail) if !tail.as_str().trim().is_empty() => {
             (shared.report)(Report::Said { slot, attempt, session, tail });
         }
-        Finish::Done(_) | Finish::Late(_) => {}
-        Finish::Crashed(words) => {
-            tracing::warn!(%slot, "the look at its last lines crashed: {words}");
+        Finish::Done(_) | Finish::TimedOut(_) => {}
+        Finish::Crashed(message) => {
+            tracing::warn!(%slot, "fetching the last output lines crashed: {message}");
         }
     }
 }
 
-/// What a look that ended so has shown.
-pub(super) fn seen(finish: Finish<Inspection>) -> Inspection {
+/// Turns a timeout or a panic into [`Inspection::Unknown`].
+pub(super) fn or_unknown(finish: Finish<Inspection>) -> Inspection {
     let why = match finish {
         Finish::Done(look) => return look,
-        // A look changes nothing, so nothing is lost with it.
-        Finish::Late(_) => Redacted::new("the look took too long"),
-        Finish::Crashed(words) => Redacted::new(&format!("the look crashed: {words}")),
+        // An inspection changes nothing, so it is safe to abandon.
+        Finish::TimedOut(_) => Redacted::new("the inspection timed out"),
+        Finish::Crashed(message) => Redacted::new(&format!("the inspection crashed: {message}")),
     };
     Inspection::Unknown { why }
 }

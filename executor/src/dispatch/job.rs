@@ -1,4 +1,4 @@
-//! What waits for its turn at a provider, and the lane that it waits in.
+//! The jobs that wait for a provider, and the queue that each belongs in.
 
 use std::sync::Arc;
 
@@ -8,52 +8,50 @@ use reconciler_core::{
     observed::LeaseFacts,
 };
 
-/// Something that waits for its turn at a provider.
+/// A queued provider call.
 pub(crate) enum Job {
-    /// An effect that was admitted.
+    /// An effect.
     Effect(Arc<Intent>),
-    /// A listing.
+    /// A listing of all leases.
     List,
-    /// A look by id.
-    Look { slot: LogicalNodeId, attempt: AttemptId, lease: Option<LeaseFacts> },
-    /// A look at what was written last in a session.
+    /// An inspection of one attempt.
+    Inspect { slot: LogicalNodeId, attempt: AttemptId, lease: Option<LeaseFacts> },
+    /// A request for the last output lines of a session.
     LastLines { slot: LogicalNodeId, attempt: AttemptId, session: SessionId, lease: LeaseFacts },
 }
 
-/// The lanes of a provider; none waits for another.
+/// The queues of a provider. They are independent, so a backlog in one does not block the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LaneKind {
-    /// What makes or starts something.
-    Make,
-    /// Every other effect.
-    Tend,
-    /// Looks and listings.
-    Look,
+pub(crate) enum QueueKind {
+    /// Effects that create or start something.
+    Create,
+    /// All other effects.
+    Other,
+    /// Inspections and listings.
+    Inspect,
 }
 
-impl LaneKind {
-    /// All of them.
-    pub(super) const ALL: [Self; 3] = [Self::Make, Self::Tend, Self::Look];
+impl QueueKind {
+    pub(super) const ALL: [Self; 3] = [Self::Create, Self::Other, Self::Inspect];
 }
 
 impl Job {
-    /// The lane that it belongs in.
-    pub(super) fn lane(&self) -> LaneKind {
+    pub(super) fn queue_kind(&self) -> QueueKind {
         match self {
             Self::Effect(intent) => match intent.action.kind() {
                 ActionKind::Command(CommandKind::CreateLease | CommandKind::StartBootstrap) => {
-                    LaneKind::Make
+                    QueueKind::Create
                 }
-                ActionKind::Hook(point) if point.is_of_start() => LaneKind::Make,
+                ActionKind::Hook(point) if point.is_of_start() => QueueKind::Create,
                 ActionKind::Hook(_)
                 | ActionKind::Command(
                     CommandKind::LookupEndpoint
                     | CommandKind::BootstrapConvergenceObserved
                     | CommandKind::CancelBootstrap
                     | CommandKind::DestroyLease,
-                ) => LaneKind::Tend,
+                ) => QueueKind::Other,
             },
-            Self::List | Self::Look { .. } | Self::LastLines { .. } => LaneKind::Look,
+            Self::List | Self::Inspect { .. } | Self::LastLines { .. } => QueueKind::Inspect,
         }
     }
 }

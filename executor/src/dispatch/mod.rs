@@ -1,4 +1,4 @@
-//! Carries durable intents to providers and observations back.
+//! Sends durable intents to providers, and reports the results to the driver. See [`Dispatcher`].
 
 mod dedup;
 mod dispatcher;

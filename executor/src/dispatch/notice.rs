@@ -1,4 +1,5 @@
-//! Things that happened during an effect and that users should know, although no decision depends on them.
+//! Things that happened during an effect and that users should know, although no decision depends
+//! on them.
 
 use std::time::Duration;
 
@@ -30,7 +31,8 @@ impl Notice {
 }
 
 impl Dispatcher {
-    /// Takes the notices that are waiting. Those of an effect are here before its report is delivered.
+    /// Takes the notices that are waiting. Those of an effect are here before its report is
+    /// delivered.
     pub fn take_notices(&self) -> Vec<Notice> {
         std::mem::take(&mut locked(&self.shared.notices))
     }

@@ -1,6 +1,4 @@
-//! The observing side: listings, looks by id, and watches on workloads. None of it changes anything.
-//!
-//! What a listing or a look does when its turn has come stands in `look`.
+//! Requests for listings, inspections and workload watches, and slot notifications for providers.
 
 use std::{
     collections::HashSet,
@@ -19,31 +17,32 @@ use super::{
     dispatcher::Dispatcher,
     job::Job,
     report::Report,
-    shared::{Mark, Shared},
+    shared::{WatchKey, Shared},
 };
 
 impl Dispatcher {
-    /// Lists a provider, unless a listing of it is waiting or under way already; answers with `Report::Listed`.
+    /// Requests a listing of `provider`, unless one is already queued or running. The result is a
+    /// [`Report::Listed`].
     pub fn observe_listing(&self, provider: &ProviderName) {
         let shared = &self.shared;
         if shared.is_closed() {
             return;
         }
-        match shared.grounds.get(provider) {
-            Some(ground) => {
-                if !ground.listing.swap(true, Ordering::SeqCst) {
-                    shared.queue(ground, Job::List);
+        match shared.providers.get(provider) {
+            Some(throttled) => {
+                if !throttled.listing.swap(true, Ordering::SeqCst) {
+                    shared.enqueue(throttled, Job::List);
                 }
             }
             None => shared.report_later(Report::Listed {
                 provider: provider.clone(),
-                listing: Listing::Unknown(Redacted::new("there is no such provider")),
+                listing: Listing::Unknown(Redacted::new("the provider does not exist")),
                 visibility: Duration::ZERO,
             }),
         }
     }
 
-    /// Looks at one attempt by its id; answers with `Report::Looked`.
+    /// Requests an inspection of one attempt. The result is a [`Report::Looked`].
     pub fn inspect(
         &self,
         slot: LogicalNodeId,
@@ -55,18 +54,19 @@ impl Dispatcher {
         if shared.is_closed() {
             return;
         }
-        match shared.grounds.get(provider) {
-            Some(ground) => shared.queue(ground, Job::Look { slot, attempt, lease }),
+        match shared.providers.get(provider) {
+            Some(throttled) => shared.enqueue(throttled, Job::Inspect { slot, attempt, lease }),
             None => shared.report_later(Report::Looked {
                 provider: provider.clone(),
                 slot,
                 attempt,
-                look: Inspection::Unknown { why: Redacted::new("there is no such provider") },
+                look: Inspection::Unknown { why: Redacted::new("the provider does not exist") },
             }),
         }
     }
 
-    /// Looks at what was written last in a session; answers with `Report::Said` where that is anything.
+    /// Requests the last output lines of a session. If there are any, they arrive as a
+    /// [`Report::Said`].
     pub fn last_lines(
         &self,
         of: (LogicalNodeId, AttemptId, SessionId),
@@ -74,25 +74,25 @@ impl Dispatcher {
         lease: LeaseFacts,
     ) {
         let (shared, (slot, attempt, session)) = (&self.shared, of);
-        if let Some(ground) = shared.grounds.get(provider).filter(|_| !shared.is_closed()) {
-            shared.queue(ground, Job::LastLines { slot, attempt, session, lease });
+        if let Some(throttled) = shared.providers.get(provider).filter(|_| !shared.is_closed()) {
+            shared.enqueue(throttled, Job::LastLines { slot, attempt, session, lease });
         }
     }
 
-    /// Lets every provider drop what it keeps for people of a slot that is gone for good, unless a newer controller
-    /// than that of `fence` has the run.
+    /// Tells every provider to discard what it retains for a removed slot, such as logs. Does
+    /// nothing if `fence` is stale.
     pub fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
         let present = (self.shared.fence)();
         if present != fence {
-            tracing::warn!(%slot, %fence, %present, "a newer controller has the run; nothing is dropped");
+            tracing::warn!(%slot, %fence, %present, "a newer driver owns the run; keeping the slot's files");
             return;
         }
-        for ground in self.shared.grounds.values() {
-            ground.provider.forget(slot, fence);
+        for throttled in self.shared.providers.values() {
+            throttled.provider.forget(slot, fence);
         }
     }
 
-    /// Tells `provider` that `attempt` serves `slot`, unless a newer controller than that of `fence` has the run.
+    /// Tells `provider` that `attempt` now serves `slot`. Does nothing if `fence` is stale.
     pub fn serves(
         &self,
         slot: &LogicalNodeId,
@@ -100,16 +100,17 @@ impl Dispatcher {
         provider: &ProviderName,
         fence: Fence,
     ) {
-        if let Some(ground) = self.shared.grounds.get(provider)
+        if let Some(throttled) = self.shared.providers.get(provider)
             && (self.shared.fence)() == fence
         {
-            ground.provider.serves(slot, attempt);
+            throttled.provider.serves(slot, attempt);
         }
     }
 
-    /// Waits for the end of a workload, where its provider can notice it; answers with `Report::Exited`.
+    /// Watches for a workload's exit, if its provider supports that. The result is a
+    /// [`Report::Exited`].
     ///
-    /// A workload that is watched already is not watched twice.
+    /// Does nothing if the workload is already being watched.
     pub fn watch(
         &self,
         slot: &LogicalNodeId,
@@ -118,42 +119,42 @@ impl Dispatcher {
         lease: &LeaseFacts,
         workload: &ProviderMetadata,
     ) {
-        let Some(ground) = self.shared.grounds.get(provider) else { return };
-        let mark = || Mark(attempt.uuid, workload.clone());
-        if self.shared.is_closed() || !self.shared.watched().insert(mark()) {
+        let Some(throttled) = self.shared.providers.get(provider) else { return };
+        let key = || WatchKey(attempt.uuid, workload.clone());
+        if self.shared.is_closed() || !self.shared.watched().insert(key()) {
             return;
         }
-        let (slot, lease, workload, mark) = (slot.clone(), lease.clone(), workload.clone(), mark());
-        let provider = Arc::clone(&ground.provider);
-        let watched = Watched { shared: Arc::clone(&self.shared), mark };
+        let (slot, lease, workload, key) = (slot.clone(), lease.clone(), workload.clone(), key());
+        let provider = Arc::clone(&throttled.provider);
+        let watched = WatchGuard { shared: Arc::clone(&self.shared), key };
         tokio::spawn(async move {
             let Some(end) = provider.watch(&lease, &workload) else { return };
             let exit = end.await;
-            // From here on it may be watched anew: whoever hears of the end may ask for that.
-            let shared = watched.over();
+            // Unregister first, because the receiver of the report may ask for a new watch.
+            let shared = watched.finish();
             (shared.report)(Report::Exited { slot, attempt, workload, exit });
         });
     }
 }
 
-/// A workload that is watched; dropped, it is watched no more.
-struct Watched {
+/// Unregisters a watch when it is dropped.
+struct WatchGuard {
     shared: Arc<Shared>,
-    mark: Mark,
+    key: WatchKey,
 }
 
-impl Watched {
-    /// Ends the watch; what comes of it is still to be reported.
-    fn over(self) -> Arc<Shared> {
+impl WatchGuard {
+    /// Unregisters the watch, and returns the state needed to report its result.
+    fn finish(self) -> Arc<Shared> {
         Arc::clone(&self.shared)
     }
 }
 
-impl Drop for Watched {
+impl Drop for WatchGuard {
     fn drop(&mut self) {
-        self.shared.watched().remove(&self.mark);
+        self.shared.watched().remove(&self.key);
         if std::thread::panicking() {
-            tracing::warn!("a watch broke off; looks go on");
+            tracing::warn!("a workload watch panicked; falling back to inspections");
         }
     }
 }
@@ -164,7 +165,7 @@ impl Shared {
         tokio::spawn(async move { (shared.report)(report) });
     }
 
-    fn watched(&self) -> MutexGuard<'_, HashSet<Mark>> {
+    fn watched(&self) -> MutexGuard<'_, HashSet<WatchKey>> {
         self.watched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

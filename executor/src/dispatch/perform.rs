@@ -1,4 +1,5 @@
-//! One effect from its permit to its report: fence, preflights, call, normalised outcome, look (D7, D8, D11).
+//! Performs one effect: checks the fence, runs the preflights, calls the provider, and inspects the
+//! result.
 
 use std::{
     sync::{Arc, Mutex},
@@ -15,7 +16,7 @@ use reconciler_core::{
 };
 
 use super::{
-    inspect::{LOOK_TIMEOUT, seen},
+    inspect::{INSPECT_TIMEOUT, or_unknown},
     notice::Notice,
     report::{Report, ReportSink},
     shared::Shared,
@@ -29,65 +30,65 @@ use crate::{
     provider::common::mutex::locked,
 };
 
-/// Performs `intent`: what became of it, and what a look showed where one was called for.
+/// Performs `intent`. Returns its result, and the follow-up inspection if one was needed.
 pub(super) async fn perform(
     shared: &Shared,
-    ground: &ThrottledProvider,
+    throttled: &ThrottledProvider,
     intent: &Arc<Intent>,
 ) -> (EffectResult, Option<Inspection>) {
     if let Some(refusal) = fenced(shared, intent) {
         return (Err(refusal), None);
     }
-    if let Some(refusal) = preflight(shared, ground, intent).await {
+    if let Some(refusal) = preflight(shared, throttled, intent).await {
         return (Err(refusal), None);
     }
     let kind = intent.action.kind();
-    let result = normalised(kind, effect(shared, ground, Arc::clone(intent)).await);
+    let result = normalised(kind, effect(shared, throttled, Arc::clone(intent)).await);
     if let Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) = &result {
-        ground.rate_limit.pause(Duration::from_millis(retry_after.get()));
+        throttled.rate_limit.pause(Duration::from_millis(retry_after.get()));
     }
-    if !wants_look(kind, &result) {
+    if !needs_inspection(kind, &result) {
         return (result, None);
     }
-    ground.rate_limit.charge();
-    let look = look(shared, ground, Arc::clone(intent)).await;
-    (result, Some(look))
+    throttled.rate_limit.charge();
+    let inspection = inspect(shared, throttled, Arc::clone(intent)).await;
+    (result, Some(inspection))
 }
 
-/// Looks at the attempt of `intent`; whatever goes wrong, nothing is claimed.
-async fn look(shared: &Shared, ground: &ThrottledProvider, intent: Arc<Intent>) -> Inspection {
-    let (run, provider) = (shared.run, Arc::clone(&ground.provider));
+/// Inspects the attempt of `intent`. A timeout or a panic gives an unknown result.
+async fn inspect(shared: &Shared, throttled: &ThrottledProvider, intent: Arc<Intent>) -> Inspection {
+    let (run, provider) = (shared.run, Arc::clone(&throttled.provider));
     let work = async move {
         provider.inspect(run, &intent.slot, intent.attempt, intent.action.lease()).await
     };
-    seen(within(LOOK_TIMEOUT, work).await)
+    or_unknown(within(INSPECT_TIMEOUT, work).await)
 }
 
-/// Why the fence forbids `intent`, read anew right before its effect (D11).
+/// Reads the current fence, and returns a failure if `intent` was written under another.
 fn fenced(shared: &Shared, intent: &Intent) -> Option<EffectFailure> {
     let (now, expected) = ((shared.fence)(), intent.fence);
     (now != expected).then(|| {
-        let text = format!("the fence is {now}, the step was written under {expected}");
+        let text = format!("the step was written under fence {expected}, but the fence is now {now}");
         definite(FailureClass::Fenced, &text)
     })
 }
 
-/// Why `intent` must not go out now; the first preflight that refuses says it.
+/// Runs the preflights in order, and returns the first failure.
 async fn preflight(
     shared: &Shared,
-    ground: &ThrottledProvider,
+    throttled: &ThrottledProvider,
     intent: &Intent,
 ) -> Option<EffectFailure> {
     for check in &shared.preflights {
-        if let Err(refusal) = check.check(intent, ground.provider.as_ref()).await {
-            tracing::debug!(slot = %intent.slot, check = check.name(), "an effect was not sent");
+        if let Err(refusal) = check.check(intent, throttled.provider.as_ref()).await {
+            tracing::debug!(slot = %intent.slot, check = check.name(), "a preflight check rejected an effect");
             return Some(refusal);
         }
     }
     None
 }
 
-async fn effect(shared: &Shared, ground: &ThrottledProvider, intent: Arc<Intent>) -> EffectResult {
+async fn effect(shared: &Shared, throttled: &ThrottledProvider, intent: Arc<Intent>) -> EffectResult {
     let timeout = Duration::from_millis(intent.timeout.get()).min(TIMEOUT_MAX);
     let report = Arc::clone(&shared.report);
     let ctx = EffectContext {
@@ -100,19 +101,20 @@ async fn effect(shared: &Shared, ground: &ThrottledProvider, intent: Arc<Intent>
         fence: intent.fence,
         deadline: (tokio::time::Instant::now() + timeout).into_std(),
     };
-    let provider = Arc::clone(&ground.provider);
+    let provider = Arc::clone(&throttled.provider);
     let notices = Arc::clone(&shared.notices);
     let work = async move { call(provider.as_ref(), &ctx, &intent.action, report, &notices).await };
     match within(timeout, work).await {
         Finish::Done(result) => result,
-        Finish::Late(rest) => {
-            // The work goes on: cutting it off half way helps nobody. Its result is dropped.
+        Finish::TimedOut(rest) => {
+            // Let the call finish in the background, since cancelling could leave it half done. Its
+            // result is dropped.
             tokio::spawn(rest);
-            let text = format!("no answer within {} ms", timeout.as_millis());
+            let text = format!("timed out after {} ms", timeout.as_millis());
             Err(ambiguous(FailureClass::TimedOut, &text))
         }
-        Finish::Crashed(words) => {
-            Err(definite(FailureClass::Crashed, &format!("the provider crashed: {words}")))
+        Finish::Crashed(message) => {
+            Err(definite(FailureClass::Crashed, &format!("the provider crashed: {message}")))
         }
     }
 }
@@ -169,7 +171,7 @@ async fn call(
     }
 }
 
-/// Ending what is not there succeeds (D8, R69).
+/// Stopping or destroying something that does not exist counts as success.
 fn normalised(kind: ActionKind, result: EffectResult) -> EffectResult {
     let ActionKind::Command(command) = kind else { return result };
     let Err(EffectFailure { class: FailureClass::NotFound, .. }) = result else { return result };
@@ -183,10 +185,12 @@ fn normalised(kind: ActionKind, result: EffectResult) -> EffectResult {
     }
 }
 
-/// True if an inspection follows the effect: to verify a success, or to find out what a failure left behind.
-fn wants_look(kind: ActionKind, result: &EffectResult) -> bool {
+/// True if an inspection follows the effect: to verify a success, or to find out what a failure
+/// left behind.
+fn needs_inspection(kind: ActionKind, result: &EffectResult) -> bool {
     match result {
-        // An endpoint lookup is itself an observation, and a hook's exit status is its only evidence.
+        // An endpoint lookup is itself an observation, and a hook's exit status is its only
+        // evidence.
         Ok(outcome) => !matches!(outcome, EffectOutcome::Endpoint(_) | EffectOutcome::Hooked(_)),
         Err(failure) => {
             kind == CommandKind::DestroyLease
@@ -203,12 +207,12 @@ fn session_sink(report: ReportSink, ctx: &EffectContext, session: SessionId) -> 
     })
 }
 
-/// A failure that surely had no effect.
+/// A failure that certainly changed nothing.
 pub(super) fn definite(class: FailureClass, message: &str) -> EffectFailure {
     EffectFailure { certainty: Certainty::Definite, class, message: Redacted::new(message) }
 }
 
-/// A failure that may have had its effect.
+/// A failure after which the effect may still have happened.
 pub(super) fn ambiguous(class: FailureClass, message: &str) -> EffectFailure {
     EffectFailure { certainty: Certainty::Ambiguous, class, message: Redacted::new(message) }
 }

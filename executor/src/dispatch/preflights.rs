@@ -1,4 +1,4 @@
-//! The built-in preflights: what the provider can do, secrets at hand, and the admission of a lease.
+//! The built-in preflight checks: provider capabilities, readable secrets, and capacity admission.
 
 use std::{collections::BTreeSet, future::ready, sync::Arc};
 
@@ -12,7 +12,7 @@ use reconciler_core::{
 };
 
 use super::{
-    inspect::LOOK_TIMEOUT,
+    inspect::INSPECT_TIMEOUT,
     perform::definite,
     throttle::deadline::{Finish, within},
 };
@@ -21,20 +21,20 @@ use crate::{
     secret::{Missing, Secrets},
 };
 
-/// Tells the time, as the journal has it.
+/// Returns the current time, on the clock that the journal uses.
 pub type Now = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
-/// The built-in preflights, in the order in which they are asked.
+/// The built-in preflights, in the order in which they run.
 pub(super) fn built_in(
     secrets: Secrets,
     metered: BTreeSet<ProviderName>,
     now: Now,
 ) -> Vec<Arc<dyn Preflight>> {
-    vec![Arc::new(Capable), Arc::new(SecretsAtHand(secrets)), Arc::new(Admitted { metered, now })]
+    vec![Arc::new(Capable), Arc::new(SecretsReadable(secrets)), Arc::new(Admitted { metered, now })]
 }
 
-/// What `intent` makes or starts, if it does.
-fn begins(intent: &Intent) -> Option<&NodeRequest> {
+/// The node request of `intent`, if it creates a lease, starts a workload or runs a hook.
+fn node_request(intent: &Intent) -> Option<&NodeRequest> {
     match &intent.action {
         Action::Command(NodeManagerCommand::CreateLease(request)) => Some(request),
         Action::Command(NodeManagerCommand::StartBootstrap { request, .. }) => Some(request),
@@ -48,7 +48,8 @@ fn begins(intent: &Intent) -> Option<&NodeRequest> {
     }
 }
 
-/// The provider can do what the node asks for: the file was checked, and this is what is behind it now.
+/// Checks that the provider supports what the node needs. It may have changed since the file was
+/// validated.
 struct Capable;
 
 impl Preflight for Capable {
@@ -61,9 +62,9 @@ impl Preflight for Capable {
         intent: &'a Intent,
         provider: &'a dyn Provider,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let gap = begins(intent).and_then(|request| gap(intent, request, provider));
+        let gap = node_request(intent).and_then(|request| gap(intent, request, provider));
         Box::pin(ready(gap.map_or(Ok(()), |gap| {
-            Err(definite(FailureClass::Invalid, &format!("capability gap: it cannot {gap}")))
+            Err(definite(FailureClass::Invalid, &format!("the provider cannot {gap}")))
         })))
     }
 }
@@ -77,17 +78,18 @@ fn gap(intent: &Intent, request: &NodeRequest, provider: &dyn Provider) -> Optio
     let secret = !request.spec.boot.secret_env.is_empty();
     let gaps = [
         (image.is_some() && !can.images, "run images"),
-        (wants && !can.resources, "promise processors, memory, disk or graphics processors"),
+        (wants && !can.resources, "reserve CPU, memory, disk or GPUs"),
         (hook && !can.hooks, "run hooks"),
-        (secret && !can.secrets, "hand secrets to nodes"),
+        (secret && !can.secrets, "pass secrets to nodes"),
     ];
     gaps.into_iter().find(|(lacks, _)| *lacks).map(|(_, what)| what)
 }
 
-/// Every secret of the node can be had now: nothing is made for a node that could not start (R88).
-struct SecretsAtHand(Secrets);
+/// Checks that the node's secrets are readable, so that no lease is created for a node that cannot
+/// start.
+struct SecretsReadable(Secrets);
 
-impl Preflight for SecretsAtHand {
+impl Preflight for SecretsReadable {
     fn name(&self) -> &'static str {
         "secrets"
     }
@@ -97,29 +99,30 @@ impl Preflight for SecretsAtHand {
         intent: &'a Intent,
         _provider: &'a dyn Provider,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let boot = begins(intent).map(|request| &request.spec.boot);
+        let boot = node_request(intent).map(|request| &request.spec.boot);
         match boot.filter(|boot| !boot.secret_env.is_empty()) {
-            Some(boot) => Box::pin(at_hand(self.0.clone(), boot.clone())),
+            Some(boot) => Box::pin(check_secrets(self.0.clone(), boot.clone())),
             None => Box::pin(ready(Ok(()))),
         }
     }
 }
 
-/// Reads them on a thread of its own. A person has to act on what lacks, so it is told as refused authority.
-async fn at_hand(secrets: Secrets, boot: BootSpec) -> Result<(), EffectFailure> {
+/// Reads the secrets on a blocking thread. A missing one needs an operator, so it is reported as an
+/// `Auth` failure.
+async fn check_secrets(secrets: Secrets, boot: BootSpec) -> Result<(), EffectFailure> {
     let reading = tokio::task::spawn_blocking(move || secrets.resolve(&boot).map(drop));
-    match within(LOOK_TIMEOUT, reading).await {
+    match within(INSPECT_TIMEOUT, reading).await {
         Finish::Done(Ok(Ok(()))) => Ok(()),
         Finish::Done(Ok(Err(missing))) => {
-            Err(definite(FailureClass::Auth, &Missing::told(&missing)))
+            Err(definite(FailureClass::Auth, &Missing::summary(&missing)))
         }
-        Finish::Done(Err(_)) | Finish::Crashed(_) | Finish::Late(_) => {
-            Err(definite(FailureClass::Unavailable, "its secrets cannot be read"))
+        Finish::Done(Err(_)) | Finish::Crashed(_) | Finish::TimedOut(_) => {
+            Err(definite(FailureClass::Unavailable, "cannot read the node's secrets"))
         }
     }
 }
 
-/// A lease at a provider whose capacity is declared goes out on evidence that counts still (R92).
+/// Checks that a lease at a provider with a declared capacity has an unexpired admission.
 struct Admitted {
     metered: BTreeSet<ProviderName>,
     now: Now,
@@ -135,13 +138,13 @@ impl Preflight for Admitted {
         intent: &'a Intent,
         _provider: &'a dyn Provider,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let asks = intent.action.kind() == CommandKind::CreateLease;
-        if !asks || !self.metered.contains(&intent.provider) {
+        let creates = intent.action.kind() == CommandKind::CreateLease;
+        if !creates || !self.metered.contains(&intent.provider) {
             return Box::pin(ready(Ok(())));
         }
         let refusal = match &intent.admission {
-            None => Some("its provider's capacity is declared, and nobody admitted it"),
-            Some(evidence) if (self.now)() > evidence.until => Some("its admission is over"),
+            None => Some("the provider has a declared capacity, but the lease was not admitted"),
+            Some(evidence) if (self.now)() > evidence.until => Some("the lease's capacity admission has expired"),
             Some(_counts) => None,
         };
         let refusal = refusal.map(|why| definite(FailureClass::Capacity, why));
@@ -155,9 +158,9 @@ mod tests {
 
     use super::*;
 
-    /// R88: a secret may stand on a medium that hangs, so it is read on a thread that may block, and the loop goes on.
+    /// A secret may be on a file system that hangs, so reading it must not block the event loop.
     #[test]
-    fn secrets_are_read_beside_the_loop() {
+    fn reading_secrets_does_not_block_the_event_loop() {
         let dir = tempfile::tempdir().unwrap();
         let key = dir.path().join("key");
         fs::write(&key, "kept-to-itself").unwrap();
@@ -171,15 +174,15 @@ mod tests {
             .build()
             .unwrap();
         runtime.block_on(async {
-            // The only thread that may block is taken, as by a file that cannot be read.
+            // Occupy the only blocking thread, as a hanging read would.
             let (end, ended) = channel::<()>();
             let hangs = tokio::task::spawn_blocking(move || ended.recv());
-            let reading = tokio::spawn(at_hand(secrets.clone(), boot));
+            let reading = tokio::spawn(check_secrets(secrets.clone(), boot));
             for _turn in 0..100 {
                 tokio::task::yield_now().await;
             }
             assert!(!reading.is_finished());
-            assert_eq!(secrets.cleaned("kept-to-itself"), "kept-to-itself", "nobody read it");
+            assert_eq!(secrets.cleaned("kept-to-itself"), "kept-to-itself", "it has not been read yet");
             end.send(()).unwrap();
             hangs.await.unwrap().unwrap();
             assert_eq!(reading.await.unwrap(), Ok(()));

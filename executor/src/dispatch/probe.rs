@@ -1,5 +1,6 @@
-//! Asking workloads by their probes: each on its own, so many at once at each provider, and whatever goes wrong here
-//! says nothing of the workload.
+//! Runs health probes, with a concurrency limit per provider and per group.
+//!
+//! An error on our side gives an unknown result and never fails the probe.
 
 use std::{sync::Arc, time::Duration};
 
@@ -26,37 +27,38 @@ use crate::{
     secret::{Missing, Secrets},
 };
 
-/// What a provider has beyond the time of a command to end it and to say so.
+/// Extra time beyond a command's timeout for the provider to kill it and respond.
 const PROBE_MARGIN: Duration = Duration::from_secs(10);
 
-/// A workload that is to be asked.
+/// A request to probe a workload.
 #[derive(Clone, Debug)]
 pub struct Probing {
-    /// Its provider.
+    /// The node's provider.
     pub provider: ProviderName,
     /// The attempt and its spec.
     pub request: NodeRequest,
-    /// Its lease.
+    /// The node's lease.
     pub lease: LeaseFacts,
-    /// Where it is reached.
+    /// The node's endpoint.
     pub endpoint: Endpoint,
     /// The session of the workload.
     pub session: SessionId,
-    /// The workload.
+    /// The provider's handle for the workload.
     pub workload: ProviderMetadata,
-    /// Which probe.
+    /// The kind of probe.
     pub kind: ProbeKind,
-    /// What is asked.
+    /// The probe's check and timing.
     pub probe: Arc<Probe>,
 }
 
 impl Dispatcher {
-    /// Asks a workload by one of its probes; answers with `Report::Probed`, also where nobody could be asked.
+    /// Runs a probe. The result is a [`Report::Probed`], even if the probe could not be run.
     pub fn probe(&self, probing: Probing) {
         self.probe_with(probing, None, &Secrets::default());
     }
 
-    /// Like [`Self::probe`], with the options of a network probe. Secrets in its headers are read through `secrets`.
+    /// Like [`Self::probe`], with the options of a network probe. Secrets in its headers are read
+    /// through `secrets`.
     pub fn probe_with(
         &self,
         probing: Probing,
@@ -69,35 +71,35 @@ impl Dispatcher {
             return;
         }
         tokio::spawn(async move {
-            let answer = match shared.grounds.get(&probing.provider).cloned() {
-                Some(ground) => asked(&ground, &probing, options).await,
-                None => unknown("there is no such provider"),
+            let answer = match shared.providers.get(&probing.provider).cloned() {
+                Some(throttled) => run_probe(&throttled, &probing, options).await,
+                None => unknown("the provider does not exist"),
             };
-            tell(&shared, probing, answer);
+            report_result(&shared, probing, answer);
         });
     }
 }
 
-fn tell(shared: &Shared, probing: Probing, answer: ProbeAnswer) {
+fn report_result(shared: &Shared, probing: Probing, answer: ProbeAnswer) {
     let Probing { request, session, kind, probe, .. } = probing;
     let (slot, attempt) = (request.slot, request.attempt);
     (shared.report)(Report::Probed { slot, attempt, session, kind, probe, answer });
 }
 
-async fn asked(
-    ground: &ThrottledProvider,
+async fn run_probe(
+    throttled: &ThrottledProvider,
     probing: &Probing,
     options: Option<(Arc<ProbeOptions>, Secrets)>,
 ) -> ProbeAnswer {
-    let Some(_permits) = ground.probe_permits(&probing.request.slot.group).await else {
-        return unknown("the controller is stopping");
+    let Some(_permits) = throttled.probe_permits(&probing.request.slot.group).await else {
+        return unknown("the driver is shutting down");
     };
     let timeout = Duration::from_millis(probing.probe.timeout.get());
     let ProbeCheck::Exec { argv } = &probing.probe.check else {
-        let answer = network_probe(ground, probing, options, timeout).await;
+        let answer = network_probe(throttled, probing, options, timeout).await;
         return answer.unwrap_or_else(ProbeAnswer::Unknown);
     };
-    let ask = ProbeCall {
+    let call = ProbeCall {
         request: probing.request.clone(),
         lease: probing.lease.clone(),
         workload: probing.workload.clone(),
@@ -105,18 +107,18 @@ async fn asked(
         argv: argv.clone(),
         timeout,
     };
-    let provider = Arc::clone(&ground.provider);
-    let work = async move { provider.probe(&ask).await };
+    let provider = Arc::clone(&throttled.provider);
+    let work = async move { provider.probe(&call).await };
     match finished(within(timeout + PROBE_MARGIN, work).await) {
         Some(Ok(answer)) => answer,
         Some(Err(why)) => ProbeAnswer::Unknown(why),
-        None => unknown("the provider did not say in time how it went"),
+        None => unknown("the provider did not return the probe's result in time"),
     }
 }
 
 /// Runs an HTTP or TCP probe. An error says why it could not be run.
 async fn network_probe(
-    ground: &ThrottledProvider,
+    throttled: &ThrottledProvider,
     probing: &Probing,
     options: Option<(Arc<ProbeOptions>, Secrets)>,
     timeout: Duration,
@@ -128,22 +130,22 @@ async fn network_probe(
     let (check, endpoint) = (probing.probe.check.clone(), probing.endpoint.clone());
     let mut translated = None;
     if let Some(port) = port_number(&check) {
-        let (provider, lease) = (Arc::clone(&ground.provider), probing.lease.clone());
+        let (provider, lease) = (Arc::clone(&throttled.provider), probing.lease.clone());
         let endpoint = endpoint.clone();
         let find = async move { provider.port_address(&lease, &endpoint, port).await };
         let found = finished(within(PROBE_MARGIN, find).await);
         let late = || Redacted::new("the provider did not find the port in time");
         translated = Some(found.ok_or_else(late)???);
     }
-    let relay = ground.provider.relay().map(|time| time.min(timeout / 2));
+    let relay = throttled.provider.relay().map(|time| time.min(timeout / 2));
     let work = async move {
         over_network(&check, &options, Route { endpoint: &endpoint, translated, relay }).await
     };
     let Some(answer) = finished(within(timeout, work).await) else {
-        let text = format!("no answer within {} ms", timeout.as_millis());
+        let text = format!("timed out after {} ms", timeout.as_millis());
         return Ok(ProbeAnswer::Failed(Redacted::new(&text)));
     };
-    answer?.ok_or_else(|| Redacted::new("there is nothing to ask"))
+    answer?.ok_or_else(|| Redacted::new("the probe has no network check"))
 }
 
 /// Reads the secrets that the headers of a probe refer to, and fills them in.
@@ -159,19 +161,19 @@ async fn filled(
     secret_env.retain(|name, _| secret_names(&options).any(|used| used == name));
     let read = tokio::task::spawn_blocking(move || {
         let boot = BootSpec { secret_env, ..BootSpec::default() };
-        let values = secrets.resolve(&boot).map_err(|missing| Missing::told(&missing))?;
+        let values = secrets.resolve(&boot).map_err(|missing| Missing::summary(&missing))?;
         with_secrets(&options, |name| Some(values.get(name)?.expose().to_owned()))
     });
     let filled = read.await.unwrap_or_else(|error| Err(error.to_string()));
     filled.map(Arc::new).map_err(|why| Redacted::new(&why))
 }
 
-/// What came of it, or why nothing did; `None` if it took too long, and was left.
+/// The result, or an error if the work panicked. `None` if it timed out.
 fn finished<T>(finish: Finish<T>) -> Option<Result<T, Redacted>> {
     match finish {
         Finish::Done(answer) => Some(Ok(answer)),
-        Finish::Late(_) => None,
-        Finish::Crashed(words) => Some(Err(Redacted::new(&format!("the probe crashed: {words}")))),
+        Finish::TimedOut(_) => None,
+        Finish::Crashed(message) => Some(Err(Redacted::new(&format!("the probe crashed: {message}")))),
     }
 }
 

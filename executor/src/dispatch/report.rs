@@ -1,4 +1,4 @@
-//! What the dispatcher tells the driver; each value is one observation to fold.
+//! The reports that the dispatcher sends to the driver.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,12 +12,12 @@ use reconciler_core::{
 
 use crate::plugin::{Exit, SessionObservation};
 
-/// One observation on its way to the driver.
+/// One observation for the driver to apply to its state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// What became of a dispatched intent; exactly one per step.
+    /// The result of a dispatched intent. There is exactly one per step.
     Effect(EffectReport),
-    /// How far a bootstrap session has come.
+    /// Progress of a bootstrap session.
     Session {
         /// The slot.
         slot: LogicalNodeId,
@@ -25,30 +25,30 @@ pub enum Report {
         attempt: AttemptId,
         /// The session.
         session: SessionId,
-        /// What it reported.
+        /// The reported progress.
         observation: SessionObservation,
     },
-    /// What a provider holds for the run.
+    /// A listing of the run's leases at one provider.
     Listed {
-        /// Which provider.
+        /// The provider.
         provider: ProviderName,
-        /// What it said.
+        /// The listing.
         listing: Listing,
-        /// How long after its creation a thing may still lack in this listing (C3).
+        /// How long a new lease may be missing from this provider's listings.
         visibility: Duration,
     },
-    /// What a look at one attempt by its id showed.
+    /// An inspection of one attempt.
     Looked {
-        /// Which provider.
+        /// The provider.
         provider: ProviderName,
         /// The slot.
         slot: LogicalNodeId,
         /// The attempt.
         attempt: AttemptId,
-        /// What it showed.
+        /// The result.
         look: Inspection,
     },
-    /// A workload was asked by one of its probes.
+    /// The result of a probe.
     Probed {
         /// The slot.
         slot: LogicalNodeId,
@@ -56,14 +56,14 @@ pub enum Report {
         attempt: AttemptId,
         /// The session of the workload.
         session: SessionId,
-        /// Which probe.
+        /// The kind of probe.
         kind: ProbeKind,
-        /// What was asked.
+        /// The probe that was run.
         probe: Arc<Probe>,
-        /// What came of it.
+        /// The result.
         answer: ProbeAnswer,
     },
-    /// What was written last in a session.
+    /// The last output lines of a session.
     Said {
         /// The slot.
         slot: LogicalNodeId,
@@ -71,21 +71,21 @@ pub enum Report {
         attempt: AttemptId,
         /// The session.
         session: SessionId,
-        /// The last lines, cleaned.
+        /// The lines, redacted.
         tail: Redacted,
     },
-    /// A watched workload ended.
+    /// A watched workload exited.
     Exited {
         /// The slot.
         slot: LogicalNodeId,
         /// The attempt.
         attempt: AttemptId,
-        /// Which workload.
+        /// The provider's handle for the workload.
         workload: ProviderMetadata,
-        /// How.
+        /// The exit status and last output.
         exit: Exit,
     },
 }
 
-/// Takes reports; called from the dispatcher's own tasks, and must not block.
+/// Receives reports. It is called from the dispatcher's tasks and must not block.
 pub type ReportSink = Arc<dyn Fn(Report) + Send + Sync>;

@@ -1,4 +1,4 @@
-//! What the dispatcher's tasks have in common: the run, the grounds, what is under way, where reports go.
+//! State shared by the dispatcher's tasks.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -23,17 +23,16 @@ use super::{
 };
 use crate::plugin::Preflight;
 
-/// Reads the fence that is in force now; it neither waits nor fails.
+/// Returns the current fence without blocking.
 pub type FenceReader = Arc<dyn Fn() -> Fence + Send + Sync>;
 
-/// What the dispatcher's tasks have in common.
 pub(crate) struct Shared {
     pub(super) run: Uuid,
     pub(super) fence: FenceReader,
     pub(super) report: ReportSink,
     pub(super) preflights: Vec<Arc<dyn Preflight>>,
-    pub(super) grounds: BTreeMap<ProviderName, Arc<ThrottledProvider>>,
-    pub(super) watched: Mutex<HashSet<Mark>>,
+    pub(super) providers: BTreeMap<ProviderName, Arc<ThrottledProvider>>,
+    pub(super) watched: Mutex<HashSet<WatchKey>>,
     pub(super) parallelism: usize,
     pub(super) permits: Arc<Permits>,
     pub(super) ledger: Mutex<Ledger>,
@@ -44,7 +43,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// True if nothing new may begin.
+    /// True once shutdown has begun.
     pub(super) fn is_closed(&self) -> bool {
         self.closed.load(Ordering::SeqCst)
     }
@@ -54,11 +53,12 @@ impl Shared {
     }
 }
 
-/// A workload of an attempt. Attempts have one at a time, so it is found by its attempt.
+/// Identifies a watched workload. An attempt has one workload at a time, so only the attempt is
+/// hashed.
 #[derive(PartialEq, Eq)]
-pub(crate) struct Mark(pub(super) Uuid, pub(super) ProviderMetadata);
+pub(crate) struct WatchKey(pub(super) Uuid, pub(super) ProviderMetadata);
 
-impl Hash for Mark {
+impl Hash for WatchKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write(self.0.as_bytes());
     }

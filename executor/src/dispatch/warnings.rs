@@ -11,38 +11,40 @@ use crate::plugin::{BoxFuture, ImageRequest, ImageResponse, Warning};
 const PAUSE: Duration = Duration::from_millis(500);
 
 impl Dispatcher {
-    /// Like [`images`](Self::images), and also fetches the current warnings of the providers `names`.
+    /// Like [`images`](Self::images), and also fetches the current warnings of the providers
+    /// `names`.
     pub fn images_and_warnings(
         &self,
-        asks: Vec<ImageRequest>,
+        requests: Vec<ImageRequest>,
         names: Vec<ProviderName>,
         then: impl FnOnce(Vec<ImageResponse>, Vec<Warning>) + Send + 'static,
     ) {
         let shared = Arc::clone(&self.shared);
-        self.images(asks, move |answers| {
+        self.images(requests, move |answers| {
             if names.is_empty() {
                 return then(answers, Vec::new());
             }
             tokio::spawn(async move {
                 let mut all = Vec::new();
                 for name in names {
-                    let Some(ground) = shared.grounds.get(&name) else { continue };
-                    all.extend(ground.provider.warnings(shared.run).await.unwrap_or_default());
+                    let Some(throttled) = shared.providers.get(&name) else { continue };
+                    all.extend(throttled.provider.warnings(shared.run).await.unwrap_or_default());
                 }
                 then(answers, all);
             });
         });
     }
 
-    /// One endless future for each provider that has warnings. It passes them to `report` whenever they change.
+    /// One endless future for each provider that has warnings. It passes them to `report` whenever
+    /// they change.
     pub fn follow_warnings(
         &self,
         report: impl Fn(ProviderName, Vec<Warning>) + Clone + Send + 'static,
     ) -> Vec<BoxFuture<'static, ()>> {
         let mut followers: Vec<BoxFuture<'static, ()>> = Vec::new();
-        for (name, ground) in &self.shared.grounds {
-            let Some(stale) = ground.provider.warnings_stale() else { continue };
-            let (name, provider) = (name.clone(), Arc::clone(&ground.provider));
+        for (name, throttled) in &self.shared.providers {
+            let Some(stale) = throttled.provider.warnings_stale() else { continue };
+            let (name, provider) = (name.clone(), Arc::clone(&throttled.provider));
             let (run, report) = (self.shared.run, report.clone());
             followers.push(Box::pin(async move {
                 let mut last = Vec::new();

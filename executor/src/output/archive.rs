@@ -26,7 +26,8 @@ impl Archive {
         Self { dir: state_dir.join(format!(".last.{slot}")), slot: slot.to_string() }
     }
 
-    /// Adds an attempt and drops the oldest ones. `fill` puts the files into the directory that it is given.
+    /// Adds an attempt and drops the oldest ones. `fill` puts the files into the directory that it
+    /// is given.
     ///
     /// The attempt appears complete or not at all. Adding it again replaces it.
     pub(crate) fn add(
@@ -74,7 +75,8 @@ impl Archive {
     }
 }
 
-/// The output files in `dir`: standard output, standard error, then the others, each after its rotated part.
+/// The output files in `dir`: standard output, standard error, then the others, each after its
+/// rotated part.
 fn logs_in(dir: &Path) -> Vec<PathBuf> {
     let keyed = |entry: fs::DirEntry| {
         let name = entry.file_name().into_string().ok()?;

@@ -1,4 +1,5 @@
-//! Output files on this machine: rotation, reading across rotations, and the archive of previous attempts.
+//! Output files on this machine: rotation, reading across rotations, and the archive of previous
+//! attempts.
 
 mod archive;
 mod reader;

@@ -1,4 +1,4 @@
-//! Reads an output file and what its rotation kept as one text, each line once, and cleaned.
+//! Follows an output file across rotations, and returns each line once, redacted.
 
 use std::{
     fs::{self, File},
@@ -8,43 +8,43 @@ use std::{
     time::Duration,
 };
 
-use super::rotate::{Turn, line_from, locked, older, open, part};
+use super::rotate::{Rotation, line_from, locked, older, open, read_range};
 use crate::secret::{Lines, Secrets};
 
-/// How much of what was written before the first look is read, in bytes.
+/// Maximum bytes of existing output that the first read returns.
 const FIRST_MAX: u64 = 1 << 20;
 /// How often a read is tried while the file is being rotated.
 const TRIES_MAX: u32 = 50;
 
-/// One output file, as far as it was read.
+/// Follows one output file.
 #[derive(Debug)]
 pub struct OutputReader {
     path: PathBuf,
-    /// How often it had been rotated at the last look, and how long it was.
+    /// The rotation count and the file length at the last read.
     seen: Option<(u64, u64)>,
     lines: Lines,
 }
 
-/// What one look found.
+/// The result of one read.
 #[derive(Debug, Default)]
 pub struct More {
-    /// Whole lines.
+    /// Complete, redacted lines.
     pub text: String,
-    /// True if a rotation dropped something before it was read.
+    /// True if a rotation dropped output before it was read.
     pub missed: bool,
 }
 
-/// What one look read, before it is cleaned.
+/// One part of a read, before redaction.
 enum Piece {
     Bytes(Vec<u8>),
-    /// Something may be missing here.
+    /// Output may be missing here.
     Cut,
-    /// Something is missing here.
+    /// Output is missing here.
     Gap,
 }
 
 impl OutputReader {
-    /// Has read nothing of `path` yet.
+    /// Creates a reader for `path` that redacts the values known to `secrets`.
     pub fn new(path: PathBuf, secrets: &Secrets) -> Self {
         Self { path, seen: None, lines: secrets.cleaner() }
     }
@@ -54,10 +54,11 @@ impl OutputReader {
         path.clone_into(&mut self.path);
     }
 
-    /// The lines that came since the last look; at the first one, those of the last mebibyte.
+    /// Returns the lines written since the last call. The first call returns up to the last 1 MiB.
     ///
     /// # Errors
-    /// Fails if the file is there and cannot be read.
+    ///
+    /// Fails if the file exists but cannot be read.
     pub fn more(&mut self) -> io::Result<More> {
         let mut more = More::default();
         for piece in self.consistent_pieces()? {
@@ -74,7 +75,7 @@ impl OutputReader {
         Ok(more)
     }
 
-    /// The last line, if it has no end.
+    /// Returns the unterminated last line, if any.
     pub fn finish(&mut self) -> String {
         self.lines.finish()
     }
@@ -83,7 +84,7 @@ impl OutputReader {
     fn consistent_pieces(&mut self) -> io::Result<Vec<Piece>> {
         let seen = self.seen;
         for _ in 0..TRIES_MAX {
-            if let Some(file) = if_there(open(&self.path))? {
+            if let Some(file) = if_exists(open(&self.path))? {
                 let pieces = locked(&file, || self.pieces(&file))?;
                 let inode = file.metadata()?.ino();
                 if fs::symlink_metadata(&self.path).is_ok_and(|now| now.ino() == inode) {
@@ -99,36 +100,36 @@ impl OutputReader {
     }
 
     fn pieces(&mut self, file: &File) -> io::Result<Vec<Piece>> {
-        let (turn, len) = (Turn::of(&self.path), file.metadata()?.len());
-        let from = |start| part(file, start, len).map(Piece::Bytes);
-        let Some((count, end)) = self.seen.replace((turn.count, len)) else {
+        let (rotation, len) = (Rotation::of(&self.path), file.metadata()?.len());
+        let from = |start| read_range(file, start, len).map(Piece::Bytes);
+        let Some((count, end)) = self.seen.replace((rotation.count, len)) else {
             if len >= FIRST_MAX {
                 return Ok(vec![Piece::Cut, from(line_from(file, len - FIRST_MAX, len)?)?]);
             }
-            let kept =
-                self.kept(|old, all| line_from(old, all.saturating_sub(FIRST_MAX - len), all))?;
-            let kept = kept.into_iter().flat_map(|kept| [Piece::Cut, kept, Piece::Cut]);
-            return Ok(kept.chain([from(0)?]).collect());
+            let rotated =
+                self.rotated(|old, all| line_from(old, all.saturating_sub(FIRST_MAX - len), all))?;
+            let rotated = rotated.into_iter().flat_map(|rotated| [Piece::Cut, rotated, Piece::Cut]);
+            return Ok(rotated.chain([from(0)?]).collect());
         };
-        if turn.count <= count {
-            // One that shrank was emptied by somebody else.
+        if rotation.count <= count {
+            // If the file shrank, another program truncated it.
             return Ok(if end <= len { vec![from(end)?] } else { vec![Piece::Cut, from(0)?] });
         }
-        let unread = end.checked_sub(turn.from).filter(|_| turn.count - count == 1);
-        let kept = self.kept(|_, _| Ok(unread.unwrap_or(0)))?;
+        let unread = end.checked_sub(rotation.from).filter(|_| rotation.count - count == 1);
+        let rotated = self.rotated(|_, _| Ok(unread.unwrap_or(0)))?;
         let gap = unread.is_none().then_some(Piece::Gap);
-        Ok(gap.into_iter().chain(kept).chain([Piece::Cut, from(0)?]).collect())
+        Ok(gap.into_iter().chain(rotated).chain([Piece::Cut, from(0)?]).collect())
     }
 
-    /// What the last rotation kept, from where `start` says of that file and its length.
-    fn kept(&self, start: impl Fn(&File, u64) -> io::Result<u64>) -> io::Result<Option<Piece>> {
-        let Some(file) = if_there(open(&older(&self.path)))? else { return Ok(None) };
+    /// Reads the rotated file from the offset that `start` computes from the file and its length.
+    fn rotated(&self, start: impl Fn(&File, u64) -> io::Result<u64>) -> io::Result<Option<Piece>> {
+        let Some(file) = if_exists(open(&older(&self.path)))? else { return Ok(None) };
         let len = file.metadata()?.len();
-        Ok(Some(Piece::Bytes(part(&file, start(&file, len)?, len)?)))
+        Ok(Some(Piece::Bytes(read_range(&file, start(&file, len)?, len)?)))
     }
 }
 
-fn if_there(opened: io::Result<File>) -> io::Result<Option<File>> {
+fn if_exists(opened: io::Result<File>) -> io::Result<Option<File>> {
     match opened {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         opened => opened.map(Some),
@@ -142,7 +143,7 @@ mod tests {
     use super::*;
     use crate::output::rotate::rotate;
 
-    fn begun() -> (tempfile::TempDir, PathBuf, impl Fn(&str), OutputReader) {
+    fn setup() -> (tempfile::TempDir, PathBuf, impl Fn(&str), OutputReader) {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("stdout.log");
         let file = File::options().create(true).append(true).open(&path).unwrap();
@@ -150,20 +151,20 @@ mod tests {
         (dir, path, move |text: &str| (&file).write_all(text.as_bytes()).unwrap(), reader)
     }
 
-    /// A workload cannot have another file shown with the rights of who reads its output.
+    /// A workload must not be able to expose another file through the reader's privileges.
     #[test]
-    fn a_link_in_its_place_is_not_followed() {
-        let (dir, path, write, mut reader) = begun();
+    fn a_symlink_is_not_followed() {
+        let (dir, path, write, mut reader) = setup();
         write("private\n");
         std::fs::rename(&path, dir.path().join("other")).unwrap();
         std::os::unix::fs::symlink("other", &path).unwrap();
         assert_eq!(reader.more().unwrap_err().raw_os_error(), Some(libc::ELOOP));
     }
 
-    /// Also where lines are alike, and where the file is longer again than it was at the last look.
+    /// This holds even if lines repeat, and if the new file has outgrown the old one.
     #[test]
     fn each_line_is_read_once_across_rotations() {
-        let (_dir, path, write, mut reader) = begun();
+        let (_dir, path, write, mut reader) = setup();
         write("same\nsame\n");
         assert_eq!(reader.more().unwrap().text, "same\nsame\n");
         for _ in 0..3 {
@@ -180,8 +181,8 @@ mod tests {
     }
 
     #[test]
-    fn a_rotation_parts_no_key_from_its_value() {
-        let (_dir, path, write, mut reader) = begun();
+    fn a_rotation_does_not_separate_a_key_from_its_value() {
+        let (_dir, path, write, mut reader) = setup();
         write("password=first\nplain\npassword=se");
         rotate(&path, 24).unwrap();
         write("cond\n");

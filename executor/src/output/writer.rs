@@ -7,17 +7,18 @@ use std::{
     path::Path,
 };
 
-use super::rotate::{Turn, WARY, older, suffixed, turn_file};
+use super::rotate::{Rotation, SAFE_OPEN_FLAGS, older, suffixed, turn_file};
 
 /// The size at which an output file is rotated, unless `log_max_bytes` is set.
 pub(crate) const LOG_BYTES_DEFAULT: u64 = 10 * 1024 * 1024;
 
 /// Opens a log for appending, and creates it if needed.
 pub(crate) fn open_log(path: &Path) -> io::Result<File> {
-    File::options().append(true).create(true).mode(0o600).custom_flags(WARY).open(path)
+    File::options().append(true).create(true).mode(0o600).custom_flags(SAFE_OPEN_FLAGS).open(path)
 }
 
-/// Appends `bytes`. A file that would grow beyond `max_bytes` is rotated, between two lines if possible.
+/// Appends `bytes`. A file that would grow beyond `max_bytes` is rotated, between two lines if
+/// possible.
 pub(crate) fn append(path: &Path, mut bytes: &[u8], max_bytes: u64) -> io::Result<()> {
     loop {
         let mut file = open_log(path)?;
@@ -39,13 +40,14 @@ pub(crate) fn append(path: &Path, mut bytes: &[u8], max_bytes: u64) -> io::Resul
     }
 }
 
-/// The log is missing while its other files change. A reader that finds the same file before and after reading those
-/// therefore has a consistent view.
+/// The log is missing while its other files change. A reader that finds the same file before and
+/// after reading those therefore has a consistent view.
 fn rotate(path: &Path) -> io::Result<()> {
     let (staged, older, turn) = (suffixed(path, ".1.new"), older(path), turn_file(path));
-    let count = Turn::of(path).count.saturating_add(1);
+    let count = Rotation::of(path).count.saturating_add(1);
     fs::rename(path, &staged)?;
-    // Replacing or truncating a file makes ext4 flush it to disk, so the old ones are removed instead.
+    // Replacing or truncating a file makes ext4 flush it to disk, so the old ones are removed
+    // instead.
     drop((fs::remove_file(&older), fs::remove_file(&turn)));
     fs::rename(&staged, &older)?;
     open_log(&turn)?.write_all(format!("{count} 0").as_bytes())

@@ -1,7 +1,7 @@
 //! The HTTP probe: a GET request that passes or fails by its status code.
 //!
-//! Only the response head is read, and 1xx responses are skipped. A redirect is followed only within the same server,
-//! since any other is not the node.
+//! Only the response head is read, and 1xx responses are skipped. A redirect is followed only
+//! within the same server, since any other is not the node.
 
 use std::{
     io::{Error, ErrorKind, Result},
@@ -20,7 +20,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{
     redirect,
-    target::{Target, authority, failed, of_error, unbracketed},
+    target::{Target, authority, failed, answer_for_error, unbracketed},
     tls,
 };
 
@@ -48,7 +48,7 @@ impl Probe<'_> {
         for _ in 0..=REDIRECTS_MAX {
             let head = match self.get(&path).await {
                 Ok(head) => head,
-                Err(error) => return of_error(&what(&path), &error),
+                Err(error) => return answer_for_error(&what(&path), &error),
             };
             let status = head.status.as_u16();
             if self.options.accepts(status) {
@@ -62,7 +62,7 @@ impl Probe<'_> {
                 |scheme: Option<&str>, host: &str, port| self.is_same_server(scheme, host, port);
             let Some(next) = redirect::resolve(&path, to, same) else {
                 return failed(&format!(
-                    "{}: redirect {status} sends elsewhere; to accept it, set statuses = [\"200-399\"]",
+                    "{}: redirect {status} points to another server; to accept it, set statuses = [\"200-399\"]",
                     what(&path)
                 ));
             };
@@ -161,7 +161,7 @@ fn described(error: &hyper::Error) -> Error {
     let text = if error.is_parse() {
         format!("the server sent no HTTP response ({error})")
     } else {
-        "the response breaks off".to_owned()
+        "the connection closed before the response was complete".to_owned()
     };
     Error::new(ErrorKind::InvalidData, text)
 }

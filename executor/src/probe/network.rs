@@ -19,7 +19,8 @@ pub(crate) struct Route<'a> {
     pub(crate) endpoint: &'a Endpoint,
     /// The host and port that a port number leads to, if the provider translates it.
     pub(crate) translated: Option<(String, u16)>,
-    /// If a relay accepts connections for the node: how long a TCP connection must stay open to count.
+    /// If a relay accepts connections for the node: how long a TCP connection must stay open to
+    /// count.
     pub(crate) relay: Option<Duration>,
 }
 
@@ -43,7 +44,7 @@ pub(crate) async fn over_network(
         ProbeCheck::Tcp { port } => (port, None),
     };
     let Some(port) = port_number(check).or_else(|| route.endpoint.ports.get(name).copied()) else {
-        return Some(unknown(&format!("it is reached at no port called `{name}`")));
+        return Some(unknown(&format!("the node has no port named `{name}`")));
     };
     let (host, port) = route.translated.unwrap_or_else(|| (route.endpoint.host.to_string(), port));
     let (target, virtual_host) = match options.host.as_deref() {

@@ -4,7 +4,8 @@ use hyper::Uri;
 
 /// The path and query that `location` leads to from `current`.
 ///
-/// Returns `None` if it is malformed, or if `is_same_server` rejects its scheme (absent in `//host`), host and port.
+/// Returns `None` if it is malformed, or if `is_same_server` rejects its scheme (absent in
+/// `//host`), host and port.
 pub(super) fn resolve(
     current: &str,
     location: &str,

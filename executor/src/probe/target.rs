@@ -1,7 +1,7 @@
 //! The address that a probe connects to, and the meaning of a connection error.
 //!
-//! A node that refuses, resets or sends garbage fails its probe. An error on our side, such as a missing route, says
-//! nothing about the node.
+//! A node that refuses, resets or sends garbage fails its probe. An error on our side, such as a
+//! missing route, says nothing about the node.
 
 use std::{
     io::{Error, ErrorKind, Result},
@@ -14,7 +14,8 @@ use tokio::net::TcpStream;
 /// Where a probe connects.
 pub(super) struct Target {
     host: String,
-    /// Tried if `host` does not accept the connection: a server that binds `localhost` may get either loopback address.
+    /// Tried if `host` does not accept the connection: a server that binds `localhost` may get
+    /// either loopback address.
     fallback: Option<IpAddr>,
     pub(super) port: u16,
 }
@@ -47,7 +48,7 @@ impl Target {
         Ok((stream, other.to_string()))
     }
 
-    /// True if `host`, as a URL has it, names this target.
+    /// True if `host`, in URL form, names this target.
     pub(super) fn is_named(&self, host: &str) -> bool {
         let host = unbracketed(host);
         host.eq_ignore_ascii_case(&self.host) || (is_loopback(host) && is_loopback(&self.host))
@@ -69,13 +70,14 @@ pub(super) fn unbracketed(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-/// `HOST:PORT` as a URL has it.
+/// Formats `HOST:PORT` for a URL.
 pub(super) fn authority(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// The result of a probe that ended in `error`: a failure if the node caused it, and unknown otherwise.
-pub(super) fn of_error(what: &str, error: &Error) -> ProbeAnswer {
+/// The result of a probe that ended in `error`: a failure if the node caused it, and unknown
+/// otherwise.
+pub(super) fn answer_for_error(what: &str, error: &Error) -> ProbeAnswer {
     let text = format!("{what}: {error}");
     let by_node = matches!(
         error.kind(),

@@ -1,7 +1,7 @@
 //! TLS for HTTPS probes.
 //!
-//! As in Kubernetes, the certificate is not verified: a probe connects to one node by its address, which the
-//! certificate of a service does not name.
+//! As in Kubernetes, the certificate is not verified: a probe connects to one node by its address,
+//! which the certificate of a service does not name.
 
 use std::{
     io::{Error, Result},

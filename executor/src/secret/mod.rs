@@ -1,4 +1,4 @@
-//! Secrets of nodes: read where they are referred to, handed to what needs them, and kept out of every text.
+//! Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
 
 pub(crate) mod redact;
 mod source;

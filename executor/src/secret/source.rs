@@ -1,4 +1,4 @@
-//! Reads one secret from where its reference points: strictly, since a doubtful secret is no secret.
+//! Reads one secret from an environment variable or a file, and rejects anything suspicious.
 
 use std::{
     fs::File,
@@ -13,29 +13,30 @@ use rustix::{
     io::Errno,
 };
 
-/// Largest secret: it becomes one variable of an environment, and the system takes 128 KiB for one.
+/// Maximum size of a secret. It becomes an environment variable, which Linux limits to 128 KiB.
 const BYTES_MAX: u64 = 64 * 1024;
 
-/// What nobody but the owner and his group may be let do: others may not read a secret, nor the group change it.
+/// Forbidden mode bits: any access by others, and write access by the group.
 const TOO_OPEN: u32 = 0o027;
 
-/// The value of a secret. It can be neither shown nor stored: there is no way to make a text of it by accident.
+/// A secret value. It implements neither `Debug`, `Display` nor `Serialize`, so it cannot leak by
+/// accident.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// A value that was made here, and not read.
+    /// Wraps a generated value.
     pub(crate) const fn new(value: String) -> Self {
         Self(value)
     }
 
-    /// The value itself, for the one place that hands it over.
+    /// The plain value. Use it only to pass the secret to a node.
     pub(crate) fn expose(&self) -> &str {
         &self.0
     }
 }
 
-/// Why a reference gives no value.
+/// Why a secret could not be read.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SourceError {
     #[error("the variable is not set")]
@@ -46,21 +47,21 @@ pub(super) enum SourceError {
     Link,
     #[error("it is not a regular file")]
     NotRegular,
-    #[error("others may read it, or its group change it; chmod 600")]
+    #[error("the file's permissions are too open; run chmod 600 on it")]
     TooOpen,
     #[error("it is longer than 64 KiB")]
     TooLarge,
     #[error("it is empty")]
     Empty,
-    #[error("it contains a character of value zero")]
+    #[error("it contains a NUL byte")]
     Nul,
-    #[error("it is not text in UTF-8")]
+    #[error("it is not valid UTF-8")]
     NotText,
     #[error("{0}")]
     Io(#[from] io::Error),
 }
 
-/// Reads the value of `reference`; relative paths start at `base_dir`.
+/// Reads the value of `reference`. Relative paths are resolved against `base_dir`.
 pub(super) fn read(reference: &SecretRef, base_dir: &Path) -> Result<Secret, SourceError> {
     let text = match reference {
         SecretRef::Env(name) => {
@@ -81,9 +82,9 @@ pub(super) fn read(reference: &SecretRef, base_dir: &Path) -> Result<Secret, Sou
     Ok(Secret(text))
 }
 
-/// The text of a file without the one line end that editors and `echo` put behind it.
+/// Reads a file, without the one trailing newline that editors and `echo` add.
 fn content(path: &Path) -> Result<String, SourceError> {
-    // Without NONBLOCK, opening a pipe that nobody writes to would wait for ever.
+    // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
     let flags =
         OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOFOLLOW | OFlags::NOCTTY | OFlags::NONBLOCK;
     let file = match rustix::fs::open(path, flags, Mode::empty()) {
@@ -92,15 +93,15 @@ fn content(path: &Path) -> Result<String, SourceError> {
         Err(Errno::NOENT | Errno::NOTDIR) => return Err(SourceError::NoFile),
         Err(errno) => return Err(SourceError::Io(errno.into())),
     };
-    let facts = file.metadata()?;
-    if !facts.is_file() {
+    let metadata = file.metadata()?;
+    if !metadata.is_file() {
         return Err(SourceError::NotRegular);
     }
-    if facts.mode() & TOO_OPEN != 0 {
+    if metadata.mode() & TOO_OPEN != 0 {
         return Err(SourceError::TooOpen);
     }
     let mut bytes = Vec::new();
-    // Two more for the line end, one more to notice what is too long.
+    // Two extra bytes for the line ending, and one to detect an oversized file.
     file.take(BYTES_MAX + 3).read_to_end(&mut bytes)?;
     let mut text = String::from_utf8(bytes).map_err(|_bytes| SourceError::NotText)?;
     if text.ends_with('\n') {
@@ -131,9 +132,8 @@ mod tests {
         read.map(|secret| secret.expose().to_owned()).map_err(|error| error.to_string())
     }
 
-    /// R88: what is doubtful is refused, each with its reason.
     #[test]
-    fn a_file_gives_its_text_without_one_line_end_or_says_why_not() {
+    fn a_file_is_read_or_rejected_with_a_reason() {
         let most = vec![b'a'; 64 * 1024];
         let more = vec![b'a'; 64 * 1024 + 1];
         let rows: [(&[u8], u32, Result<&str, &str>); 11] = [
@@ -143,7 +143,7 @@ mod tests {
             (b"two\nlines\n\n", 0o600, Ok("two\nlines\n")),
             (b"", 0o600, Err("empty")),
             (b"\n", 0o600, Err("empty")),
-            (b"a\0b", 0o600, Err("value zero")),
+            (b"a\0b", 0o600, Err("NUL byte")),
             (b"\xff\xfe", 0o600, Err("UTF-8")),
             (b"s3cret", 0o604, Err("chmod 600")),
             (b"s3cret", 0o620, Err("chmod 600")),
@@ -159,7 +159,7 @@ mod tests {
         assert_eq!(file(&most, 0o600).map(|text| text.len()), Ok(64 * 1024));
     }
 
-    /// R88: nothing but a file that stands there itself is read, and reading never waits.
+    /// Only regular files are read, and reading never blocks.
     #[test]
     fn links_pipes_and_directories_are_refused() {
         let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,5 @@
-//! The secrets that this process knows, and the groups whose secrets it cannot know.
+//! Remembers the secret values that this process has read, and which groups have secrets it could
+//! not read.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,42 +20,44 @@ use super::{
 };
 use crate::agent_api::join_token::Grants;
 
-/// Most values that are kept out of texts; with another one, that which was read longest ago is forgotten.
+/// Maximum values remembered for redaction. Beyond it, the least recently read is forgotten.
 ///
-/// A driver that lives for years under secrets that change daily stays below it.
+/// This is enough for years of daily secret rotation.
 const VALUES_MAX: usize = 4_096;
 
-/// The secret variables of one start, by name. It can be neither shown nor stored.
+/// The secret environment variables of a workload, by name.
 pub type SecretEnv = BTreeMap<String, Secret>;
 
-/// A secret that cannot be had.
+/// A secret that could not be read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Missing {
-    /// The variable that it is for.
+    /// The environment variable that it is for.
     pub variable: String,
-    /// Where it should be.
+    /// The source of the secret.
     pub reference: SecretRef,
-    /// Why it is not had.
+    /// The reason.
     pub why: String,
 }
 
 impl Missing {
-    /// All of them in one line.
-    pub fn told(all: &[Self]) -> String {
+    /// Describes all of them on one line.
+    pub fn summary(all: &[Self]) -> String {
         all.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
     }
 }
 
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // No colon behind the names: what follows a colon behind a secret-looking name is taken for its value.
-        write!(f, "{} for {} cannot be had ({})", self.reference, self.variable, self.why)
+        // Put no colon after the names: redaction would treat the text after `PASSWORD:` as a
+        // value.
+        write!(f, "{} for {} cannot be read ({})", self.reference, self.variable, self.why)
     }
 }
 
-/// Reads secrets, and keeps the values that it has read out of texts. Clones share what they know.
+/// Reads secrets and redacts their values from text. Clones share the same state.
 ///
-/// Values are held until the process ends: they have to be recognised for as long as something may show them.
+/// Values stay in memory until the process exits, because output may contain them at any later
+/// time.
 #[derive(Clone, Default)]
 pub struct Secrets(Arc<Shared>);
 
@@ -62,38 +65,40 @@ pub struct Secrets(Arc<Shared>);
 struct Shared {
     base_dir: PathBuf,
     known: RwLock<Known>,
-    /// What lets the agents of nodes in, once their driver listens to them.
+    /// The issuer of join tokens, once the driver is listening for agents.
     grants: RwLock<Option<Arc<Grants>>>,
 }
 
 #[derive(Default)]
 struct Known {
-    /// In the order in which they were read last.
+    /// Ordered from least to most recently read.
     values: Vec<Secret>,
     needles: Arc<Needles>,
-    /// References that gave a value once: it is known, whatever became of its source.
-    had: BTreeSet<SecretRef>,
-    /// What nodes of a group may have been given by somebody else.
+    /// References that were read successfully at least once. Their value stays known even if the
+    /// source disappears.
+    resolved: BTreeSet<SecretRef>,
+    /// By group: unreadable secrets that an earlier driver may have passed to its nodes.
     given: BTreeMap<GroupId, BTreeMap<SecretRef, Missing>>,
 }
 
 impl Secrets {
-    /// Knows nothing yet; relative paths of files start at `base_dir`.
+    /// Creates an empty set. Relative file paths are resolved against `base_dir`.
     pub fn new(base_dir: PathBuf) -> Self {
         Self(Arc::new(Shared { base_dir, ..Shared::default() }))
     }
 
-    /// Reads every secret of `boot`, which from now on stands in no text.
+    /// Reads every secret of `boot`. Their values are redacted from now on.
     ///
     /// # Errors
-    /// Names every secret that cannot be had.
+    ///
+    /// Lists every secret that could not be read.
     pub fn resolve(&self, boot: &BootSpec) -> Result<SecretEnv, Vec<Missing>> {
         let mut env = SecretEnv::new();
         let mut missing = Vec::new();
         for (variable, reference) in &boot.secret_env {
             match source::read(reference, &self.0.base_dir) {
                 Ok(secret) => {
-                    self.keep(reference, &secret);
+                    self.remember(reference, &secret);
                     env.insert(variable.clone(), secret);
                 }
                 Err(error) => missing.push(Missing {
@@ -106,19 +111,20 @@ impl Secrets {
         if missing.is_empty() { Ok(env) } else { Err(missing) }
     }
 
-    /// From now on nodes are given what lets their agents in.
+    /// Sets the issuer of join tokens, so that providers can start nodes that have an agent.
     pub fn open_to_agents(&self, grants: Arc<Grants>) {
         *self.0.grants.write().unwrap_or_else(PoisonError::into_inner) = Some(grants);
     }
 
-    /// What lets the agents of nodes in; nothing while their driver does not listen to them.
+    /// The issuer of join tokens. `None` until the driver is listening for agents.
     pub fn grants(&self) -> Option<Arc<Grants>> {
         self.0.grants.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Takes notice that nodes of `group` may have been given the secrets of `boot` before this process began.
+    /// Notes that an earlier driver may have passed the secrets of `boot` to nodes of `group`.
     ///
-    /// Those that cannot be had now cannot be recognised either, so what the nodes say is withheld.
+    /// A secret that cannot be read now cannot be redacted either, so the output of those nodes is
+    /// withheld.
     pub fn were_given(&self, group: &GroupId, boot: &BootSpec) {
         let Err(missing) = self.resolve(boot) else { return };
         let mut known = self.write();
@@ -126,21 +132,21 @@ impl Secrets {
         given.extend(missing.into_iter().map(|one| (one.reference.clone(), one)));
     }
 
-    /// Why what nodes of `group` say is withheld, if it is: the secrets that may stand in it and are not known.
+    /// If the output of `group` is withheld, describes the unreadable secrets that are the reason.
     pub fn withheld(&self, group: &GroupId) -> Option<String> {
         let known = self.read();
         let given = known.given.get(group)?;
-        let unknown = given.values().filter(|one| !known.had.contains(&one.reference));
+        let unknown = given.values().filter(|one| !known.resolved.contains(&one.reference));
         let unknown: Vec<Missing> = unknown.cloned().collect();
-        (!unknown.is_empty()).then(|| Missing::told(&unknown))
+        (!unknown.is_empty()).then(|| Missing::summary(&unknown))
     }
 
-    /// `text` without any known value.
+    /// Redacts every known value in `text`.
     pub fn cleaned(&self, text: &str) -> String {
         self.needles().cleaned(text)
     }
 
-    /// A cleaner for one text that comes in pieces; it knows what is known now.
+    /// Creates a redactor for one output stream, using the values that are known now.
     pub fn cleaner(&self) -> Lines {
         Lines::new(Cleaner::new(self.needles()))
     }
@@ -149,9 +155,9 @@ impl Secrets {
         Arc::clone(&self.read().needles)
     }
 
-    fn keep(&self, reference: &SecretRef, secret: &Secret) {
+    fn remember(&self, reference: &SecretRef, secret: &Secret) {
         let mut known = self.write();
-        known.had.insert(reference.clone());
+        known.resolved.insert(reference.clone());
         let before = known.values.iter().position(|value| value == secret);
         if let Some(at) = before {
             let value = known.values.remove(at);

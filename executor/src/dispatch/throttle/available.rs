@@ -1,7 +1,8 @@
 //! Shares the effect permits between providers, so that slow providers cannot take all of them.
 //!
-//! Each provider has one permit of its own. The rest of `parallelism` is a pool that all providers draw from.
-//! With more providers than permits there is no pool, and only a repair may exceed `parallelism`.
+//! Each provider has one permit of its own. The rest of `parallelism` is a pool that all providers
+//! draw from. With more providers than permits there is no pool, and only a repair may exceed
+//! `parallelism`.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,8 @@ impl AvailablePermits {
         self.left(provider).max(usize::from(self.busy.get(provider) == Some(&0)))
     }
 
-    /// Takes a permit for `provider`, if one is left. An unknown provider gets one too: its effects fail at once.
+    /// Takes a permit for `provider`, if one is left. An unknown provider gets one too: its effects
+    /// fail at once.
     pub fn take(&mut self, provider: &ProviderName) -> bool {
         self.left(provider) > 0 && self.take_for_repair(provider)
     }
@@ -70,23 +72,23 @@ mod tests {
         )
     }
 
-    fn take_all(room: &mut AvailablePermits, name: &str) -> usize {
+    fn take_all(permits: &mut AvailablePermits, name: &str) -> usize {
         let name = name.parse().unwrap();
-        (0..100).filter(|_| room.take(&name)).count()
+        (0..100).filter(|_| permits.take(&name)).count()
     }
 
     #[test]
     fn greedy_providers_leave_a_permit_for_each_idle_one() {
-        let mut room = idle(16, &["a", "b", "c", "local"]);
-        let taken = ["a", "b", "c", "local", "unknown"].map(|name| take_all(&mut room, name));
+        let mut permits = idle(16, &["a", "b", "c", "local"]);
+        let taken = ["a", "b", "c", "local", "unknown"].map(|name| take_all(&mut permits, name));
         assert_eq!(taken, [13, 1, 1, 1, 0]);
     }
 
     #[test]
     fn only_a_repair_at_an_idle_provider_exceeds_the_parallelism() {
-        let mut room = idle(2, &["a", "b", "local"]);
-        assert_eq!(["a", "b", "local"].map(|name| take_all(&mut room, name)), [1, 1, 0]);
-        let repairs = ["a", "local", "local"].map(|at| room.take_for_repair(&at.parse().unwrap()));
+        let mut permits = idle(2, &["a", "b", "local"]);
+        assert_eq!(["a", "b", "local"].map(|name| take_all(&mut permits, name)), [1, 1, 0]);
+        let repairs = ["a", "local", "local"].map(|at| permits.take_for_repair(&at.parse().unwrap()));
         assert_eq!(repairs, [false, true, false]);
     }
 }

@@ -1,4 +1,4 @@
-//! Waits for a piece of a provider's work: until it is done, crashes (D13), or its time is up (R67).
+//! Runs a provider call with a timeout, and catches its panics.
 
 use std::{
     any::Any,
@@ -12,22 +12,23 @@ use reconciler_core::redact::Redacted;
 
 use crate::plugin::BoxFuture;
 
-/// Longest time that any effect may be given; a longer wish would overflow no clock, but help nobody.
+/// Upper bound on the timeout of any call.
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
-/// What became of a piece of work.
+/// How a call ended.
 pub(crate) enum Finish<T> {
-    /// It came to its end.
+    /// It returned.
     Done(T),
-    /// It panicked, with these words.
+    /// It panicked with this message.
     Crashed(Redacted),
-    /// Its time is up: the rest of it, which ends when it is dropped.
-    Late(BoxFuture<'static, T>),
+    /// It timed out. Dropping the unfinished future cancels it.
+    TimedOut(BoxFuture<'static, T>),
 }
 
-/// Does `work` for no longer than `timeout`.
+/// Runs `work` for at most `timeout`.
 ///
 /// # Cancel safety
+///
 /// Dropping the future drops the work.
 pub(crate) fn within<T>(
     timeout: Duration,
@@ -38,15 +39,15 @@ pub(crate) fn within<T>(
         let guarded =
             poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(cx))) {
                 Ok(polled) => polled.map(Finish::Done),
-                Err(panic) => Poll::Ready(Finish::Crashed(words(panic.as_ref()))),
+                Err(panic) => Poll::Ready(Finish::Crashed(panic_message(panic.as_ref()))),
             });
         let finish = crate::pause::timeout(timeout.min(TIMEOUT_MAX), guarded).await;
-        finish.unwrap_or(Finish::Late(work))
+        finish.unwrap_or(Finish::TimedOut(work))
     }
 }
 
-fn words(panic: &(dyn Any + Send)) -> Redacted {
+fn panic_message(panic: &(dyn Any + Send)) -> Redacted {
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    Redacted::new(text.unwrap_or("it panicked without words"))
+    Redacted::new(text.unwrap_or("panic without a message"))
 }

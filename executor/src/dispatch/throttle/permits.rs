@@ -1,4 +1,4 @@
-//! Limits the effects that run at once. The limits are those of `room`, which the driver plans with.
+//! Limits concurrent effects. It enforces the limits that `available` computes for the driver.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

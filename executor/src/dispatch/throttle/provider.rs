@@ -1,4 +1,4 @@
-//! One provider as the dispatcher sees it: its bucket, its lanes, and its share of the permits (P4).
+//! A provider together with its rate limit, queues and concurrency limits.
 
 use std::{
     collections::BTreeMap,
@@ -11,11 +11,11 @@ use std::{
 use reconciler_core::id::{GroupId, ProviderName};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{queue::Lane, rate_limit::RateLimiter};
-use crate::{dispatch::job::LaneKind, plugin::Provider};
+use super::{queue::Queue, rate_limit::RateLimiter};
+use crate::{dispatch::job::QueueKind, plugin::Provider};
 
-/// Looks under way at one provider at most: enough to hide its latency, too few to be a herd.
-const LOOKS_MAX: usize = 8;
+/// Concurrent inspections per provider: enough to hide latency without flooding it.
+const INSPECTIONS_MAX: usize = 8;
 
 /// Probes that run at once for one group.
 const GROUP_PROBES_MAX: usize = 16;
@@ -23,27 +23,26 @@ const GROUP_PROBES_MAX: usize = 16;
 /// Probes that run at once at one provider. A group whose probes hang can take only half of them.
 const PROBES_MAX: usize = 2 * GROUP_PROBES_MAX;
 
-/// A provider and what limits the calls to it.
+/// A provider and the limits on calls to it.
 pub(crate) struct ThrottledProvider {
     pub(crate) name: ProviderName,
     pub(crate) provider: Arc<dyn Provider>,
     pub(crate) rate_limit: RateLimiter,
     /// Its index in [`Permits`](super::permits::Permits).
     pub(crate) index: usize,
-    /// Effects that were taken for here and not yet reported.
+    /// Effects dispatched to this provider and not yet reported.
     pub(crate) in_flight: AtomicUsize,
-    pub(crate) looks: Arc<Semaphore>,
+    pub(crate) inspections: Arc<Semaphore>,
     probes: Arc<Semaphore>,
     group_probes: Mutex<BTreeMap<GroupId, Arc<Semaphore>>>,
-    /// True while a listing is under way.
+    /// True while a listing is queued or running.
     pub(crate) listing: AtomicBool,
-    make: Lane,
-    tend: Lane,
-    look: Lane,
+    create: Queue,
+    other: Queue,
+    inspect: Queue,
 }
 
 impl ThrottledProvider {
-    /// An idle provider.
     pub(crate) fn new(name: ProviderName, provider: Arc<dyn Provider>, index: usize) -> Self {
         Self {
             name,
@@ -51,17 +50,18 @@ impl ThrottledProvider {
             provider,
             index,
             in_flight: AtomicUsize::new(0),
-            looks: Arc::new(Semaphore::new(LOOKS_MAX)),
+            inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)),
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
             group_probes: Mutex::default(),
             listing: AtomicBool::new(false),
-            make: Lane::default(),
-            tend: Lane::default(),
-            look: Lane::default(),
+            create: Queue::default(),
+            other: Queue::default(),
+            inspect: Queue::default(),
         }
     }
 
-    /// Waits until a probe of `group` may run. The semaphores are never closed, so this never returns `None`.
+    /// Waits until a probe of `group` may run. The semaphores are never closed, so this never
+    /// returns `None`.
     pub(crate) async fn probe_permits(&self, group: &GroupId) -> Option<[OwnedSemaphorePermit; 2]> {
         let of_group = {
             let mut groups = self.group_probes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -72,12 +72,11 @@ impl ThrottledProvider {
         Some([of_group, Arc::clone(&self.probes).acquire_owned().await.ok()?])
     }
 
-    /// One lane.
-    pub(crate) fn lane(&self, kind: LaneKind) -> &Lane {
+    pub(crate) fn queue(&self, kind: QueueKind) -> &Queue {
         match kind {
-            LaneKind::Make => &self.make,
-            LaneKind::Tend => &self.tend,
-            LaneKind::Look => &self.look,
+            QueueKind::Create => &self.create,
+            QueueKind::Other => &self.other,
+            QueueKind::Inspect => &self.inspect,
         }
     }
 }

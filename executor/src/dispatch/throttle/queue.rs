@@ -1,7 +1,6 @@
-//! One queue of waiting jobs, first come first served; its pump runs only while something waits.
+//! A FIFO queue of jobs. Its worker task runs only while the queue is not empty.
 //!
-//! The queue needs no bound of its own: a slot has at most one effect and one look under way, so it is bounded
-//! by the fleet.
+//! The queue needs no bound: a slot has at most one effect and one inspection in flight.
 
 use std::{
     collections::VecDeque,
@@ -10,37 +9,37 @@ use std::{
 
 use crate::dispatch::job::Job;
 
-/// A queue and whether somebody empties it.
+/// The queued jobs, and whether a worker is running.
 #[derive(Default)]
-pub(crate) struct Lane(Mutex<State>);
+pub(crate) struct Queue(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     waiting: VecDeque<Job>,
-    pumped: bool,
+    has_worker: bool,
 }
 
-impl Lane {
-    /// Queues `job`; true if the caller must start the pump.
+impl Queue {
+    /// Adds `job`. Returns true if the caller must start a worker.
     pub(crate) fn push(&self, job: Job) -> bool {
         let mut state = self.state();
         state.waiting.push_back(job);
-        !std::mem::replace(&mut state.pumped, true)
+        !std::mem::replace(&mut state.has_worker, true)
     }
 
-    /// True if something waits; otherwise the pump is released and must end.
-    pub(crate) fn goes_on(&self) -> bool {
+    /// True if jobs are waiting. Otherwise the worker is unregistered and must exit.
+    pub(crate) fn keep_working(&self) -> bool {
         let mut state = self.state();
-        state.pumped = !state.waiting.is_empty();
-        state.pumped
+        state.has_worker = !state.waiting.is_empty();
+        state.has_worker
     }
 
-    /// The next job, unless it was taken away meanwhile.
+    /// The next job, unless the queue was drained meanwhile.
     pub(crate) fn pop(&self) -> Option<Job> {
         self.state().waiting.pop_front()
     }
 
-    /// Takes away everything that waits.
+    /// Removes and returns all jobs.
     pub(crate) fn drain(&self) -> Vec<Job> {
         self.state().waiting.drain(..).collect()
     }

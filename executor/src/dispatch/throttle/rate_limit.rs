@@ -1,7 +1,8 @@
-//! The token bucket of one provider: how soon the next call may go out (C7).
+//! Limits the rate of calls to one provider.
 //!
-//! Waiters are served in the order of their coming. Each lane of a provider has at most one waiter, so creations
-//! by the hundred leave looks and destroys their share. A provider that asks for a pause stops all of them.
+//! Waiters are served in order. Each of the provider's queues has at most one waiter, so a burst of
+//! creations cannot starve inspections and deletions. A pause that the provider requests applies to
+//! all queues.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::{plugin::Rate, token_bucket::TokenBucket};
 
-/// Longest pause that a provider may ask for: beyond an hour it is asked again instead.
+/// Upper bound on a pause that a provider requests.
 const PAUSE_MAX: Duration = Duration::from_hours(1);
 
 /// Limits the calls to one provider.

@@ -1,9 +1,10 @@
-//! The forms in which a value may stand in a text, as signs to search for.
+//! The encodings of a secret value that redaction searches for.
 //!
-//! A value stands plain, or in base64 at any place of a longer run of bytes; there it shares the signs at its two ends
-//! with what stands beside it, and these go with it. Escapes of JSON and of URLs are undone
-//! while a text is searched (`scan`), so they need no form of their own. White space and signs that nobody sees
-//! count nowhere: a value that is wrapped over lines is still the value.
+//! A value can appear in plain text, or at any offset inside a longer base64 string. In base64 it
+//! shares its first and last character with the neighbouring bytes, and those characters are
+//! redacted too. JSON and URL escapes are decoded during the search (see `scan`), so they need no
+//! form here. Whitespace and invisible characters are ignored, so a value is found even if it is
+//! wrapped over lines.
 
 use base64::{
     Engine as _,
@@ -11,30 +12,30 @@ use base64::{
 };
 use reconciler_core::redact::shows;
 
-/// Shortest value that is searched for: shorter ones are words, and a text without words says nothing.
+/// Shorter values are not redacted, because they would match ordinary words.
 const LEN_MIN: usize = 6;
 
-/// A form of a value.
+/// One encoding of a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Form {
-    /// The signs that the value alone decides.
-    pub(crate) signs: Box<[char]>,
-    /// True if the sign before them is partly the value's.
+    /// The characters that depend on the value alone.
+    pub(crate) chars: Box<[char]>,
+    /// True if the preceding character contains bits of the value.
     pub(crate) shares_before: bool,
-    /// True if the sign after them is partly the value's; signs that fill the run up may follow it.
+    /// True if the following character contains bits of the value. Padding may come after it.
     pub(crate) shares_after: bool,
 }
 
-/// True for a sign of base64 that stands for bits.
-pub(crate) const fn is_base64(sign: char) -> bool {
-    sign.is_ascii_alphanumeric() || matches!(sign, '+' | '/' | '-' | '_')
+/// True for a base64 digit of either alphabet. Padding does not count.
+pub(crate) const fn is_base64(ch: char) -> bool {
+    ch.is_ascii_alphanumeric() || matches!(ch, '+' | '/' | '-' | '_')
 }
 
-/// Every form of `value`; none if it is too short.
+/// Every form of `value`. Empty if the value is too short.
 pub(crate) fn of(value: &str) -> Vec<Form> {
     let mut forms = Vec::new();
     push(value, &mut forms);
-    // One line of a key is as good as the key to who guesses the rest, and logs put words between lines.
+    // Match each line separately too: one line of a key is sensitive, and logs prefix each line.
     let lines = value.lines().filter(|line| *line != value);
     lines.for_each(|line| push(line, &mut forms));
     forms
@@ -49,7 +50,7 @@ fn push(value: &str, forms: &mut Vec<Form>) {
     let encoded = [&STANDARD, &URL_SAFE]
         .into_iter()
         .flat_map(|engine| (0..3).map(move |before| base64(value.as_bytes(), before, engine)));
-    let whole = |signs| Form { signs, ..Form::default() };
+    let whole = |chars| Form { chars, ..Form::default() };
     for form in [plain].into_iter().chain(spaced).map(whole).chain(encoded) {
         if !forms.contains(&form) {
             forms.push(form);
@@ -57,24 +58,24 @@ fn push(value: &str, forms: &mut Vec<Form>) {
     }
 }
 
-/// The signs of base64 that `value` alone decides where `before` bytes, modulo three, stand before it.
+/// The base64 form of `value` when it is preceded by `before` bytes, modulo three.
 fn base64(value: &[u8], before: usize, engine: &GeneralPurpose) -> Form {
     let bits = (before + value.len()) * 8;
     let (from, to) = ((before * 8).div_ceil(6), bits / 6);
     let encoded = engine.encode([vec![0; before].as_slice(), value].concat());
-    let signs = encoded.chars().take(to).skip(from).collect();
-    Form { signs, shares_before: before > 0, shares_after: !bits.is_multiple_of(6) }
+    let chars = encoded.chars().take(to).skip(from).collect();
+    Form { chars, shares_before: before > 0, shares_after: !bits.is_multiple_of(6) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// R91: the vectors of RFC 4648, and the same bytes further on in a longer run.
+    /// The test vectors of RFC 4648, at each offset.
     #[test]
-    fn base64_is_found_at_each_of_the_three_places() {
+    fn base64_is_found_at_each_of_the_three_offsets() {
         let text = |value: &str, before, engine| -> String {
-            base64(value.as_bytes(), before, engine).signs.iter().collect()
+            base64(value.as_bytes(), before, engine).chars.iter().collect()
         };
         // Zm9vYmFy is `foobar`; eHhmb29iYXI= is `xxfoobar`, eGZvb2Jhcg== is `xfoobar`.
         assert_eq!(text("foobar", 0, &STANDARD), "Zm9vYmFy");
@@ -90,7 +91,7 @@ mod tests {
         assert!(of("short").is_empty());
         assert!(of("a b c d e").is_empty());
         let has = |value: &str, form: &str| {
-            of(value).iter().any(|one| one.signs.iter().collect::<String>() == form)
+            of(value).iter().any(|one| one.chars.iter().collect::<String>() == form)
         };
         assert!(has("first-line\nx\nsecond-line", "second-line"));
         assert!(has("first-line\nx\nsecond-line", "first-linexsecond-line"));

@@ -1,20 +1,21 @@
-//! The last lines of a workload's output, as they may be kept and shown.
+//! Extracts the last lines of a workload's output, safe to store and show.
 
 use reconciler_core::redact::Redacted;
 
-/// How many last lines are kept.
+/// Maximum lines in a tail.
 pub(crate) const TAIL_LINES: usize = 20;
-/// How many bytes of them: what free text may have, less what says before them how something ended, so that the last
-/// line is never cut.
+/// Maximum bytes in a tail. It leaves room for a prefix about the exit status within the limit on
+/// free text, so that the last line is never truncated.
 const TAIL_BYTES: usize = reconciler_core::limits::TEXT_LEN_MAX - 128;
 
-/// The last lines of `text`, which is without known secrets already; `whole` says that nothing stood before it.
+/// The last lines of `text`, from which known secret values must already be removed. `whole` is
+/// true if `text` starts at the beginning of the output.
 ///
-/// Each line is cleaned whole before lines are dropped, since a cut in the middle could part a secret from the
-/// word that marks it as one. What may have lost its beginning to the read is dropped for the same reason: the
-/// first line, or, in one long line, the first two words.
+/// Lines are redacted and dropped whole, because a cut could separate a secret from the key that
+/// marks it. For the same reason, if `whole` is false the first line is dropped, or the first two
+/// words if there is only one line.
 pub(crate) fn clean(text: &str, whole: bool) -> Redacted {
-    let text = if whole { text } else { without_torn_start(text) };
+    let text = if whole { text } else { without_truncated_start(text) };
     let mut kept: Vec<String> = Vec::new();
     let mut len = 0_usize;
     for line in text.lines().rev().filter(|line| !line.trim().is_empty()).take(TAIL_LINES) {
@@ -29,13 +30,13 @@ pub(crate) fn clean(text: &str, whole: bool) -> Redacted {
     Redacted::from(kept.join("\n"))
 }
 
-/// All lines of `text`, each cleaned; `whole` as above.
+/// Every line of `text`, redacted. See [`clean`] for `whole`.
 pub(crate) fn lines(text: &str, whole: bool) -> Vec<Redacted> {
-    let text = if whole { text } else { without_torn_start(text) };
+    let text = if whole { text } else { without_truncated_start(text) };
     text.lines().map(|line| Redacted::new(line.trim_end())).collect()
 }
 
-fn without_torn_start(text: &str) -> &str {
+fn without_truncated_start(text: &str) -> &str {
     match text.trim_end().split_once('\n') {
         Some((_, rest)) => rest,
         None => text.splitn(3, char::is_whitespace).nth(2).unwrap_or_default(),
@@ -54,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_have_lost_its_beginning_is_not_shown() {
+    fn a_truncated_start_is_dropped() {
         assert_eq!(clean("23secret\nnext\n", false).as_str(), "next");
         assert_eq!(clean("earer abc123 rest of it", false).as_str(), "rest of it");
         assert_eq!(clean("noend", false).as_str(), "");

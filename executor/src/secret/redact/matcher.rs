@@ -1,4 +1,4 @@
-//! A set of known values, and the texts without them.
+//! Finds and redacts a set of known secret values.
 
 use std::{fmt, ops::Range};
 
@@ -9,10 +9,11 @@ use super::{
     scan::{Forms, Found, rest, search},
 };
 
-/// The beginning of a value at the end of a text is taken for the value from this many signs on.
+/// A truncated value at the edge of a text is redacted if at least this many characters of it are
+/// present.
 pub(crate) const CUT_MIN: usize = 6;
 
-/// Known values in every form that is searched for. It shows nothing of them.
+/// The known values, in every form that is searched for. Its `Debug` output omits them.
 #[derive(Clone, Default)]
 pub(crate) struct Needles {
     forms: Forms,
@@ -20,55 +21,56 @@ pub(crate) struct Needles {
 }
 
 impl Needles {
-    /// The forms of `values`.
+    /// Builds the set from `values`.
     pub(crate) fn of<'a>(values: impl IntoIterator<Item = &'a str>) -> Self {
         let mut needles = Self::default();
         for form in values.into_iter().flat_map(encodings::of) {
-            // Three more signs fill a run of base64 up.
-            needles.longest = needles.longest.max(form.signs.len().saturating_add(3));
-            if let Some(first) = form.signs.first() {
+            // Base64 adds up to three characters: one shared with the next byte, and padding.
+            needles.longest = needles.longest.max(form.chars.len().saturating_add(3));
+            if let Some(first) = form.chars.first() {
                 needles.forms.entry(*first).or_default().push(form);
             }
         }
         needles
     }
 
-    /// True if nothing is searched for.
+    /// True if there are no values.
     pub(crate) fn is_empty(&self) -> bool {
         self.forms.is_empty()
     }
 
-    /// How many bytes before a place have to be known, so that a value that began before it is recognised.
+    /// An upper bound on the bytes of text that one value can span.
     ///
-    /// An escaped sign takes up to twelve bytes, and line ends stand between signs now and then.
-    pub(crate) fn reach(&self) -> usize {
+    /// An escaped character takes up to twelve bytes, and there may be line breaks in between.
+    pub(crate) fn max_span(&self) -> usize {
         self.longest.saturating_mul(13)
     }
 
-    /// What of `text` has to go.
+    /// Finds the values in `text`.
     pub(crate) fn search(&self, text: &str) -> Found {
         if self.is_empty() { Found::default() } else { search(text, &self.forms) }
     }
 
-    /// `text` without the values, also without one that its end cuts off.
+    /// Redacts the values in `text`, including one that is truncated at its end.
     pub(crate) fn cleaned(&self, text: &str) -> String {
-        without(&self.to_the_end(text), text, 0..text.len())
+        without(&self.final_spans(text), text, 0..text.len())
     }
 
-    /// Takes the rest of a value out of the beginning of `text`, before which something was cut off.
-    pub(crate) fn hide_rest(&self, text: &mut String) {
+    /// Redacts the remainder of a value at the start of `text`, whose beginning was cut off.
+    pub(crate) fn redact_remainder(&self, text: &mut String) {
         let Some(end) = rest(text, &self.forms, CUT_MIN) else { return };
-        // A whole value that reaches as far is found as any other is, and what stands before it may stay.
+        // If a complete value ends at the same place, the normal search handles it and the text
+        // before it can stay.
         let whole = self.search(text).whole.first().filter(|span| span.start < end).cloned();
         if whole.as_ref().is_none_or(|span| span.end != end) {
             text.replace_range(..whole.map_or(end, |span| span.end.max(end)), MARK);
         }
     }
 
-    /// What of `text` has to go if nothing follows it.
-    pub(crate) fn to_the_end(&self, text: &str) -> Vec<Range<usize>> {
+    /// The spans to redact, given that no more text follows.
+    pub(crate) fn final_spans(&self, text: &str) -> Vec<Range<usize>> {
         let Found { mut whole, cut } = self.search(text);
-        // What begins within a value that is whole goes on from its end.
+        // A truncated value that starts inside a complete one is redacted from that one's end.
         let end = whole.last().map_or(0, |last| last.end);
         let cut = cut.filter(|(_, count)| *count >= CUT_MIN).map(|(at, _)| at.max(end)..text.len());
         whole.extend(cut.filter(|last| !last.is_empty()));
@@ -76,12 +78,13 @@ impl Needles {
     }
 }
 
-/// The `part` of `text` with a mark for each of `spans`, of which none crosses its end.
+/// Returns `part` of `text` with each of `spans` replaced by the redaction mark. No span may cross
+/// the end of `part`.
 pub(crate) fn without(spans: &[Range<usize>], text: &str, part: Range<usize>) -> String {
     let mut out = String::with_capacity(part.len());
     let mut done = part.start;
     for span in spans.iter().filter(|span| span.end > part.start && span.end <= part.end) {
-        // What began before the part is there with its rest alone.
+        // A span may start before the part, in which case there is nothing to copy.
         out.push_str(text.get(done..span.start).unwrap_or_default());
         out.push_str(MARK);
         done = span.end;
@@ -108,9 +111,9 @@ mod tests {
         Needles::of([VALUE]).cleaned(text)
     }
 
-    /// R91: each form of a value, alone and in the middle of a text.
+    /// Each form of a value, alone and in the middle of a text.
     #[test]
-    fn a_value_is_taken_out_in_every_form() {
+    fn a_value_is_redacted_in_every_form() {
         let forms = [
             VALUE,
             r#"pa\"ss/wörd+1 2\\3"#,
@@ -119,7 +122,7 @@ mod tests {
             "pa%22ss%2fw%c3%b6rd%2b1%202%5c3",
             "pa%22ss/w%C3%B6rd%2B1+2%5C3",
             "pa\"ss/\r\n  wö\u{200b}rd+1 2\\3",
-            // echo -n VALUE | base64, and behind one and two bytes.
+            // `echo -n VALUE | base64`, then the same after one and two other bytes.
             "cGEic3Mvd8O2cmQrMSAyXDM=",
             "eHBhInNzL3fDtnJkKzEgMlwz",
             "eHhwYSJzcy93w7ZyZCsxIDJcMw==",
@@ -138,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_stay_as_they_are() {
+    fn other_text_is_unchanged() {
         let texts = ["", "pa", "pa\"ss/wör", "100% of %zz %", r"C:\u\path\", "dw==", "pässword"];
         for text in texts.into_iter().filter(|text| *text != "pa\"ss/wör") {
             assert_eq!(cleaned(text), text);
@@ -147,9 +150,10 @@ mod tests {
         assert_eq!(Needles::default().cleaned(VALUE), VALUE);
     }
 
-    /// A sign beyond the first plane is a pair of escapes in JSON, and four in a URL.
+    /// A character outside the Basic Multilingual Plane takes two escapes in JSON and four in a
+    /// URL.
     #[test]
-    fn a_sign_of_two_halves_is_one() {
+    fn a_surrogate_pair_is_one_character() {
         let needles = Needles::of(["secret-\u{1f600}-x"]);
         for text in ["secret-\\ud83d\\ude00-x", "secret-%F0%9F%98%80-x", "secret-\u{1f600}-x"] {
             assert_eq!(needles.cleaned(text), MARK);
@@ -157,9 +161,9 @@ mod tests {
         assert_eq!(needles.cleaned("secret-\\ud83d-x"), "secret-\\ud83d-x");
     }
 
-    /// R91: of a value in base64 nothing is left at either end, wherever it stands in a longer run, filled up or not.
+    /// No character with bits of the value remains, at any offset, with or without padding.
     #[test]
-    fn no_sign_of_base64_is_left_that_is_partly_of_a_value() {
+    fn shared_base64_characters_are_redacted() {
         for value in ["tiger-lily", "tiger-lily9", "tiger-lily10"] {
             let needles = Needles::of([value]);
             for (before, after) in ["", "x", "xy"]
@@ -184,14 +188,14 @@ mod tests {
         }
     }
 
-    /// Which signs of a run hold bits of what stands behind `before` bytes.
+    /// The base64 characters that hold bits of `len` bytes at offset `before`.
     fn sextets(before: usize, len: usize) -> Range<usize> {
         before * 8 / 6..((before + len) * 8).div_ceil(6)
     }
 
-    /// Values that stand within each other or overlap leave nothing behind.
+    /// Nested and overlapping values are redacted completely.
     #[test]
-    fn overlapping_values_go_together() {
+    fn overlapping_values_are_redacted() {
         let needles = Needles::of(["abcdefgh", "efghijkl", "bcdefg"]);
         assert_eq!(needles.cleaned("-abcdefgh-efghijkl-bcdefg-").matches(MARK).count(), 3);
         assert!(!needles.cleaned("abcdefghijkl").contains("ijkl"), "the rest of the second");

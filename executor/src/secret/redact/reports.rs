@@ -1,6 +1,8 @@
-//! The gate at which every text of a provider loses the secrets that are known, or is withheld where they are not.
+//! Redacts known secrets from the text that providers return, or withholds the text if a secret is
+//! unknown.
 //!
-//! Providers clean what they read before they cut it; this is the second look, at the texts as they go out.
+//! Providers already redact output before they truncate it. This is a second pass, applied to
+//! everything on its way out.
 
 use reconciler_core::{
     effect::{HookSight, HookState, Inspection, Listing, OwnedLease, WorkloadState},
@@ -12,19 +14,21 @@ use super::{log_tail, matcher::Needles};
 use crate::{agent_api::protocol::TAIL_BYTES, secret::vault::Secrets};
 
 impl Secrets {
-    /// A look at a node of `group` that was asked for beside the dispatcher, cleaned like its reports.
-    pub fn look(&self, group: &GroupId, look: Inspection) -> Inspection {
-        self.redactor(group).look(look)
+    /// Redacts an inspection of a node of `group` that did not go through the dispatcher.
+    pub fn redact_inspection(&self, group: &GroupId, inspection: Inspection) -> Inspection {
+        self.redactor(group).inspection(inspection)
     }
 
-    /// The last lines of `text`, which a node of `group` wrote and which may have lost its beginning.
+    /// The redacted last lines of `text`, which is output of a node of `group` and may be truncated
+    /// at the start.
     pub fn last_lines(&self, group: &GroupId, text: &str) -> Redacted {
         let mut lines = log_tail::clean(&self.cleaned(text), text.len() < TAIL_BYTES);
         self.redactor(group).clean(&mut lines);
         lines
     }
 
-    /// The lines of `text`, which a node of `group` wrote and which may have lost its beginning.
+    /// The redacted lines of `text`, which is output of a node of `group` and may be truncated at
+    /// the start.
     pub fn lines(&self, group: &GroupId, text: &str) -> Vec<Redacted> {
         if let Some(withheld) = self.redactor(group).withheld {
             return vec![withheld];
@@ -32,7 +36,7 @@ impl Secrets {
         log_tail::lines(&self.cleaned(text), text.len() < TAIL_BYTES)
     }
 
-    /// `listing` with texts that may be kept and shown.
+    /// Redacts every text in `listing`.
     pub fn listing(&self, listing: Listing) -> Listing {
         let needles = self.needles();
         let entry = |mut lease: OwnedLease| {
@@ -40,7 +44,8 @@ impl Secrets {
             lease
         };
         let entries = |owned: Vec<OwnedLease>| owned.into_iter().map(entry).collect();
-        // What a listing says of itself is the provider's own word, and no node's.
+        // The listing's own error comes from the provider and not from a node, so it is never
+        // withheld.
         let own = |why: &Redacted| without(&needles, why);
         match listing {
             Listing::Complete(owned) => Listing::Complete(entries(owned)),
@@ -51,16 +56,16 @@ impl Secrets {
 
     pub(crate) fn redactor(&self, group: &GroupId) -> GroupRedactor {
         let withheld = self.withheld(group).map(|why| {
-            Redacted::new(&format!("withheld, since it may show a secret that is not known: {why}"))
+            Redacted::new(&format!("withheld because it may contain a secret that cannot be redacted: {why}"))
         });
         GroupRedactor { needles: self.needles(), withheld }
     }
 }
 
-/// The gate for texts of one group.
+/// Redacts the texts of one group.
 pub(crate) struct GroupRedactor {
     needles: std::sync::Arc<Needles>,
-    /// What stands in place of every text.
+    /// If set, this replaces every text.
     withheld: Option<Redacted>,
 }
 
@@ -72,8 +77,8 @@ impl GroupRedactor {
         *text = self.withheld.clone().unwrap_or_else(|| without(&self.needles, text));
     }
 
-    pub(crate) fn look(&self, mut look: Inspection) -> Inspection {
-        match &mut look {
+    pub(crate) fn inspection(&self, mut inspection: Inspection) -> Inspection {
+        match &mut inspection {
             Inspection::Unknown { why } => self.clean(why),
             Inspection::Absent => {}
             Inspection::Present { workload, hook, .. } => {
@@ -83,7 +88,7 @@ impl GroupRedactor {
                 }
             }
         }
-        look
+        inspection
     }
 
     fn workload(&self, workload: &mut WorkloadState) {

@@ -1,67 +1,69 @@
-//! Cleans a text that comes in pieces, so that no border between two pieces hides a value.
+//! Redacts a stream of chunks, including values that span a chunk boundary.
 
 use std::sync::Arc;
 
 use super::matcher::{CUT_MIN, Needles, without};
 
-/// Takes a text in pieces and gives it back without known values, each piece as soon as it is sure.
+/// Redacts known values from a stream, and releases text as soon as it is safe.
 #[derive(Debug)]
 pub(crate) struct Cleaner {
     needles: Arc<Needles>,
-    /// The beginning of a sign whose rest is still to come.
-    torn: Vec<u8>,
-    /// What may still turn out to belong to a value.
+    /// The start of an incomplete UTF-8 character.
+    incomplete: Vec<u8>,
+    /// Text that may still turn out to be part of a value.
     text: String,
-    /// How much of it was given back already: too little of a value to hold it up.
+    /// Bytes of `text` that were already released, because they match too little of a value to hold
+    /// back.
     shown: usize,
-    /// True if something may be missing before the next piece.
+    /// True if text may be missing before the next chunk.
     is_cut: bool,
 }
 
 impl Cleaner {
     pub(crate) fn new(needles: Arc<Needles>) -> Self {
-        Self { needles, torn: Vec::new(), text: String::new(), shown: 0, is_cut: false }
+        Self { needles, incomplete: Vec::new(), text: String::new(), shown: 0, is_cut: false }
     }
 
-    /// Takes notice that something may be missing before the next piece, which may so begin within a value.
+    /// Notes that text may be missing before the next chunk, which may therefore start inside a
+    /// value.
     pub(crate) const fn cut(&mut self) {
         self.is_cut = true;
     }
 
-    /// Takes the next piece; gives what is sure of the text by now.
+    /// Adds a chunk, and returns the text that is now safe to release.
     pub(crate) fn push(&mut self, piece: &[u8]) -> String {
-        let border = self.text.len();
+        let boundary = self.text.len();
         self.take(piece);
-        let is_cut = self.text.len() > border && std::mem::take(&mut self.is_cut);
-        let before = if is_cut { self.part_at(border) } else { String::new() };
-        before + &self.sure()
+        let is_cut = self.text.len() > boundary && std::mem::take(&mut self.is_cut);
+        let before = if is_cut { self.split_at(boundary) } else { String::new() };
+        before + &self.release()
     }
 
-    /// Ends the text at `border` and begins it anew there, unless a value goes on across it.
-    fn part_at(&mut self, border: usize) -> String {
-        if border > 0 {
+    /// Ends the stream at `boundary` and restarts it there, unless a value continues across it.
+    fn split_at(&mut self, boundary: usize) -> String {
+        if boundary > 0 {
             let found = self.needles.search(&self.text);
-            let crosses = found.whole.iter().any(|span| span.start < border && border < span.end);
-            if crosses || found.cut.is_some_and(|(from, _)| from < border) {
+            let crosses = found.whole.iter().any(|span| span.start < boundary && boundary < span.end);
+            if crosses || found.cut.is_some_and(|(from, _)| from < boundary) {
                 return String::new();
             }
         }
-        let mut after = self.text.split_off(border);
-        self.needles.hide_rest(&mut after);
-        let torn = std::mem::take(&mut self.torn);
+        let mut after = self.text.split_off(boundary);
+        self.needles.redact_remainder(&mut after);
+        let incomplete = std::mem::take(&mut self.incomplete);
         let before = self.finish();
-        (self.text, self.torn) = (after, torn);
+        (self.text, self.incomplete) = (after, incomplete);
         before
     }
 
-    /// Gives up what cannot turn out to belong to a value any more.
-    fn sure(&mut self) -> String {
+    /// Releases the text that can no longer be part of a value.
+    fn release(&mut self) -> String {
         if self.needles.is_empty() {
             return std::mem::take(&mut self.text);
         }
         let found = self.needles.search(&self.text);
         let (from, count) = found.cut.unwrap_or((self.text.len(), 0));
-        // A value that is only begun holds the text up; the first few signs of one do not.
+        // A partial match holds the text back, unless it is only a few characters long.
         let limit = if count >= CUT_MIN { from } else { self.text.len() };
         let crossing = found.whole.iter().find(|span| span.start < limit && limit < span.end);
         let limit = crossing.map_or(limit, |span| span.start).max(self.shown);
@@ -69,28 +71,28 @@ impl Cleaner {
         let keep = from.min(limit);
         self.text.drain(..keep);
         self.shown = limit - keep;
-        if self.text.len() > self.needles.reach() {
-            // So much of one value does not come any more.
+        if self.text.len() > self.needles.max_span() {
+            // No value is this long, so stop waiting for the rest.
             out.push_str(&self.finish());
         }
         out
     }
 
-    /// Gives what is left, without a value that was only begun.
+    /// Returns the remaining text, with a truncated value redacted.
     pub(crate) fn finish(&mut self) -> String {
-        if !self.torn.is_empty() {
-            self.torn.clear();
+        if !self.incomplete.is_empty() {
+            self.incomplete.clear();
             self.text.push(char::REPLACEMENT_CHARACTER);
         }
         let text = std::mem::take(&mut self.text);
         let shown = std::mem::take(&mut self.shown);
-        without(&self.needles.to_the_end(&text), &text, shown..text.len())
+        without(&self.needles.final_spans(&text), &text, shown..text.len())
     }
 
-    /// Adds a piece to the text; what is no text in it counts as one sign each.
+    /// Appends a chunk. Each invalid UTF-8 sequence becomes one replacement character.
     fn take(&mut self, piece: &[u8]) {
-        self.torn.extend_from_slice(piece);
-        let bytes = std::mem::take(&mut self.torn);
+        self.incomplete.extend_from_slice(piece);
+        let bytes = std::mem::take(&mut self.incomplete);
         let mut chunks = bytes.utf8_chunks().peekable();
         while let Some(chunk) = chunks.next() {
             self.text.push_str(chunk.valid());
@@ -98,10 +100,10 @@ impl Cleaner {
                 continue;
             }
             let last = chunks.peek().is_none();
-            let goes_on = std::str::from_utf8(chunk.invalid())
+            let is_incomplete = std::str::from_utf8(chunk.invalid())
                 .is_err_and(|error| error.error_len().is_none());
-            if last && goes_on {
-                self.torn = chunk.invalid().to_vec();
+            if last && is_incomplete {
+                self.incomplete = chunk.invalid().to_vec();
             } else {
                 self.text.push(char::REPLACEMENT_CHARACTER);
             }
@@ -119,9 +121,9 @@ mod tests {
         Cleaner::new(Arc::new(Needles::of(["grün-secret-9", "grün-secret-99-long"])))
     }
 
-    /// R91: wherever the border between two pieces lies, at any two places.
+    /// Splits the text at every pair of offsets.
     #[test]
-    fn no_border_hides_a_value() {
+    fn a_value_is_redacted_across_chunks() {
         let forms = ["grün-secret-9", "gr%C3%BCn-secret-9", "gr\\u00fcn-secret-9"];
         for form in forms.into_iter().chain(["Z3LDvG4tc2VjcmV0LTk=", "grün-\nsecret-9"]) {
             let text = format!("say {form} and é; go on\n");
@@ -133,7 +135,7 @@ mod tests {
                     let mut out: String = pieces.map(|piece| cleaner.push(piece)).concat();
                     out.push_str(&cleaner.finish());
                     let (before, after) = out.split_once(MARK).expect("a mark");
-                    // At most the few signs that may stand at the end of any text.
+                    // Only a prefix too short to count as a match may be shown.
                     assert!(before.len() <= "say gr%C3%BCn".len() + 1, "{out}");
                     assert!(before.starts_with("say "), "{out}");
                     assert!(after.ends_with(" and é; go on\n"), "{first} {second}: {out}");
@@ -142,7 +144,7 @@ mod tests {
         }
     }
 
-    /// R91: whether nothing is lost at a cut, or a part of the value, or all before it.
+    /// A cut may lose nothing, part of the value, or everything before it.
     #[test]
     fn no_cut_shows_a_part_of_a_value() {
         for (before, after, want) in [
@@ -162,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_value_comes_as_it_is() {
+    fn other_text_passes_through() {
         let mut cleaner = cleaner();
         assert_eq!(cleaner.push(b"nothing g"), "nothing g");
         assert_eq!(cleaner.push("rün ist das Gras\n".as_bytes()), "rün ist das Gras\n");
