@@ -1,11 +1,12 @@
-//! What durability costs: syncs and time per step beside the raw floor of this disk, and the time to recover.
+//! Measures the cost of durability: syncs and time per step, and recovery time.
 //!
-//! Nothing here is judged by an absolute time alone: the floor (append and `fdatasync`) is measured in the same
-//! process right before and after. Run with `cargo bench -p checkpoint --bench journal`; `TMPDIR` names the disk.
+//! Times are also given in multiples of a raw sync (an append and `fdatasync`), which is measured
+//! before and after. Run `cargo bench -p checkpoint --bench journal`, with `TMPDIR` on the disk to
+//! measure.
 #![expect(clippy::print_stdout, reason = "a bench reports on standard output")]
-#![expect(clippy::unwrap_used, reason = "a bench that cannot run has nothing to report")]
+#![expect(clippy::unwrap_used, reason = "a benchmark may panic")]
 
-#[expect(dead_code, reason = "the tests' world has more than a bench needs")]
+#[expect(dead_code, reason = "the benchmark uses only some of the test fixtures")]
 #[path = "../tests/it/world.rs"]
 mod world;
 
@@ -42,55 +43,54 @@ use rustix::time::{ClockId, clock_gettime};
 use world::{asked, event, first_commit, home, intent, keep, open, opened, pass, put};
 
 const STEPS: u64 = 10;
-const ABREAST: u64 = 64;
+const WIDTH: u64 = 64;
 const ROUNDS: u64 = 100;
 const RECORDS: u32 = 10_000;
 
 fn main() {
     let home = home();
-    let before = floor(home.path());
+    let before = raw_sync(home.path());
     let chain = chain(&home.path().join("chain"));
     let wave = wave(&home.path().join("wave"));
     let queue = queue(&home.path().join("queue"));
-    let after = floor(home.path());
-    let floor = before.midpoint_with(after);
+    let after = raw_sync(home.path());
+    let raw_sync = before.midpoint_with(after);
     let empty = chain.time / u32::try_from(chain.steps).unwrap();
-    println!("floor: append 256 B + fdatasync   {before:>9.1?} before, {after:>9.1?} after");
+    println!("raw sync: append 256 B + fdatasync   {before:>9.1?} before, {after:>9.1?} after");
     println!();
     println!(
         "{:<42}{:>10}{:>12}{:>14}{:>10}",
-        "case", "steps", "syncs/step", "time/step", "floors"
+        "case", "steps", "syncs/step", "time/step", "raw syncs"
     );
     for (case, measured) in [
-        ("SD1 SD2 one chain of 10 dependent steps", &chain),
-        ("SD4 64 chains abreast, one pass per wave", &wave),
+        ("one chain of 10 dependent steps", &chain),
+        ("64 parallel chains, one pass per wave", &wave),
         ("64 single commits submitted at once", &queue),
     ] {
         let Measured { steps, syncs, time } = *measured;
         let each = time / u32::try_from(steps).unwrap();
-        let floors = each.as_secs_f64() / floor.as_secs_f64();
+        let raw_syncs = each.as_secs_f64() / raw_sync.as_secs_f64();
         let per_step = ratio(syncs, steps);
-        println!("{case:<42}{steps:>10}{per_step:>12.3}{each:>14.1?}{floors:>10.2}");
+        println!("{case:<42}{steps:>10}{per_step:>12.3}{each:>14.1?}{raw_syncs:>10.2}");
     }
     println!();
-    bars(&chain, &wave, floor);
+    print_targets(&chain, &wave, raw_sync);
     println!();
-    scale::after_many(&home.path().join("many"), floor, empty);
-    scale::bytes_a_step(&home.path().join("bytes"));
+    scale::after_many(&home.path().join("many"), raw_sync, empty);
+    scale::bytes_per_step(&home.path().join("bytes"));
     recovery(&home.path().join("large"));
-    println!("floor: append 256 B + fdatasync   {:>9.1?} at the end", self::floor(home.path()));
+    println!("raw sync: append 256 B + fdatasync   {:>9.1?} at the end", self::raw_sync(home.path()));
 }
 
-/// The bars beside what was measured, and the peer's figures, which were taken in floors of their own medium.
-fn bars(chain: &Measured, wave: &Measured, floor: Duration) {
+/// Prints the results next to their targets.
+fn print_targets(chain: &Measured, wave: &Measured, raw_sync: Duration) {
     let each = |measured: &Measured| measured.time / u32::try_from(measured.steps).unwrap();
-    let floors = each(chain).as_secs_f64() / floor.as_secs_f64();
-    println!("SD1 {:.2} syncs a step; bar 1.3, steno 2.6", ratio(chain.syncs, chain.steps));
-    println!("SD2 {floors:.2} floors a step; bar 1.8, steno and its log 4.3");
-    println!("SD3 {:.1} x the steps of steno and its log; bar 2", 4.3 / floors);
-    println!("SD4 {:.3} syncs a step; bar 0.05, steno 0.09", ratio(wave.syncs, wave.steps));
+    let raw_syncs = each(chain).as_secs_f64() / raw_sync.as_secs_f64();
+    println!("one chain: {:.2} syncs per step; target 1.3", ratio(chain.syncs, chain.steps));
+    println!("one chain: {raw_syncs:.2} raw syncs of time per step; target 1.8");
+    println!("64 chains: {:.3} syncs per step; target 0.05", ratio(wave.syncs, wave.steps));
     let rate = 1.0 / each(wave).as_secs_f64();
-    println!("SD5 {rate:.0} steps a second 64 abreast; bar 1.5 x steno and its log on this disk");
+    println!("64 chains: {rate:.0} steps per second");
 }
 
 trait Midpoint {
@@ -118,8 +118,8 @@ fn median(mut all: Vec<Duration>) -> Duration {
     all[all.len() / 2]
 }
 
-/// The median time of one append with its sync.
-fn floor(dir: &Path) -> Duration {
+/// The median time of one append and sync.
+fn raw_sync(dir: &Path) -> Duration {
     let mut file = File::create(dir.join("floor")).unwrap();
     let block = [0x5a; 256];
     let mut once = || {
@@ -141,8 +141,9 @@ fn verified(step: u64) -> StepWrite {
     }
 }
 
-/// What a chain does: a lease is made, and what runs on it is started and stopped in turns.
-fn link(journal: &Journal, step: u64, operation: u64, lane: u32, wave: u64) -> Intent {
+/// One step of a chain. The first creates a lease, and later ones alternately start and stop its
+/// workload.
+fn chain_step(journal: &Journal, step: u64, operation: u64, lane: u32, wave: u64) -> Intent {
     let first = intent(step, operation, lane, journal.fence());
     let Action::Command(NodeManagerCommand::CreateLease(request)) = &first.action else {
         return first;
@@ -171,7 +172,8 @@ fn link(journal: &Journal, step: u64, operation: u64, lane: u32, wave: u64) -> I
     Intent { action: command.into(), key, ..first }
 }
 
-/// A pass of `width` chains: the results of the last wave and the intents of the next, as the driver writes them.
+/// One pass over `width` chains: the previous wave's results and the next wave's intents, as the
+/// driver writes them.
 fn wave_commit(journal: &Journal, operation: u64, wave: u64, width: u64, base: u64) -> Commit {
     let number = |wave: u64, lane: u64| base + wave * width + lane + 1;
     let lanes = 0..width;
@@ -187,7 +189,7 @@ fn wave_commit(journal: &Journal, operation: u64, wave: u64, width: u64, base: u
         commit.steps = lanes.clone().map(|lane| verified(number(wave - 1, lane))).collect();
     }
     if wave < STEPS {
-        let next = |lane| link(journal, number(wave, lane), operation, slot(lane), wave);
+        let next = |lane| chain_step(journal, number(wave, lane), operation, slot(lane), wave);
         commit.intents = lanes.map(next).collect();
     } else {
         commit.operations = vec![OperationWrite::Close {
@@ -199,7 +201,7 @@ fn wave_commit(journal: &Journal, operation: u64, wave: u64, width: u64, base: u
     commit
 }
 
-/// Rounds of `width` chains, each pass one commit that is waited for.
+/// Runs rounds of `width` chains, waiting for each commit.
 fn chains(dir: &Path, width: u64) -> Measured {
     let (mut journal, _) = open(dir);
     let mut times = Vec::new();
@@ -220,7 +222,7 @@ fn chains(dir: &Path, width: u64) -> Measured {
     Measured { steps: STEPS * width, syncs: syncs / ROUNDS, time: median(times) }
 }
 
-/// The time of one step of chains in a journal that holds other things already; their numbers begin after `first`.
+/// The time per step of a chain in a journal that already has data. Step ids start after `first`.
 fn chains_after(dir: &Path, first: u64) -> Duration {
     let (mut journal, recovered) = open(dir);
     let mut times = Vec::new();
@@ -243,10 +245,10 @@ fn chain(dir: &Path) -> Measured {
 }
 
 fn wave(dir: &Path) -> Measured {
-    chains(dir, ABREAST)
+    chains(dir, WIDTH)
 }
 
-/// Commits of one intent each that are submitted without waiting: the writer syncs together what waits.
+/// Submits one-intent commits without waiting, so that the writer batches them.
 fn queue(dir: &Path) -> Measured {
     let (mut journal, recovered) = open(dir);
     keep(&mut journal, first_commit()).unwrap();
@@ -254,8 +256,8 @@ fn queue(dir: &Path) -> Measured {
     let before = journal.stats().syncs;
     for round in 0..ROUNDS {
         let start = Instant::now();
-        for lane in 0..ABREAST {
-            let step = round * ABREAST + lane + 1;
+        for lane in 0..WIDTH {
+            let step = round * WIDTH + lane + 1;
             let one = intent(step, 1, u32::try_from(lane).unwrap(), recovered.fence);
             journal.submit(Commit { intents: vec![one], ..Commit::default() });
         }
@@ -265,10 +267,10 @@ fn queue(dir: &Path) -> Measured {
         times.push(start.elapsed());
     }
     let syncs = (journal.stats().syncs - before) / ROUNDS;
-    Measured { steps: ABREAST, syncs, time: median(times) }
+    Measured { steps: WIDTH, syncs, time: median(times) }
 }
 
-/// SD8: opening with many records, and with a large operation open.
+/// Measures opening a journal with many records, and one with a large open operation.
 fn recovery(dir: &Path) {
     let (mut journal, recovered) = open(dir);
     keep(&mut journal, first_commit()).unwrap();
@@ -277,7 +279,7 @@ fn recovery(dir: &Path) {
     drop(journal);
     let size = std::fs::metadata(dir.join("journal.db")).unwrap().len() / 1_024;
     let (took, busy) = reopen(dir);
-    println!("SD8 open with {RECORDS} records ({size} KiB)    {took:>9.1?}, {busy:.1?} of it busy");
+    println!("open with {RECORDS} records ({size} KiB)    {took:>9.1?}, {busy:.1?} of CPU time");
     let (mut journal, _) = open(dir);
     for part in 0..4_u64 {
         let step = |index: u32| u64::from(RECORDS) * part + u64::from(index) + 1;
@@ -290,14 +292,14 @@ fn recovery(dir: &Path) {
     drop(journal);
     assert!(recovered.records.is_empty());
     let (took, busy) = reopen(dir);
-    println!("open with 40000 steps of an open operation   {took:>9.1?}, {busy:.1?} of it busy");
+    println!("open with 40000 steps of an open operation   {took:>9.1?}, {busy:.1?} of CPU time");
     let start = Instant::now();
     let report = verify::journal(dir).unwrap();
     println!("verify of the same file (not on open)        {:>9.1?}", start.elapsed());
     assert_ne!(report.integrity, Integrity::Unrecoverable);
 }
 
-/// The median time that opening takes, and the processor time of it: what it would take on a machine at rest.
+/// The median wall time and CPU time of opening the journal.
 fn reopen(dir: &Path) -> (Duration, Duration) {
     let busy = || {
         let spent = clock_gettime(ClockId::ThreadCPUTime);

@@ -3,6 +3,17 @@
 //! Each module here is re-exported, hidden from the docs, by the public module of the same name, so
 //! that programs written against the release still compile. New code uses the new names.
 
+use reconciler_core::{id::OperationId, redact::Redacted};
+
+use crate::{sqlite::reader::Reader, store::OpenError};
+
+impl Reader {
+    #[doc(hidden)]
+    pub fn operation_as_it_stands(&self, id: OperationId) -> Result<Vec<(&'static str, Redacted)>, OpenError> {
+        self.raw_operation(id)
+    }
+}
+
 pub(crate) mod root {
     /// The owner of a run.
     pub mod owner {

@@ -1,18 +1,26 @@
-//! The journal: what Levelhead knows, made durable before anything is done about it.
+//! Levelhead's journal: the durable record of a run's desired state, nodes and operations.
 //!
-//! The driver collects everything that one pass wants written into one [`Commit`](store::Commit) and submits it
-//! to a [`Store`](store::Store). The answer to a commit that was synced carries the
-//! [`Durable`](reconciler_core::durable::Durable) intents, without which nothing can be dispatched (P2).
+//! The driver writes every decision here before it acts on it, so that it can resume after a crash.
+//! It collects the writes of one pass in a [`Commit`](store::Commit) and submits that to a
+//! [`Store`](store::Store). Once the commit is synced to disk, the store returns its intents as
+//! [`Durable`](reconciler_core::durable::Durable) values. Only those can be dispatched to a
+//! provider.
 //!
 //! ```text
 //! driver ── submit(Commit) ──▶ queue ──▶ writer thread: fence check, one transaction, one sync
-//!        ◀── poll() ────────── answers in submit order, sealed intents inside
+//!        ◀── poll() ────────── results in submission order, with the durable intents
 //! ```
 //!
-//! [`Journal`](store::Journal) owns the run while it lives: an OS lock on an open file, and a fence that rises
-//! with each owner (P5). [`Reader`](reader::Reader) looks without owning.
+//! One driver owns a run at a time. It holds a file lock, and a *fence* that increases with each
+//! new owner makes the writes of an earlier owner fail.
 //!
-//! Not here: decisions (`reconciler-core`), providers (`executor`), the loop (`driver`).
+//! - [`model`]: the types that are stored.
+//! - [`store`]: the trait that the driver writes through, and its errors.
+//! - [`sqlite`]: the [`Journal`](sqlite::Journal) on disk, a read-only
+//!   [`Reader`](sqlite::reader::Reader), and [`maintenance`](sqlite::maintenance) such as backup
+//!   and restore. All SQL is in this module.
+//! - [`memory`]: a store for tests and the simulator.
+//! - [`local`]: the state directory, its permissions and its file locks.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod compat;

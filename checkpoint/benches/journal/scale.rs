@@ -1,5 +1,6 @@
-//! What grows with a journal: the cost of a step after many others, a restart after them, and what a step takes of the
-//! file. How many others is set with `LEVELHEAD_BENCH_STEPS`; the bars are for a million.
+//! Measures how costs grow with a journal's size: time per step, restart time and bytes per step.
+//!
+//! `LEVELHEAD_BENCH_STEPS` sets the number of earlier steps. The targets are for one million.
 
 use std::{
     fs,
@@ -20,9 +21,8 @@ use super::{
     world::{intent, keep, open, opened, put},
 };
 
-/// Steps before the measured ones, if nothing else is said: enough to see a slope, few enough to wait for.
+/// The default number of earlier steps: enough to show a trend, and quick to run.
 const STEPS_DEFAULT: u64 = 50_000;
-/// Nodes that the steps are for.
 const NODES: u64 = 64;
 
 fn steps() -> u64 {
@@ -30,7 +30,7 @@ fn steps() -> u64 {
     asked.and_then(|text| text.parse().ok()).unwrap_or(STEPS_DEFAULT)
 }
 
-/// Fills a journal with finished operations of as many steps as are asked for.
+/// Fills a journal with finished operations, up to the configured number of steps.
 fn fill(journal: &mut Journal) -> u64 {
     let (mut done, mut operation) = (0, 0);
     while done < steps() {
@@ -65,8 +65,8 @@ fn fill(journal: &mut Journal) -> u64 {
     done
 }
 
-/// SD7 and SD9: a restart after many finished steps beside reading as many records back, and a chain after them.
-pub(crate) fn after_many(dir: &Path, floor: Duration, empty: Duration) {
+/// Measures a restart and further steps after many finished steps.
+pub(crate) fn after_many(dir: &Path, raw_sync: Duration, empty: Duration) {
     let (mut journal, _) = open(dir);
     let done = fill(&mut journal);
     drop(journal);
@@ -79,34 +79,34 @@ pub(crate) fn after_many(dir: &Path, floor: Duration, empty: Duration) {
     let restart = median((0..5).map(|_| restart()).collect());
     let times = |a: Duration, b: Duration| a.as_secs_f64() / b.as_secs_f64();
     println!(
-        "SD7 restart after {done} finished steps        {restart:>9.1?}, {:.1} x reading as many records back ({read:.1?}); bar 10",
+        "restart after {done} finished steps        {restart:>9.1?}, {:.1} x reading as many records back ({read:.1?}); target 10",
         times(restart, read)
     );
-    // The chains of a journal that is not empty have numbers of their own.
+    // The step ids must not collide with those of the earlier steps.
     let measured = chain(&dir.with_extension("again"));
     let grown = super::chains_after(dir, done + 2_000_000);
     println!(
-        "SD9 a chain after them                        {grown:>9.1?} a step, {:.2} x on an empty journal ({empty:.1?}, again {:.1?}); bar 1.1",
+        "a chain after those steps                        {grown:>9.1?} per step, {:.2} x on an empty journal ({empty:.1?}, again {:.1?}); target 1.1",
         times(grown, empty),
         measured.time / u32::try_from(measured.steps).unwrap()
     );
     let (waits, syncs) = stalls(dir, done + 4_000_000);
     println!(
-        "SD9 the longest wait of {} steps more      {:>9.1?}, {:.1} raw syncs; of as many raw syncs {:.1}; bar 5",
+        "longest latency of {} more steps      {:>9.1?}, {:.1} raw syncs; {:.1} for plain appends; target 5",
         waits.len(),
         longest(&waits),
-        times(longest(&waits), floor),
-        times(longest(&syncs), floor)
+        times(longest(&waits), raw_sync),
+        times(longest(&syncs), raw_sync)
     );
-    let rare = |all: &[Duration]| times(all[all.len() - all.len() / 1_000 - 1], floor);
+    let rare = |all: &[Duration]| times(all[all.len() - all.len() / 1_000 - 1], raw_sync);
     println!(
-        "    one in a thousand of them waits            {:.1} raw syncs; of as many raw syncs {:.1}",
+        "    99.9th percentile:            {:.1} raw syncs; {:.1} for plain appends",
         rare(&waits),
         rare(&syncs)
     );
 }
 
-/// The floor of SD7: reading `records` of 256 bytes back from a plain log, each checked by a sum over its words.
+/// The baseline for a restart: reading and checksumming `records` of 256 bytes from a plain file.
 fn read_back(file: &Path, records: u64) -> Duration {
     const LEN: usize = 256;
     fs::write(file, vec![0x5a; LEN * usize::try_from(records).unwrap()]).unwrap();
@@ -130,8 +130,8 @@ fn longest(all: &[Duration]) -> Duration {
     all.last().copied().unwrap_or_default()
 }
 
-/// The waits of single steps while the history is full, so that something goes with whatever comes, and those of as
-/// many appends with their syncs on the same disk in the same minute; both in order.
+/// The sorted latencies of single commits while pruning is active, and of as many raw syncs on the
+/// same disk.
 fn stalls(dir: &Path, first: u64) -> (Vec<Duration>, Vec<Duration>) {
     const CHAINS: u64 = 500;
     let (mut journal, recovered) = open(dir);
@@ -159,8 +159,8 @@ fn stalls(dir: &Path, first: u64) -> (Vec<Duration>, Vec<Duration>) {
     (waits, syncs)
 }
 
-/// SD10: what a step takes of the file before anything is compacted, and how much of that is what was sent.
-pub(crate) fn bytes_a_step(dir: &Path) {
+/// Measures the file space per step before compaction, and how much of it is the command's payload.
+pub(crate) fn bytes_per_step(dir: &Path) {
     const STEPS: u64 = 20_000;
     let size = |dir: &Path| fs::metadata(dir.join("journal.db")).unwrap().len();
     let (mut journal, _) = open(dir);
@@ -187,6 +187,6 @@ pub(crate) fn bytes_a_step(dir: &Path) {
     let each = (size(dir) - before) / written;
     let payload = u64::try_from(payload).unwrap() / written;
     println!(
-        "SD10 a step takes {each} bytes of the file, {payload} of them what was sent; bar 256 + payload"
+        "a step takes {each} bytes in the file, of which {payload} are payload; target 256 + payload"
     );
 }

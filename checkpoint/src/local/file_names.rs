@@ -1,15 +1,15 @@
-//! The names of the files that `SQLite` keeps beside a database.
+//! The names of the sidecar files that `SQLite` keeps next to a database.
 
 use std::path::{Path, PathBuf};
 
-/// The end of the name of a database's log.
+/// The suffix of the write-ahead log.
 pub(crate) const WAL: &str = "-wal";
-/// The end of the name of a database's shared memory.
+/// The suffix of the shared-memory index.
 pub(crate) const SHM: &str = "-shm";
 
-/// The name of a file that `SQLite` keeps beside `path`.
-pub(crate) fn beside(path: &Path, end: &str) -> PathBuf {
+/// Appends `suffix` to the file name of `path`.
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.to_owned().into_os_string();
-    name.push(end);
+    name.push(suffix);
     name.into()
 }

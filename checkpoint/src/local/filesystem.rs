@@ -1,4 +1,5 @@
-//! Recognises network file systems. `SQLite`'s write-ahead log uses shared memory, so it is safe on one host only.
+//! Recognises network file systems. `SQLite`'s write-ahead log uses shared memory, so it is safe on
+//! one host only.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
-//! The OS lock of an operation: held from before its effects go out until what came of them is on disk (R142).
+//! File locks on operations, held from before an effect is dispatched until its result is on disk.
 //!
-//! Who takes an operation over takes the same lock first, and so waits for what is under way. The lock dies with its
-//! process. The files stand in `operations/`, one for each operation with effects under way; only the names go away.
+//! A handoff takes the same lock, so it waits for effects in flight. The kernel releases the lock
+//! when its process exits. The lock files are in `operations/`, one per operation.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,18 +23,17 @@ use rustix::{
 use super::{make_dir, paths::StatePaths};
 use crate::model::step::StepWrite;
 
-/// Time between two tries; a handover holds the lock for one transaction.
+/// The delay between attempts to lock. A handoff holds the lock for one transaction.
 const PAUSE: Duration = Duration::from_millis(5);
-/// Open files that are kept for operations with nothing under way: a lock is then one call.
+/// Lock files kept open for idle operations, so that locking again is cheap.
 const IDLE_MAX: usize = 32;
 
-/// The end of a wait that begins now.
-fn after(patience: Duration) -> Instant {
+fn deadline(timeout: Duration) -> Instant {
     let now = Instant::now();
-    now.checked_add(patience).unwrap_or(now)
+    now.checked_add(timeout).unwrap_or(now)
 }
 
-/// The lock of one operation, held while this lives.
+/// The lock of one operation, released on drop.
 #[derive(Debug)]
 pub(crate) struct OperationLock {
     path: PathBuf,
@@ -42,34 +41,34 @@ pub(crate) struct OperationLock {
 }
 
 impl OperationLock {
-    /// Takes the lock of `operation`, waiting up to `patience`; nothing if somebody else has it all the time.
+    /// Locks `operation`. Returns `None` if the lock is still taken after `timeout`.
     pub(crate) fn take(
         paths: &StatePaths,
         operation: OperationId,
-        patience: Duration,
+        timeout: Duration,
     ) -> io::Result<Option<Self>> {
-        let until = after(patience);
+        let until = deadline(timeout);
         let path = paths.operation_lock(operation);
         loop {
-            let file = open(&path).map_err(|error| named(&path, &error))?;
-            if !is_locked(&file, until)? {
+            let file = open(&path).map_err(|error| with_path(&path, &error))?;
+            if !try_lock(&file, until)? {
                 return Ok(None);
             }
             let lock = Self { path: path.clone(), file };
-            if lock.is_named()? {
+            if lock.is_linked()? {
                 return Ok(Some(lock));
             }
         }
     }
 
-    /// True if the name still leads to this file: whoever had the lock may have taken the name away meanwhile, and
-    /// then it keeps nobody out.
-    fn is_named(&self) -> io::Result<bool> {
+    /// True if the path still refers to this file. The previous holder may have unlinked it, and
+    /// locking an unlinked file excludes no one.
+    fn is_linked(&self) -> io::Result<bool> {
         let (named, ours) = (fs::symlink_metadata(&self.path), self.file.metadata()?);
         Ok(named.is_ok_and(|named| (named.dev(), named.ino()) == (ours.dev(), ours.ino())))
     }
 
-    /// Lets it go for good: the name goes first, while nobody else can hold it.
+    /// Deletes the lock file while still holding it, then releases it.
     fn remove(self) -> io::Result<()> {
         match fs::remove_file(&self.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -92,12 +91,12 @@ fn open(path: &Path) -> io::Result<File> {
     }
 }
 
-/// What went wrong, with the file that it went wrong on.
-fn named(path: &Path, error: &io::Error) -> io::Error {
+/// Adds the path to an error.
+fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-fn is_locked(file: &File, until: Instant) -> io::Result<bool> {
+fn try_lock(file: &File, until: Instant) -> io::Result<bool> {
     loop {
         match flock(file, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => return Ok(true),
@@ -108,17 +107,17 @@ fn is_locked(file: &File, until: Instant) -> io::Result<bool> {
     }
 }
 
-/// An operation with effects under way, or one that had some.
+/// The open lock file of an operation.
 #[derive(Debug)]
 struct Held {
     lock: OperationLock,
-    /// Steps whose outcome is not on disk yet; with none, the lock is not held.
+    /// Steps whose result is not on disk yet. The lock is held only while there are some.
     steps: BTreeSet<StepId>,
-    /// True once the operation is over: the name goes with the last of its steps.
-    is_over: bool,
+    /// True once the operation is closed. The file is deleted after its last step.
+    is_closed: bool,
 }
 
-/// The locks of the operations whose effects a journal gave out.
+/// The operation locks of one journal.
 #[derive(Debug)]
 pub(crate) struct OperationLocks {
     paths: StatePaths,
@@ -127,14 +126,14 @@ pub(crate) struct OperationLocks {
 }
 
 impl OperationLocks {
-    /// None is held yet; names that a dead owner left are taken away.
+    /// Creates an empty set, and deletes the lock files that a crashed owner left.
     pub(crate) fn new(paths: StatePaths) -> io::Result<Self> {
         let locks = Self { paths, held: BTreeMap::new(), of: BTreeMap::new() };
-        locks.sweep()?;
+        locks.remove_stale()?;
         Ok(locks)
     }
 
-    fn sweep(&self) -> io::Result<()> {
+    fn remove_stale(&self) -> io::Result<()> {
         let names = match fs::read_dir(self.paths.operation_locks()) {
             Ok(names) => names,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -150,22 +149,23 @@ impl OperationLocks {
         Ok(())
     }
 
-    /// Holds the lock of `operation` for `step`; false if somebody else has it all the time.
+    /// Locks `operation` on behalf of `step`. Returns false if the lock is still taken after
+    /// `timeout`.
     pub(crate) fn hold(
         &mut self,
         operation: OperationId,
         step: StepId,
-        patience: Duration,
+        timeout: Duration,
     ) -> io::Result<bool> {
         let mut known = self.held.remove(&operation);
         if let Some(held) = known.take_if(|held| held.steps.is_empty()) {
-            let again = is_locked(&held.lock.file, after(patience))?;
-            known = (again && held.lock.is_named()?).then_some(held);
+            let again = try_lock(&held.lock.file, deadline(timeout))?;
+            known = (again && held.lock.is_linked()?).then_some(held);
         }
         let mut held = match known {
             Some(held) => held,
-            None => match OperationLock::take(&self.paths, operation, patience)? {
-                Some(lock) => Held { lock, steps: BTreeSet::new(), is_over: false },
+            None => match OperationLock::take(&self.paths, operation, timeout)? {
+                Some(lock) => Held { lock, steps: BTreeSet::new(), is_closed: false },
                 None => return Ok(false),
             },
         };
@@ -175,8 +175,9 @@ impl OperationLocks {
         Ok(true)
     }
 
-    /// Notes that `step` has nothing under way: its evidence is on disk, or it was never given out.
-    pub(crate) fn let_go(&mut self, step: StepId) -> io::Result<()> {
+    /// Releases the lock on behalf of `step`, whose result is on disk or which was never
+    /// dispatched.
+    pub(crate) fn release(&mut self, step: StepId) -> io::Result<()> {
         let Some(operation) = self.of.remove(&step) else { return Ok(()) };
         let is_crowded = self.held.len() > IDLE_MAX;
         let Some(held) = self.held.get_mut(&operation) else { return Ok(()) };
@@ -184,27 +185,28 @@ impl OperationLocks {
         if !held.steps.is_empty() {
             return Ok(());
         }
-        if is_crowded || held.is_over {
+        if is_crowded || held.is_closed {
             return self.held.remove(&operation).map_or(Ok(()), |held| held.lock.remove());
         }
         flock(&held.lock.file, FlockOperation::Unlock).map_err(io::Error::from)
     }
 
-    /// Lets go what `steps` are evidence for; they are on disk.
-    pub(crate) fn evident(&mut self, steps: &[StepWrite]) -> io::Result<()> {
-        steps.iter().try_for_each(|step| self.let_go(step.step))
+    /// Releases the lock for each of `steps`, whose results are on disk.
+    pub(crate) fn release_steps(&mut self, steps: &[StepWrite]) -> io::Result<()> {
+        steps.iter().try_for_each(|step| self.release(step.step))
     }
 
-    /// Forgets an operation that is over: at once, or once nothing of it is under way.
+    /// Deletes the lock of a closed operation, now or after its last step.
     pub(crate) fn close(&mut self, operation: OperationId) -> io::Result<()> {
         let Some(held) = self.held.get_mut(&operation) else { return Ok(()) };
-        held.is_over = true;
+        held.is_closed = true;
         if !held.steps.is_empty() {
             return Ok(());
         }
         let Some(held) = self.held.remove(&operation) else { return Ok(()) };
-        // Its name may only go while it is locked; who has it now is about to find the operation closed.
+        // The file may be deleted only while locked. Any other holder will find the operation
+        // closed.
         let now = Instant::now();
-        if is_locked(&held.lock.file, now)? { held.lock.remove() } else { Ok(()) }
+        if try_lock(&held.lock.file, now)? { held.lock.remove() } else { Ok(()) }
     }
 }

@@ -1,4 +1,4 @@
-//! Where a run keeps its things: the state directory and the names within it.
+//! The location and layout of a run's state directory.
 
 use std::{
     env,
@@ -8,11 +8,11 @@ use std::{
 
 use reconciler_core::id::{OperationId, ProviderName, RunName, Uuid};
 
-/// Why no state directory can be named.
+/// Why the default state directory could not be determined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PathError {
-    /// Neither variable holds an absolute path.
-    #[error("neither XDG_STATE_HOME nor HOME names a directory to keep state in")]
+    /// Neither `XDG_STATE_HOME` nor `HOME` is an absolute path.
+    #[error("cannot find a state directory: set XDG_STATE_HOME or HOME to an absolute path")]
     NoHome,
 }
 
@@ -23,22 +23,25 @@ pub struct StatePaths {
 }
 
 impl StatePaths {
-    /// Takes `dir` as the state directory.
+    /// Uses `dir` as the state directory.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self { dir: dir.into() }
     }
 
-    /// The usual place for `run`: `$XDG_STATE_HOME/levelhead/<run>-<uuid>`, or below `$HOME/.local/state`.
+    /// The default directory for `run`: `$XDG_STATE_HOME/levelhead/<run>-<uuid>`, or the same under
+    /// `$HOME/.local/state`.
     ///
     /// # Errors
+    ///
     /// Fails if neither variable holds an absolute path.
     pub fn of_run(run: &RunName, uuid: Uuid) -> Result<Self, PathError> {
         Self::of_run_in(|name| env::var_os(name), run, uuid)
     }
 
-    /// The usual place for `run` in an environment given as a function.
+    /// Like [`of_run`](Self::of_run), using `variable` to look up environment variables.
     ///
     /// # Errors
+    ///
     /// Fails if neither variable holds an absolute path.
     pub fn of_run_in(
         variable: impl Fn(&str) -> Option<OsString>,
@@ -49,9 +52,10 @@ impl StatePaths {
         Ok(Self::new(Self::home_in(variable)?.join(format!("{run}-{start}"))))
     }
 
-    /// The usual place of all runs.
+    /// The default parent directory of all runs.
     ///
     /// # Errors
+    ///
     /// Fails if neither variable holds an absolute path.
     pub fn home() -> Result<PathBuf, PathError> {
         Self::home_in(|name| env::var_os(name))
@@ -75,40 +79,40 @@ impl StatePaths {
         self.dir.join("journal.db")
     }
 
-    /// A journal that takes the place of the present one: it is the journal from the moment it stands here, and
-    /// whoever takes the run next moves it to [`journal`](Self::journal).
+    /// A replacement journal. It is the run's journal as soon as it exists, and the next owner
+    /// renames it to [`journal`](Self::journal).
     pub fn next_journal(&self) -> PathBuf {
         self.dir.join("journal.db.next")
     }
 
-    /// The file that is the journal now, if there is one.
-    pub(crate) fn present_journal(&self) -> Option<PathBuf> {
-        // The new one may reach its place between two looks: it is looked for on both sides of the old name.
+    /// The file that is currently the journal, if any.
+    pub(crate) fn current_journal(&self) -> Option<PathBuf> {
+        // The replacement may be renamed between two checks, so check both names twice.
         let names = [self.next_journal(), self.journal(), self.next_journal(), self.journal()];
         names.into_iter().find(|name| name.exists())
     }
 
-    /// By what agents know the drivers of the run, and those them.
+    /// The credentials with which agents and drivers authenticate each other.
     pub fn agents(&self) -> PathBuf {
         self.dir.join("agents.json")
     }
 
-    /// Where journals go that were set aside.
+    /// The directory for journals that were replaced.
     pub fn quarantine(&self) -> PathBuf {
         self.dir.join("quarantine")
     }
 
-    /// Where the backups stand that were made before a compaction.
+    /// The directory for the backups made before a compaction.
     pub fn backups(&self) -> PathBuf {
         self.dir.join("backups")
     }
 
-    /// The file that the driver holds locked for life.
+    /// The file that a driver keeps locked while it runs.
     pub fn lock(&self) -> PathBuf {
         self.dir.join("lock")
     }
 
-    /// The directory with the locks of operations that have effects under way.
+    /// The directory of operation lock files.
     pub fn operation_locks(&self) -> PathBuf {
         self.dir.join("operations")
     }
@@ -128,12 +132,12 @@ impl StatePaths {
         self.dir.join("logs")
     }
 
-    /// The directory with those of the providers.
+    /// The parent of the providers' directories.
     pub fn providers(&self) -> PathBuf {
         self.dir.join("providers")
     }
 
-    /// The directory that a provider may keep things in.
+    /// A provider's own directory.
     pub fn provider(&self, provider: &ProviderName) -> PathBuf {
         self.providers().join(provider.as_str())
     }

@@ -1,4 +1,4 @@
-//! Whose the state directory and the files in it are: their owner's alone, and only as far as the owner lets us.
+//! Keeps the state directory private to its owner, and refuses files that are unsafe to use.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use std::{
 };
 
 use super::{
-    file_names::{SHM, WAL, beside},
+    file_names::{SHM, WAL, with_suffix},
     paths::StatePaths,
 };
 use crate::store::OpenError;
@@ -19,10 +19,12 @@ const DIR: u32 = 0o700;
 /// The mode of the files in it.
 const FILE: u32 = 0o600;
 
-/// Makes the state directory `dir`, for its owner alone; of one that is there, everybody else's rights are taken.
+/// Creates the state directory `dir` with mode 0700. If it exists, removes group and other access.
 ///
 /// # Errors
-/// Refuses a link, what belongs to somebody else, and a directory that bars its own owner; fails if it cannot be made.
+///
+/// Refuses a symlink, another user's directory, and one whose mode denies its owner access. Fails
+/// if the directory cannot be created.
 pub fn make_dir(dir: &Path) -> Result<(), OpenError> {
     let fail = |error| OpenError::io(dir, error);
     match fs::symlink_metadata(dir) {
@@ -36,13 +38,15 @@ pub fn make_dir(dir: &Path) -> Result<(), OpenError> {
         Ok(_there) => {}
     }
     check_own(dir, true)?;
-    narrow(dir, DIR)
+    restrict(dir, DIR)
 }
 
-/// Checks that the owner lets us write in a state directory and its journal, as far as they are there; changes nothing.
+/// Checks that the modes of the state directory and its journal files allow the owner to write.
+/// Changes nothing.
 ///
 /// # Errors
-/// Refuses what bars its own owner.
+///
+/// Fails if an existing path's mode denies its owner access.
 pub fn check_modes(paths: &StatePaths) -> Result<(), OpenError> {
     let files = files(paths).into_iter().chain([paths.lock()]).map(|path| (path, FILE));
     let all = [(paths.dir().to_owned(), DIR)].into_iter().chain(files);
@@ -50,9 +54,9 @@ pub fn check_modes(paths: &StatePaths) -> Result<(), OpenError> {
         .try_for_each(|(path, wanted)| mode(&path, wanted).map(drop))
 }
 
-/// The mode of a thing of our own, if it gives its owner what is `wanted`.
+/// The mode of `path`, if it includes the `wanted` bits.
 ///
-/// Who took the owner's rights away did so on purpose: that is refused, also for a user whom no mode stops.
+/// Removing the owner's access is taken as deliberate, so it is refused even when running as root.
 fn mode(path: &Path, wanted: u32) -> Result<u32, OpenError> {
     let fail = |error| OpenError::io(path, error);
     let mode = fs::symlink_metadata(path).map_err(fail)?.permissions().mode() & 0o7777;
@@ -63,8 +67,8 @@ fn mode(path: &Path, wanted: u32) -> Result<u32, OpenError> {
     Ok(mode)
 }
 
-/// Takes everybody else's rights on a thing of our own, and never gives its owner any.
-fn narrow(path: &Path, wanted: u32) -> Result<(), OpenError> {
+/// Removes group and other access. Never adds access for the owner.
+fn restrict(path: &Path, wanted: u32) -> Result<(), OpenError> {
     let fail = |error| OpenError::io(path, error);
     if mode(path, wanted)? & 0o077 != 0 {
         fs::set_permissions(path, fs::Permissions::from_mode(wanted)).map_err(fail)?;
@@ -72,7 +76,7 @@ fn narrow(path: &Path, wanted: u32) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Refuses links, wrong kinds and other people's files; what is not there yet is fine.
+/// Refuses links, wrong file types and other users' files. A missing path is fine.
 pub(crate) fn check_own(path: &Path, is_dir: bool) -> Result<(), OpenError> {
     let refuse = |why| Err(OpenError::Unsafe { path: path.to_owned(), why });
     let found = match fs::symlink_metadata(path) {
@@ -84,13 +88,13 @@ pub(crate) fn check_own(path: &Path, is_dir: bool) -> Result<(), OpenError> {
         return refuse("it is a symbolic link");
     }
     if found.is_dir() != is_dir || !(found.is_dir() || found.is_file()) {
-        return refuse("it is not of the expected kind");
+        return refuse("it has the wrong file type");
     }
     if found.uid() != rustix::process::geteuid().as_raw() {
         return refuse("it belongs to another user");
     }
     if !is_dir && found.nlink() != 1 {
-        return refuse("it has another name as well (a hard link)");
+        return refuse("it has another hard link");
     }
     Ok(())
 }
@@ -100,19 +104,19 @@ pub(crate) fn check_files(paths: &StatePaths) -> Result<(), OpenError> {
     files(paths).iter().try_for_each(|path| check_own(path, false))
 }
 
-/// Narrows every file that a driver writes to its owner; what is not there yet is fine.
-pub(crate) fn narrow_files(paths: &StatePaths) -> Result<(), OpenError> {
-    let there = files(paths).into_iter().chain([paths.lock()]).filter(|path| path.exists());
-    for path in there {
+/// Removes group and other access from every existing file that a driver writes.
+pub(crate) fn restrict_files(paths: &StatePaths) -> Result<(), OpenError> {
+    let existing = files(paths).into_iter().chain([paths.lock()]).filter(|path| path.exists());
+    for path in existing {
         check_own(&path, false)?;
-        narrow(&path, FILE)?;
+        restrict(&path, FILE)?;
     }
     Ok(())
 }
 
-/// The files of the database, and the one that is about to take its place.
+/// The database, its sidecar files and a pending replacement.
 fn files(paths: &StatePaths) -> Vec<PathBuf> {
     let journal = paths.journal();
-    let own = ["", WAL, SHM].iter().map(|end| beside(&journal, end));
+    let own = ["", WAL, SHM].iter().map(|end| with_suffix(&journal, end));
     own.chain([paths.next_journal()]).collect()
 }

@@ -1,7 +1,7 @@
-//! Who owns a run: an OS lock on an open file, which dies with its process, and a record with the fence.
+//! The file lock that allows one driver per run on a machine. The kernel releases it when the
+//! process exits.
 //!
-//! The lock keeps two drivers apart on one machine. The fence, one higher with each claim, makes the writes of
-//! a driver that lost the lock without noticing fail (C16, D11).
+//! The lock file also records that a journal was created here, so that a lost journal is detected.
 
 use std::{
     fs,
@@ -22,13 +22,14 @@ use rustix::{
 
 pub use crate::model::owner::{OwnerClaim, OwnerRecord};
 
-/// Tries for the lock: somebody who only asks whether it is held holds it for an instant.
+/// Attempts to take the lock. More than one is needed, because a status check holds it briefly.
 const LOCK_TRIES: u32 = 6;
-/// Time between two tries.
+/// The delay between attempts.
 const LOCK_PAUSE: Duration = Duration::from_millis(15);
 
-/// This machine, by the name that stays over its starts; where it has none, as in a container, by this start of its
-/// kernel; empty where neither can be read.
+/// The id of this machine, from `/etc/machine-id`.
+///
+/// Falls back to the kernel's boot id, as in most containers. Empty if neither can be read.
 pub fn this_machine() -> String {
     let named = |path| fs::read_to_string(path).ok().and_then(|text| machine_name(&text));
     named("/etc/machine-id")
@@ -36,20 +37,20 @@ pub fn this_machine() -> String {
         .unwrap_or_default()
 }
 
-/// The name in such a file; an image that is still to be started for the first time has a placeholder there.
+/// Parses an id file. An image that has never booted has a placeholder there.
 fn machine_name(text: &str) -> Option<String> {
     let name = text.trim();
     (!name.is_empty() && name != "uninitialized").then(|| name.to_owned())
 }
 
-/// The lock of a run, held while this lives.
+/// The lock of a run, released on drop.
 #[derive(Debug)]
 pub(crate) struct RunLock {
     file: File,
 }
 
 impl RunLock {
-    /// Takes the lock; nothing if somebody else has it.
+    /// Takes the lock. Returns `None` if another process holds it.
     pub(crate) fn take(path: &Path) -> io::Result<Option<Self>> {
         let file = OpenOptions::new()
             .read(true)
@@ -69,9 +70,9 @@ impl RunLock {
         Ok(None)
     }
 
-    /// True if a journal was made under the lock at `path` before.
+    /// True if a journal was ever created under the lock at `path`.
     ///
-    /// A database that is empty all the same was lost, and must not pass for a new one (C15).
+    /// If so, an empty or missing database was lost and must not be treated as new.
     pub(crate) fn was_used(path: &Path) -> io::Result<bool> {
         let flags = OFlags::NOFOLLOW.bits().cast_signed();
         let mut first = [0];
@@ -82,7 +83,7 @@ impl RunLock {
         }
     }
 
-    /// The run that a journal was made for under the lock at `path`, if one was.
+    /// The run recorded in the lock file at `path`, if any.
     pub(crate) fn run(path: &Path) -> io::Result<Option<Uuid>> {
         let text = match fs::read_to_string(path) {
             Ok(text) => text,
@@ -93,14 +94,14 @@ impl RunLock {
         Ok(first.and_then(|run| run.parse().ok()))
     }
 
-    /// Notes that a journal of `run` stands beside this lock.
+    /// Records in the lock file that a journal exists for `run`.
     pub(crate) fn mark_used(&self, run: Uuid) -> io::Result<()> {
         (&self.file).write_all(format!("levelhead {run}\n").as_bytes())?;
         self.file.sync_all()
     }
 
-    /// True if the process that holds the lock at `path` is the one with this number, or if nobody can say which one it
-    /// is and that process lives.
+    /// True if process `pid` holds the lock at `path`. If the kernel does not name the holder, true
+    /// if that process exists.
     pub(crate) fn is_of(path: &Path, pid: u32) -> bool {
         let Ok(inode) = fs::metadata(path).map(|found| found.ino()) else { return false };
         let table = fs::read_to_string("/proc/locks").unwrap_or_default();
@@ -110,7 +111,7 @@ impl RunLock {
         }
     }
 
-    /// True if a driver holds the lock now; asked without keeping it.
+    /// True if a driver holds the lock now.
     pub(crate) fn is_held(path: &Path) -> io::Result<bool> {
         let flags = OFlags::NOFOLLOW.bits().cast_signed();
         let file = match OpenOptions::new().read(true).custom_flags(flags).open(path) {
@@ -126,8 +127,8 @@ impl RunLock {
     }
 }
 
-/// The processes that the kernel's table of locks names for a lock of this kind on the file with that inode; none where
-/// they are of another namespace.
+/// The processes that `/proc/locks` lists with an exclusive `flock` on `inode`. Holders in another
+/// PID namespace are omitted.
 fn holders(table: &str, inode: u64) -> Vec<u32> {
     let of = |line: &str| {
         let mut words = line.split_ascii_whitespace().skip(1);
@@ -154,9 +155,9 @@ mod tests {
         assert!(holders(table, 44).is_empty());
     }
 
-    /// R189: who took the lock and has written nothing yet is not called by the name of the owner before it.
+    /// A new holder that has not recorded itself yet must not be reported as the previous owner.
     #[test]
-    fn a_lock_is_of_the_process_that_holds_it_and_of_no_other() {
+    fn a_lock_is_attributed_only_to_its_holder() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lock");
         let _held = RunLock::take(&path).unwrap().unwrap();

@@ -1,4 +1,4 @@
-//! Operations in memory: opened, closed, turned back, their steps, and what they come to together.
+//! Applies operation and step writes to the in-memory state.
 
 use std::sync::Arc;
 
@@ -63,11 +63,11 @@ impl State {
     ) -> Result<(), StoreError> {
         match write {
             OperationWrite::Abandon { group } => {
-                self.break_off(|row| row.group == *group, at);
+                self.abort(|row| row.group == *group, at);
                 return Ok(());
             }
             OperationWrite::Break { id } => {
-                self.break_off(|row| row.id == *id, at);
+                self.abort(|row| row.id == *id, at);
                 return Ok(());
             }
             OperationWrite::Open { .. }
@@ -89,17 +89,17 @@ impl State {
         Ok(())
     }
 
-    /// Breaks off those of the open operations that are meant.
-    fn break_off(&mut self, is_meant: impl Fn(&OperationRow) -> bool, at: Timestamp) {
+    /// Aborts the open operations that match.
+    fn abort(&mut self, matches: impl Fn(&OperationRow) -> bool, at: Timestamp) {
         let open = self.operations.values_mut().filter(|row| row.closed_at.is_none());
-        for row in open.filter(|row| is_meant(row)) {
+        for row in open.filter(|row| matches(row)) {
             (row.updated_at, row.closed_at) = (at, Some(at));
             row.status = OperationStatus::Closed(Outcome::Interrupted);
             self.leases.remove(&row.id);
         }
     }
 
-    pub(crate) fn turn(
+    pub(crate) fn apply_direction(
         &mut self,
         write: &OperationWrite,
     ) -> Result<Option<OperationId>, StoreError> {
@@ -131,8 +131,8 @@ impl State {
         let before = row.checkpoint.as_ref().ok().map(|before| before.mark);
         let mark = write.mark.settled(before, row.direction);
         row.checkpoint = Ok(StepCheckpoint::new(row.slot.clone(), mark));
-        let told = write.failure.map(|failure| failure.to_string().into());
-        row.failure = if write.succeeded() { None } else { told.or(row.failure.take()) };
+        let failure = write.failure.map(|failure| failure.to_string().into());
+        row.failure = if write.succeeded() { None } else { failure.or(row.failure.take()) };
         row.result = write.result.clone();
         row.finished_at = write.finished_at;
         Ok(row.operation)

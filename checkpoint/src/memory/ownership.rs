@@ -1,4 +1,4 @@
-//! What attempts own, in memory: for the plain store, which keeps the same law as the journal.
+//! The ownership rows of the in-memory store.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use reconciler_core::{
 
 use crate::store::{StoreError, rules::ownership::OwnershipRows};
 
-/// Who writes here: nobody but this process.
+/// The fixed controller id of the in-memory store.
 pub(crate) fn controller() -> ControllerId {
     ControllerId::of_process(0, "memory")
 }
 
-/// The rows by attempt.
+/// Ownership rows by attempt.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Book(BTreeMap<Uuid, Ownership>);
+pub(crate) struct OwnershipTable(BTreeMap<Uuid, Ownership>);
 
-impl Book {
-    /// Every row, in the order of slots and attempts.
+impl OwnershipTable {
+    /// Every row, ordered by slot and attempt.
     pub(crate) fn all(&self) -> Vec<Ownership> {
         let mut rows: Vec<_> = self.0.values().cloned().collect();
         rows.sort_by_key(|row| (row.identity.slot.clone(), row.identity.attempt.ordinal));
@@ -27,7 +27,7 @@ impl Book {
     }
 }
 
-impl OwnershipRows for Book {
+impl OwnershipRows for OwnershipTable {
     type Fault = StoreError;
 
     fn of_slot(&mut self, slot: &LogicalNodeId) -> Result<Vec<Ownership>, StoreError> {

@@ -1,8 +1,8 @@
-//! The store in memory: completes one commit with each poll, for tests and for simulated time.
+//! The in-memory store. Each poll completes one commit.
 //!
-//! It keeps the same laws as the journal, in the plainest way: each commit is applied to a copy, which takes the
-//! place of the state if nothing was refused; what grows without end is shared between the two. A restart keeps what
-//! was polled and loses what was only submitted.
+//! It follows the same rules as the journal. A commit is applied to a copy of the state, which
+//! replaces the state unless the commit is rejected. Steps and events are shared between the
+//! copies.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -18,7 +18,7 @@ use reconciler_core::{
     ownership::{OperationLease, Ownership},
 };
 
-use super::ownership::{Book, controller};
+use super::ownership::{OwnershipTable, controller};
 use crate::{
     model::{
         event::{EventRow, EventWrite, PassRow},
@@ -31,7 +31,7 @@ use crate::{
     store::{Commit, Committed, Store, StoreError, Ticket, rules::ownership, seal::seal},
 };
 
-/// A store that forgets everything with its process.
+/// A [`Store`] that keeps everything in memory, for tests and the simulator.
 #[derive(Debug)]
 pub struct MemoryStore {
     queue: VecDeque<(Ticket, Commit)>,
@@ -52,7 +52,7 @@ pub(crate) struct State {
     pub(crate) holds: BTreeMap<GroupId, Hold>,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(crate) leases: BTreeMap<OperationId, OperationLease>,
-    pub(crate) property: Book,
+    pub(crate) ownership: OwnershipTable,
     pub(crate) events: Vec<Arc<EventRow>>,
     pub(crate) passes: BTreeMap<PassNumber, PassRow>,
 }
@@ -64,7 +64,7 @@ impl Default for MemoryStore {
 }
 
 impl MemoryStore {
-    /// An empty store with the first fence.
+    /// Creates an empty store with fence 1.
     pub fn new() -> Self {
         Self::default()
     }
@@ -74,7 +74,7 @@ impl MemoryStore {
         Self { queue, last, fence, present: fence, failed: None, state }
     }
 
-    /// The fence under which it writes.
+    /// The fence under which this store writes.
     pub const fn fence(&self) -> Fence {
         self.fence
     }
@@ -94,59 +94,60 @@ impl MemoryStore {
         self.state.steps.values().map(AsRef::as_ref)
     }
 
-    /// The records as they are written, in the order of slots.
+    /// The stored records, ordered by slot.
     pub fn records(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.state.records.values()
     }
 
-    /// One slot's record as it is written.
+    /// The stored record of one slot.
     pub fn record(&self, slot: &LogicalNodeId) -> Option<&Shared<NodeRecord>> {
         self.state.records.get(slot)
     }
 
-    /// The group holds that are written.
+    /// The stored group holds.
     pub fn holds(&self) -> impl Iterator<Item = (&GroupId, &Hold)> {
         self.state.holds.iter()
     }
 
-    /// The updates that are written.
+    /// The stored rollouts.
     pub fn rollouts(&self) -> impl Iterator<Item = (&GroupId, &Rollout)> {
         self.state.rollouts.iter()
     }
 
-    /// What attempts own, in the order of slots and attempts.
+    /// The ownership rows, ordered by slot and attempt.
     pub fn ownership(&self) -> Vec<Ownership> {
-        self.state.property.all()
+        self.state.ownership.all()
     }
 
-    /// One step as it is written.
+    /// One stored step.
     pub fn step(&self, step: StepId) -> Option<&StepRow> {
         self.state.steps.get(&step).map(AsRef::as_ref)
     }
 
-    /// The shape that is written, if one was.
+    /// The stored shape, if any.
     pub fn shape(&self) -> Option<&ShapeRow> {
         self.state.shape.as_ref()
     }
 
-    /// Lets every commit from now on fail with `error`, as a full disk does.
+    /// Makes every later commit fail with `error`, as a full disk would.
     pub fn fail(&mut self, error: StoreError) {
         self.failed = Some(error);
     }
 
-    /// Lets another driver take the run: the next commit is refused as fenced.
+    /// Simulates a takeover by another driver. The next commit fails with [`StoreError::Fenced`].
     pub const fn fence_off(&mut self) {
         self.present = self.present.next();
     }
 
-    /// The store as the next driver finds it: what was only submitted is lost, the fence is one higher.
+    /// Simulates a restart. Commits that were not yet polled are lost, and the fence increases by
+    /// one.
     pub fn restart(&self) -> (Self, Recovered) {
         let store = Self::with(self.present.next(), self.state.clone());
         let recovered = store.recovered();
         (store, recovered)
     }
 
-    /// Everything that a driver would start from.
+    /// The state that a driver would start from.
     pub fn recovered(&self) -> Recovered {
         self.state.recovered(self.fence)
     }
@@ -205,7 +206,7 @@ impl State {
         let mut touched = BTreeSet::new();
         for write in &commit.operations {
             self.open(write, fence, at)?;
-            touched.extend(self.turn(write)?);
+            touched.extend(self.apply_direction(write)?);
         }
         for write in &commit.steps {
             touched.insert(self.step(write)?);
@@ -221,7 +222,7 @@ impl State {
         commit
             .intents
             .iter()
-            .try_for_each(|one| ownership::intend(&mut self.property, one, &controller(), at))?;
+            .try_for_each(|one| ownership::intend(&mut self.ownership, one, &controller(), at))?;
         commit.groups.iter().for_each(|write| self.group(write));
         commit.rollouts.iter().for_each(|write| self.rollout(write));
         commit.events.iter().for_each(|event| self.event(event));
@@ -235,7 +236,7 @@ impl State {
             }
             RecordWrite::Remove(slot) => drop(self.records.remove(slot)),
         }
-        ownership::record(&mut self.property, write)
+        ownership::record(&mut self.ownership, write)
     }
 
     fn group(&mut self, write: &GroupWrite) {

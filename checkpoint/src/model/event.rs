@@ -1,6 +1,7 @@
-//! Events and passes: what happened, for people.
+//! The history that users see: events and passes.
 //!
-//! An event that repeats the newest one of its subject raises that one's count instead of adding a row (C18).
+//! An event that repeats the latest one of its subject increments that row's count instead of
+//! adding a row.
 
 use std::{borrow::Cow, fmt, str::FromStr};
 
@@ -10,7 +11,7 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-/// What an event is about.
+/// The object that an event is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Subject {
     /// The run as a whole; written `run`.
@@ -47,59 +48,59 @@ impl FromStr for Subject {
     }
 }
 
-/// An event to be written.
+/// An event to write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventWrite {
-    /// What it is about.
+    /// The object that it is about.
     pub subject: Subject,
-    /// Which kind, a stable word.
+    /// The kind of event, as a stable word.
     pub kind: Cow<'static, str>,
-    /// What happened.
+    /// The message.
     pub text: Redacted,
-    /// When.
+    /// When it happened.
     pub at: Timestamp,
-    /// In which pass.
+    /// The pass in which it happened.
     pub pass: PassNumber,
 }
 
-/// An event as it stands in the journal.
+/// A stored event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventRow {
-    /// Its number; rises with every new row.
+    /// The sequence number, which increases with each new row.
     pub seq: u64,
     /// When it first happened.
     pub first_at: Timestamp,
     /// When it last happened.
     pub at: Timestamp,
-    /// In which pass it last happened.
+    /// The pass in which it last happened.
     pub pass: PassNumber,
-    /// What it is about, see [`Subject`].
+    /// The object that it is about, formatted as a [`Subject`].
     pub subject: String,
-    /// Which kind.
+    /// The kind of event.
     pub kind: String,
-    /// What happened.
+    /// The message.
     pub text: Redacted,
-    /// How often in a row.
+    /// How many times it happened in a row.
     pub count: u64,
 }
 
-/// One pass, for the history that the console shows.
+/// Statistics of one pass, for the console's history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PassRow {
-    /// Its number.
+    /// The pass number.
     pub pass: PassNumber,
-    /// When it began.
+    /// When it started.
     pub at: Timestamp,
-    /// What woke it.
+    /// The reason it ran.
     pub trigger: Redacted,
-    /// How many facts were folded before it.
+    /// The number of observations applied before it.
     pub facts: u32,
-    /// How many transitions it made.
+    /// The number of transitions it made.
     pub transitions: u32,
-    /// How many effects it sent.
+    /// The number of effects it dispatched.
     pub effects: u32,
-    /// How many failures were among the facts.
+    /// The number of failures among the observations.
     pub failures: u32,
-    /// How long it took, in microseconds.
+    /// Its duration in microseconds.
     pub micros: u64,
 }

@@ -1,7 +1,7 @@
-//! Operations: a confirmed plan's part for one node group, from opening to its end.
+//! Operations: the part of a confirmed plan that applies to one group.
 //!
-//! Where an open operation stands is derived by the journal in the transaction that writes its steps; nobody
-//! can set it to anything else. A closed operation never changes again.
+//! The store derives an open operation's checkpoint in the transaction that writes its steps;
+//! callers cannot set it. A closed operation never changes.
 
 use reconciler_core::{
     checkpoint::{CheckpointError, Direction, OperationCheckpoint, OperationMarks},
@@ -15,22 +15,22 @@ use super::step::StepRow;
 /// How an operation ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
-    /// Everything that it covered is done.
+    /// All of its work is done.
     Succeeded,
-    /// It cannot be done.
+    /// It could not be completed.
     Failed,
-    /// It was broken off, as by a newer shape.
+    /// It was aborted, for example by a newer shape.
     Interrupted,
-    /// All that it did was taken back, and what served before serves again.
+    /// It was rolled back, and the previous nodes are serving again.
     Compensated,
 }
 
 /// Whether an operation is open, and how it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum OperationStatus {
-    /// Open.
+    /// The operation is open.
     Active,
-    /// Closed.
+    /// The operation has ended.
     Closed(Outcome),
 }
 
@@ -44,7 +44,7 @@ impl OperationStatus {
         Self::Closed(Outcome::Compensated),
     ];
 
-    /// The stable text.
+    /// The stable name, as stored.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Active => "active",
@@ -57,8 +57,8 @@ impl OperationStatus {
 }
 
 impl Outcome {
-    /// The checkpoint that a closed operation shows; nothing where what its steps had brought it to stays, as the
-    /// reason.
+    /// The checkpoint of an operation that closed with this outcome. `None` means that it keeps its
+    /// last checkpoint, which shows where it stopped.
     #[must_use]
     pub const fn checkpoint(self) -> Option<OperationCheckpoint> {
         match self {
@@ -69,88 +69,88 @@ impl Outcome {
     }
 }
 
-/// What happens to an operation.
+/// A change to an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationWrite {
-    /// It is opened.
+    /// Opens an operation.
     Open {
-        /// Its number, not used before.
+        /// An unused id.
         id: OperationId,
         /// The node group.
         group: GroupId,
-        /// The plan that was confirmed.
+        /// The confirmed plan.
         plan: PlanHash,
-        /// What it covers, as the driver wrote it; opaque here (R93).
+        /// The operation's goals, in the driver's own format. The store does not interpret them.
         goals: String,
-        /// What it is taken back to; nothing for one that has no way back, as a repair.
+        /// The rollback target. `None` if the operation cannot be rolled back, as with a repair.
         compensation: Option<Compensation>,
     },
-    /// From now on it goes back, and so does every step that it gets.
+    /// Starts a rollback. Every later step is a rollback step.
     TurnBack {
-        /// Which one.
+        /// The operation.
         id: OperationId,
-        /// The plan of the way back.
+        /// The rollback plan.
         plan: PlanHash,
     },
-    /// What served before was looked at after the way back.
+    /// Records the health check after a rollback.
     Restored {
-        /// Which one.
+        /// The operation.
         id: OperationId,
-        /// Whether it serves.
+        /// True if the previous nodes are serving again.
         proven: bool,
     },
-    /// Whatever is open of a group is broken off where it stands, also what nobody can read.
+    /// Aborts every open operation of a group, including unreadable ones.
     Abandon {
         /// The group.
         group: GroupId,
     },
-    /// One operation is broken off where it stands, also one that nobody can read.
+    /// Aborts one operation, even if it is unreadable.
     Break {
-        /// Which one.
+        /// The operation.
         id: OperationId,
     },
-    /// It goes the way that it goes, whatever it was handed over for.
+    /// Continues in the current direction, and clears any handoff target.
     GoOn {
-        /// Which one.
+        /// The operation.
         id: OperationId,
     },
-    /// It is over.
+    /// Closes an operation.
     Close {
-        /// Which one.
+        /// The operation.
         id: OperationId,
         /// How it ended.
         outcome: Outcome,
-        /// The operation that took its place, if one did.
+        /// The operation that replaced it, if any.
         superseded_by: Option<OperationId>,
     },
 }
 
-/// An operation as it stands in the journal.
+/// A stored operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperationRow {
-    /// Its number.
+    /// The operation's id.
     pub id: OperationId,
     /// The node group.
     pub group: GroupId,
-    /// The plan that was confirmed.
+    /// The confirmed plan.
     pub plan: PlanHash,
     /// The fence under which it was opened.
     pub fence: Fence,
     /// Whether it is open.
     pub status: OperationStatus,
-    /// Where it stands; an error is a reason to hold, never to guess (R120).
+    /// Its progress. If this is unreadable, the driver must hold the operation and not guess.
     pub checkpoint: Result<OperationCheckpoint, CheckpointError>,
-    /// The operation that took its place, if one did.
+    /// The operation that replaced it, if any.
     pub superseded_by: Option<OperationId>,
-    /// What it covers, as the driver wrote it.
+    /// Its goals, in the driver's own format.
     pub goals: String,
-    /// Which way it goes.
+    /// Whether it is going forward or rolling back.
     pub direction: Direction,
-    /// The plan under which it was turned back, if it was.
+    /// The rollback plan, if a rollback has started.
     pub rollback_plan: Option<PlanHash>,
-    /// What it is taken back to, if there is a way back.
+    /// The rollback target, if it has one.
     pub compensation: Option<Compensation>,
-    /// Whether what served before was seen to serve again, once that was looked at.
+    /// Whether the previous nodes were serving after the rollback. `None` until that is checked.
     pub restored: Option<bool>,
     /// When it was opened.
     pub opened_at: Timestamp,
@@ -160,17 +160,17 @@ pub struct OperationRow {
     pub closed_at: Option<Timestamp>,
 }
 
-/// An open operation with its steps, as recovery needs it.
+/// An operation with its steps, for recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenOperation {
     /// The operation.
     pub row: OperationRow,
-    /// Its steps in the order of their numbers.
+    /// Its steps, ordered by id.
     pub steps: Vec<StepRow>,
 }
 
 impl OperationRow {
-    /// What it says of itself beside its steps.
+    /// The inputs to its checkpoint that do not come from its steps.
     pub(crate) const fn marks(&self) -> OperationMarks {
         OperationMarks { restored: self.restored }
     }

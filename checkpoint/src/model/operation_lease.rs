@@ -1,5 +1,4 @@
-//! The leases of controllers on open operations, as rows: begun when an operation opens, renewed by the writes to it,
-//! gone with its end. Who may take one is decided in the core.
+//! Operation leases, which record the controller that is responsible for each open operation.
 
 use reconciler_core::{
     id::{GroupId, OperationId, PlanHash},
@@ -11,22 +10,22 @@ use reconciler_core::{
 pub struct LeaseRow {
     /// The operation.
     pub operation: OperationId,
-    /// Its node group.
+    /// The operation's group.
     pub group: GroupId,
-    /// The plan that opened it.
+    /// The plan that opened the operation.
     pub plan: PlanHash,
     /// The lease.
     pub lease: OperationLease,
-    /// The machine that its owner runs on, by a name that stays over its starts; empty if nobody knows.
+    /// The stable id of the owner's machine. Empty if unknown.
     pub machine: String,
-    /// What it was handed over for, if it was.
+    /// The purpose of the last handoff, if there was one.
     pub target: Option<HandoffTarget>,
-    /// True if its group can be taken back to what it was before, or is being taken back already.
+    /// True if the operation can be rolled back, or is already rolling back.
     pub way_back: bool,
 }
 
 impl LeaseRow {
-    /// What has to be named to take it.
+    /// The values that a takeover must match exactly.
     pub fn claimed(&self) -> Claimed {
         Claimed {
             operation: self.operation,

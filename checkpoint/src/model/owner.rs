@@ -6,44 +6,46 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-/// Who wants to own the run.
+/// A process's claim to own a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnerClaim {
     /// The run.
     pub run: Uuid,
-    /// Its name.
+    /// The run's name.
     pub name: RunName,
-    /// The process.
+    /// The process id.
     pub pid: u32,
-    /// When the process started to drive.
+    /// When the driver started.
     pub started: Timestamp,
-    /// The host.
+    /// The host name.
     pub host: String,
-    /// The machine, by a name that stays over its starts; empty if nobody knows. A lock that is free here proves
-    /// the end of whoever had it here, and of nobody elsewhere.
+    /// The stable id of the machine. Empty if unknown.
+    ///
+    /// A free run lock proves that an earlier owner has exited only if that owner was on this
+    /// machine.
     pub machine: String,
 }
 
 impl OwnerClaim {
-    /// The name under which it holds leases.
+    /// The controller id under which this process holds operation leases.
     pub fn controller(&self) -> ControllerId {
         ControllerId::of_process(self.pid, &self.host)
     }
 }
 
-/// Who owned the run last, or owns it now.
+/// The current or most recent owner of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnerRecord {
     /// The run.
     pub run: Uuid,
-    /// Its name.
+    /// The run's name.
     pub name: RunName,
-    /// The process.
+    /// The process id.
     pub pid: u32,
-    /// When the process started to drive.
+    /// When the driver started.
     pub started: Timestamp,
-    /// The host.
+    /// The host name.
     pub host: String,
-    /// Its fence.
+    /// The owner's fence.
     pub fence: Fence,
 }

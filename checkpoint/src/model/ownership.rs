@@ -1,7 +1,4 @@
-//! What attempts own, as rows beside the records: one law for both stores, and the journal's way of keeping it.
-//!
-//! A row is written with the intent of its lease, before anything is sent (R96), and goes when the absence was seen
-//! (R147). The rules stand in the core.
+//! Ownership rows, which record the provider resources that each attempt holds.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +9,16 @@ use reconciler_core::{
 
 use super::unreadable::Unreadable;
 
-/// What attempts own, as far as it can be read.
+/// The contents of the ownership table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Owned {
-    /// The rows that can be read, in the order of slots and attempts.
+    /// The readable rows, ordered by slot and attempt.
     pub rows: Vec<Ownership>,
-    /// Those that cannot: none of them hides another (C17).
+    /// The unreadable rows.
     pub unreadable: Vec<Unreadable>,
 }
 
-/// What is taken of each provider, by the rows.
+/// Sums the resources that `rows` hold at each provider.
 pub fn usage(rows: &[Ownership]) -> BTreeMap<ProviderName, Demand> {
     let mut all: BTreeMap<ProviderName, Demand> = BTreeMap::new();
     for row in rows {

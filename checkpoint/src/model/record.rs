@@ -1,4 +1,4 @@
-//! Records, shapes, holds and used plans: the state that a pass starts from.
+//! Node records, shapes, holds and confirmed plans: the state that a pass starts from.
 
 use std::sync::Arc;
 
@@ -11,17 +11,16 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-/// What happens to a slot's record.
+/// A change to a slot's record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordWrite {
-    /// It is this now.
+    /// Inserts or replaces the record.
     Put(Shared<NodeRecord>),
-    /// The slot is gone for good.
+    /// Deletes the record of a slot that no longer exists.
     Remove(LogicalNodeId),
 }
 
 impl RecordWrite {
-    /// Whose record it is.
     pub(crate) fn slot(&self) -> &LogicalNodeId {
         match self {
             Self::Put(record) => &record.slot,
@@ -30,43 +29,43 @@ impl RecordWrite {
     }
 }
 
-/// What happens to the hold of a whole group.
+/// A change to a group's hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupWrite {
     /// The group.
     pub group: GroupId,
-    /// Its hold now.
+    /// The new hold. `None` clears it.
     pub hold: Option<Hold>,
 }
 
-/// What becomes of the row of a group's update.
+/// A change to a group's rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RolloutWrite {
     /// The group.
     pub group: GroupId,
-    /// Its update now; none if it is over.
+    /// The rollout's new state. `None` if it has ended.
     pub rollout: Option<Rollout>,
 }
 
-/// A plan that is confirmed by this commit; a second use of its hash is refused.
+/// A plan that a commit confirms. The store rejects a second use of the same hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UsedPlan {
-    /// Its hash.
+    /// The plan's hash.
     pub hash: PlanHash,
-    /// The serial that went into the hash.
+    /// The serial number that is part of the hash.
     pub serial: PlanSerial,
 }
 
-/// Where a shape came from.
+/// The origin of a shape.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ShapeSource {
-    /// The declared file.
+    /// The config file.
     File,
     /// An edit in the console.
     Console,
-    /// A verb of the command line.
+    /// A CLI command.
     Cli,
-    /// The driver itself, as when an update failed.
+    /// The driver itself, for example in a rollback.
     Driver,
 }
 
@@ -74,7 +73,7 @@ impl ShapeSource {
     /// Every source.
     pub const ALL: [Self; 4] = [Self::File, Self::Console, Self::Cli, Self::Driver];
 
-    /// The stable text.
+    /// The stable name, as stored.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::File => "file",
@@ -85,19 +84,19 @@ impl ShapeSource {
     }
 }
 
-/// One generation of the desired shape, with who made it (D14).
+/// One generation of the desired shape, and who changed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShapeRow {
-    /// The shape; it knows its generation.
+    /// The shape, including its generation.
     pub shape: Arc<ClusterShape>,
     /// Where it came from.
     pub source: ShapeSource,
-    /// Who changed it.
+    /// The user or program that changed it.
     pub who: Redacted,
-    /// The plan by which it was confirmed.
+    /// The plan that confirmed it.
     pub plan: Option<PlanHash>,
-    /// The digest of the file as it was last applied; carried on by edits that are not of the file.
+    /// The digest of the config file when it was last applied. Edits from other sources keep it.
     pub file_digest: Option<String>,
-    /// When.
+    /// When it was written.
     pub at: Timestamp,
 }

@@ -1,7 +1,4 @@
-//! The recovery scan: everything that a driver starts from, read in one transaction.
-//!
-//! A row that this version cannot read is reported beside the others and stops none of them (C17); damage of the
-//! file itself is an error.
+//! The state that a driver loads from the journal at startup.
 
 use reconciler_core::{
     hold::Hold,
@@ -14,40 +11,40 @@ use super::{
     record::ShapeRow, unreadable::Unreadable,
 };
 
-/// How many of the newest events a scan brings along.
+/// The number of recent events that are loaded at startup.
 pub const EVENTS_TAIL: u32 = 200;
 
-/// Everything that a driver starts from.
+/// A consistent snapshot of everything that a driver starts from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
-    /// The fence: this driver's own, or for a reader the present owner's.
+    /// The new driver's fence or, for a reader, the current owner's.
     pub fence: Fence,
-    /// Who owned the run before; for a reader, who owns it now or did last.
+    /// The previous owner of the run or, for a reader, the current or last one.
     pub previous_owner: Option<OwnerRecord>,
-    /// The present shape.
+    /// The current shape.
     pub shape: Option<ShapeRow>,
-    /// The digest of the file as it was last applied.
+    /// The digest of the config file when it was last applied.
     pub file_digest: Option<String>,
-    /// The serial that the next plan carries: one higher than that of the newest that was confirmed.
+    /// The serial number for the next plan: one more than that of the last confirmed plan.
     pub serial: PlanSerial,
-    /// The newest pass.
+    /// The number of the latest pass.
     pub last_pass: PassNumber,
-    /// The number that the next operation gets.
+    /// The id for the next operation.
     pub next_operation: OperationId,
-    /// The number that the next step gets.
+    /// The id for the next step.
     pub next_step: StepId,
-    /// Every record that can be read, in the order of slots.
+    /// Every readable record, ordered by slot.
     pub records: Vec<NodeRecord>,
     /// The groups that are held.
     pub group_holds: Vec<(GroupId, Hold)>,
-    /// The updates under way.
+    /// The rollouts in progress.
     pub rollouts: Vec<(GroupId, Rollout)>,
-    /// What is open, with its steps.
+    /// The open operations, with their steps.
     pub open_operations: Vec<OpenOperation>,
-    /// The newest events, the oldest of them first.
+    /// The most recent events, oldest first.
     pub events: Vec<EventRow>,
-    /// The leases on what is open, as their owners left them.
+    /// The leases on open operations, as their owners left them.
     pub leases: Vec<LeaseRow>,
-    /// What cannot be read.
+    /// The rows that could not be read.
     pub unreadable: Vec<Unreadable>,
 }

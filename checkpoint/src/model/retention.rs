@@ -1,34 +1,35 @@
-//! How much history is kept, as one table, with the reason for each bound (C15, R192).
+//! How much history the journal keeps.
 //!
-//! What recovery needs has no row here and is never history: owner, records, holds, updates, the present shape, open
-//! operations with their steps, and steps whose outcome is not known. What is history is bounded by the size of the
-//! fleet, so that a journal stays in proportion to it: below 4 KiB a node from some hundred nodes on.
+//! Data that recovery needs is never pruned: the owner, records, holds, rollouts, the current
+//! shape, open operations with their steps, and steps with an unknown outcome. The limits on the
+//! rest scale with the fleet, which keeps a journal below 4 KiB per node from a few hundred nodes
+//! upwards.
 
 use reconciler_core::time::Millis;
 
-/// A kind of row that is kept for people.
+/// A kind of history row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum History {
     /// Events.
     Events,
     /// Passes.
     Passes,
-    /// Generations of the shape before the present one.
+    /// Earlier generations of the shape.
     Shapes,
-    /// Plans that were confirmed.
+    /// Confirmed plans.
     UsedPlans,
-    /// Closed operations, which take their steps with them.
+    /// Closed operations. Pruning one also deletes its steps.
     Operations,
-    /// Steps of closed operations that ended.
+    /// Finished steps of closed operations.
     Steps,
 }
 
 impl History {
-    /// Every kind; operations before steps, since they take theirs along.
+    /// Every kind. Operations come before steps, because pruning them deletes steps too.
     pub const ALL: [Self; 6] =
         [Self::Events, Self::Passes, Self::Shapes, Self::UsedPlans, Self::Operations, Self::Steps];
 
-    /// The word for it.
+    /// The stable name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Events => "events",
@@ -40,20 +41,22 @@ impl History {
         }
     }
 
-    /// Its bounds while a driver writes.
+    /// The limits that a running driver applies.
     pub const fn bound(self) -> Bound {
         match self {
-            // A page of the console, and a few lines of each node's last trouble.
+            // One page of the console, and a few lines about each node's last problem.
             Self::Events => Bound::new(280, 280, Some(30 * DAY)),
-            // The console shows the last ones of each node; the rest is for whoever asks what a bad hour did.
+            // The console shows the latest passes; the rest help to investigate an incident.
             Self::Passes => Bound::new(256, 0, Some(30 * DAY)),
-            // Each holds a whole shape. An update knows itself what it came from.
+            // Each row holds a whole shape. A rollout stores its own rollback target.
             Self::Shapes => Bound::new(32, 0, None),
-            // Only the newest serial can be planned again: the serial is in the hash. The others are kept so that a
-            // late confirmation is told that its plan was used, and not only that it is stale.
+            // The serial is part of the hash, so only the latest plan could be produced again.
+            // Older ones are kept so that a late confirmation is reported as already applied, not
+            // as stale.
             Self::UsedPlans => Bound::new(256, 0, None),
             Self::Operations => Bound::new(48, 40, Some(90 * DAY)),
-            // Each is told of as an event as well; this is the newest one of each node, or a few of a small fleet.
+            // Every step also appears as an event. This keeps one step per node, or a few in a
+            // small fleet.
             Self::Steps => Bound::new(96, 100, Some(90 * DAY)),
         }
     }
@@ -61,14 +64,14 @@ impl History {
 
 const DAY: u64 = 24 * 60 * 60 * 1_000;
 
-/// How much of one kind is kept.
+/// The retention limits for one kind of history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bound {
-    /// So many rows are kept in any fleet.
+    /// The row limit for a small fleet.
     pub least: u64,
-    /// Or so many for a hundred records, if that is more.
+    /// The row limit per hundred nodes, used if it is higher than `least`.
     pub per_hundred: u64,
-    /// Rows older than this go, down to [`Bound::always`]; none keeps them whatever their age.
+    /// Older rows are pruned, except for the newest [`Bound::always`]. `None` means no age limit.
     pub age: Option<Millis>,
 }
 
@@ -81,7 +84,7 @@ impl Bound {
         Self { least, per_hundred, age }
     }
 
-    /// Most rows that are kept with `nodes` records; the newest always is, since its number must not come twice.
+    /// The row limit for a fleet of `nodes`. It is at least one, so that no id is ever reused.
     #[must_use]
     pub const fn most(self, nodes: u64) -> u64 {
         let scaled = self.per_hundred.saturating_mul(nodes) / 100;
@@ -89,7 +92,7 @@ impl Bound {
         if most == 0 { 1 } else { most }
     }
 
-    /// So many of the newest are kept however old they are, and whatever the clock says.
+    /// The number of newest rows that are kept regardless of their age.
     #[must_use]
     pub const fn always(self) -> u64 {
         let some = self.least / 8;

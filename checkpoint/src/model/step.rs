@@ -1,4 +1,4 @@
-//! Steps: one effect each, written before it is sent and again when its result is known.
+//! Steps. Each is one effect, written before it is dispatched and updated when its result is known.
 
 use reconciler_core::{
     checkpoint::{CheckpointError, Direction, StepCheckpoint, StepMark},
@@ -10,76 +10,75 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-/// What became of a step that was written earlier.
+/// The result of a step that was written earlier.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StepWrite {
-    /// Which one.
+    /// The step.
     pub step: StepId,
-    /// Where a step forward stands now; of a step back the journal makes the mark that says the same.
+    /// The new mark, as for a forward step. The store translates it for a rollback step.
     pub mark: StepMark,
-    /// What its failure was; nothing where no call of it failed, and then what is noted already stays unless it
-    /// succeeded.
+    /// The kind of failure. `None` keeps the stored failure, unless the step succeeded.
     pub failure: Option<FailureKind>,
-    /// What was said, cleaned.
+    /// The result message, redacted.
     pub result: Redacted,
-    /// When it was over; nothing while it is still in doubt.
+    /// When it finished. `None` while its outcome is unknown.
     pub finished_at: Option<Timestamp>,
 }
 
 impl StepWrite {
-    /// True if the step did what it was for: then it has no failure, whatever was told of it before.
+    /// True if the step succeeded, which clears any earlier failure.
     pub(crate) fn succeeded(&self) -> bool {
         matches!(self.mark, StepMark::Verified | StepMark::VerifiedAfterResume)
     }
 }
 
-/// A step as it stands in the journal.
+/// A stored step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StepRow {
-    /// Its number.
+    /// The step's id.
     pub step: StepId,
-    /// The operation that covers it.
+    /// The operation that it belongs to.
     pub operation: OperationId,
     /// The slot.
     pub slot: LogicalNodeId,
     /// The attempt.
     pub attempt: AttemptId,
-    /// Who performs it.
+    /// The provider that performs it.
     pub provider: ProviderName,
-    /// Which command or hook.
+    /// The command or hook.
     pub command: ActionKind,
-    /// The key that a repeat of the same request carries.
+    /// The idempotency key, which is the same for every retry of the request.
     pub key: IdempotencyKey,
     /// The fence under which it was written.
     pub fence: Fence,
-    /// Which way it goes.
+    /// Whether it is a forward or a rollback step.
     pub direction: Direction,
-    /// What undoes it, written with its intent; nothing if nothing does.
+    /// The command that undoes it, if there is one.
     pub inverse: Option<CommandKind>,
-    /// Where it stands; an error is a reason to hold, never to guess (R120).
+    /// Its progress. If this is unreadable, the driver must hold the operation and not guess.
     pub checkpoint: Result<StepCheckpoint, CheckpointError>,
-    /// What its failure was, `CLASS/CERTAINTY`; it decides nothing, and what nobody can read is nothing.
+    /// Its failure as `CLASS/CERTAINTY`, for display only. `None` if absent or unreadable.
     pub failure: Option<Box<str>>,
-    /// What was said of its result.
+    /// The result message.
     pub result: Redacted,
     /// When its intent was written.
     pub started_at: Timestamp,
-    /// When it was over.
+    /// When it finished.
     pub finished_at: Option<Timestamp>,
 }
 
 impl StepRow {
-    /// It as far as taking it back asks.
+    /// The fields that planning a rollback needs.
     pub const fn written(&self) -> WrittenStep {
         WrittenStep { step: self.step, action: self.command, inverse: self.inverse }
     }
 
-    /// What its failure was, if one is noted that this program knows.
+    /// The parsed failure, if there is one that this version recognises.
     pub fn failed(&self) -> Option<FailureKind> {
         self.failure.as_deref()?.parse().ok()
     }
 
-    /// The row of an intent that is being written.
+    /// The row for a new intent.
     pub(crate) fn pending(intent: &Intent, direction: Direction, at: Timestamp) -> Self {
         let checkpoint = StepCheckpoint::new(intent.slot.clone(), direction.pending());
         Self {

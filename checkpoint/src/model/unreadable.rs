@@ -1,23 +1,23 @@
-//! Rows that this version cannot read: which they are, and how to read on past them (R120).
+//! Rows that are corrupt, or that this version cannot parse.
 
 use reconciler_core::{id::OperationId, redact::Redacted};
 
-/// Which table an unreadable row is from.
+/// The table that an unreadable row is in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RowKind {
-    /// A slot's record: the slot must be held (`record.unrecognised`).
+    /// A slot's record. The slot must be held (`record.unrecognised`).
     Record,
-    /// A group's hold: the group must stay held.
+    /// A group's hold. The group must stay held.
     GroupHold,
-    /// A group's update: it begins anew, with what serves then as what served before.
+    /// A group's rollout. It restarts, with the nodes now serving as its rollback target.
     Rollout,
-    /// An open operation; named by its group, which must be held (R120).
+    /// An open operation, keyed by its group. The group must be held.
     Operation,
-    /// A step of an open operation; named by the operation's group, which must be held.
+    /// A step of an open operation, keyed by the operation's group. The group must be held.
     Step,
     /// The lease on an open operation.
     Lease,
-    /// What an attempt owns; named by its slot. A driver makes it anew from the record as it takes the run.
+    /// An ownership row, keyed by its slot. The next driver rebuilds it from the record.
     Ownership,
     /// An event.
     Event,
@@ -26,12 +26,12 @@ pub enum RowKind {
 /// A row that this version cannot read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unreadable {
-    /// Which table.
+    /// The table.
     pub kind: RowKind,
-    /// Its key as it stands there: the slot, the group, or the number.
+    /// The row's raw key: a slot, a group or a number.
     pub key: String,
-    /// The operation that it is, or that it is part of.
+    /// The operation that the row is or belongs to.
     pub operation: Option<OperationId>,
-    /// Why.
+    /// The reason it cannot be read.
     pub why: Redacted,
 }

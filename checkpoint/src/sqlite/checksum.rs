@@ -1,16 +1,17 @@
-//! A sum over what a row holds, so that a byte that turned on the disk is noticed before it is believed (C15).
+//! Row checksums, which detect corruption on disk.
 //!
-//! `SQLite` checks the log and the shape of its pages, not what stands in them. The sum is no proof against
-//! somebody who writes rows on purpose; the file is its owner's alone.
+//! `SQLite` verifies its log and its page structure, but not the contents of rows. The checksum is
+//! not cryptographic; file permissions protect against tampering.
 
 use rusqlite::{Row, types::Type};
 
-use super::codec::misread;
+use super::codec::decode_error;
 
-/// Odd, with its bits well spread: multiplying by it loses nothing and carries every bit upwards.
+/// An odd constant with well-mixed bits, so that multiplying by it is a bijection.
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The sum over `parts` and over where each of them ends. A change within eight bytes always changes it.
+/// The checksum of `parts` and their lengths. A change confined to one 8-byte word always changes
+/// it.
 pub(crate) fn sum(parts: &[&[u8]]) -> i64 {
     let mut state = SPREAD;
     for part in parts {
@@ -24,16 +25,17 @@ pub(crate) fn sum(parts: &[&[u8]]) -> i64 {
     (state ^ (state >> 32)).cast_signed()
 }
 
-/// One step; for a given `word` no two states come to the same, and for a given state no two words do.
+/// One round. It is a bijection in `state` for a fixed `word`, and the other way round.
 const fn mix(state: u64, word: u64) -> u64 {
     (state.rotate_left(23) ^ word).wrapping_mul(SPREAD)
 }
 
-/// Compares `parts` with the sum that was written beside them; rows of older programs have none.
+/// Verifies `parts` against the row's `sum` column. Rows written by older versions have no
+/// checksum.
 pub(crate) fn check(row: &Row<'_>, parts: &[&[u8]]) -> rusqlite::Result<()> {
     match row.get::<_, Option<i64>>("sum")? {
-        Some(kept) if kept != sum(parts) => {
-            Err(misread(Type::Integer, "its content is not what was written"))
+        Some(stored) if stored != sum(parts) => {
+            Err(decode_error(Type::Integer, "checksum mismatch"))
         }
         Some(_) | None => Ok(()),
     }
@@ -43,16 +45,16 @@ pub(crate) fn check(row: &Row<'_>, parts: &[&[u8]]) -> rusqlite::Result<()> {
 mod tests {
     use super::sum;
 
-    /// C15: no single byte can turn, and nothing can move from one part to the next, without being noticed.
+    /// A flipped bit is detected, and so is a byte that moves from one part to the next.
     #[test]
-    fn every_turned_byte_changes_the_sum() {
+    fn every_flipped_bit_changes_the_checksum() {
         let text: Vec<u8> = (0..61).collect();
         let whole = sum(&[b"web-0", &text]);
         for at in 0..text.len() {
             for bit in 0..8 {
-                let mut turned = text.clone();
-                turned[at] ^= 1 << bit;
-                assert_ne!(sum(&[b"web-0", &turned]), whole, "bit {bit} of byte {at}");
+                let mut flipped = text.clone();
+                flipped[at] ^= 1 << bit;
+                assert_ne!(sum(&[b"web-0", &flipped]), whole, "bit {bit} of byte {at}");
             }
         }
         assert_ne!(sum(&[b"web-", &[b"0", text.as_slice()].concat()]), whole);

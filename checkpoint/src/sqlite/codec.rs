@@ -1,11 +1,12 @@
-//! Between columns and typed values: a column holds signed 64-bit integers, text or bytes only.
+//! Converts between typed values and columns, which hold only signed 64-bit integers, text or
+//! bytes.
 
 use std::{error::Error, str::FromStr};
 
 use reconciler_core::{checkpoint::Direction, id::Uuid, time::Timestamp};
 use rusqlite::{Row, RowIndex, types::Type};
 
-/// A 64-bit number as a column; every value has its own image, so nothing is clamped.
+/// Reinterprets a `u64` as a column value, without loss.
 pub(crate) const fn num(raw: u64) -> i64 {
     raw.cast_signed()
 }
@@ -20,7 +21,7 @@ pub(crate) fn number(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<u
     row.get::<_, i64>(column).map(i64::cast_unsigned)
 }
 
-/// Reads a time that may not have come yet.
+/// Reads an optional time.
 pub(crate) fn time_if_any(
     row: &Row<'_>,
     column: impl RowIndex,
@@ -29,38 +30,38 @@ pub(crate) fn time_if_any(
     Ok(raw.map(|raw| Timestamp::from_millis(raw.cast_unsigned())))
 }
 
-/// Says that a column holds what this version cannot read.
-pub(crate) fn misread(
+/// The error for a column value that cannot be decoded.
+pub(crate) fn decode_error(
     kind: Type,
     error: impl Into<Box<dyn Error + Send + Sync>>,
 ) -> rusqlite::Error {
     rusqlite::Error::FromSqlConversionFailure(0, kind, error.into())
 }
 
-/// Reads a text that has a type of its own.
+/// Parses a text column.
 pub(crate) fn parsed<T>(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<T>
 where
     T: FromStr,
     T::Err: Error + Send + Sync + 'static,
 {
     let text = row.get_ref(column)?.as_str()?;
-    text.parse().map_err(|error: T::Err| misread(Type::Text, error))
+    text.parse().map_err(|error: T::Err| decode_error(Type::Text, error))
 }
 
-/// Reads a text that has a type of its own, if there is one.
+/// Parses an optional text column.
 pub(crate) fn parsed_if_any<T>(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<Option<T>>
 where
     T: FromStr,
     T::Err: Error + Send + Sync + 'static,
 {
     let Some(text) = row.get_ref(column)?.as_str_or_null()? else { return Ok(None) };
-    text.parse().map(Some).map_err(|error: T::Err| misread(Type::Text, error))
+    text.parse().map(Some).map_err(|error: T::Err| decode_error(Type::Text, error))
 }
 
-/// Reads which way an operation or a step goes.
+/// Reads the direction of an operation or a step.
 pub(crate) fn direction(row: &Row<'_>) -> rusqlite::Result<Direction> {
     let name = row.get_ref("direction")?.as_str()?;
-    let unknown = || misread(Type::Text, format!("`{name}` is no direction"));
+    let unknown = || decode_error(Type::Text, format!("`{name}` is not a direction"));
     Direction::from_name(name).ok_or_else(unknown)
 }
 
@@ -69,7 +70,7 @@ pub(crate) fn uuid(row: &Row<'_>, column: impl RowIndex) -> rusqlite::Result<Uui
     row.get(column).map(Uuid::from_bytes)
 }
 
-/// What is wrong, without what only the database's own words would add.
+/// The error's message, without rusqlite's prefix for conversion errors.
 pub(crate) fn why(error: &rusqlite::Error) -> String {
     if let rusqlite::Error::FromSqlConversionFailure(_column, _kind, cause) = error {
         return cause.to_string();
@@ -77,8 +78,8 @@ pub(crate) fn why(error: &rusqlite::Error) -> String {
     error.to_string()
 }
 
-/// True for an error that lies in one row alone, so that the other rows can still be trusted (C17).
-pub(crate) const fn is_of_row(error: &rusqlite::Error) -> bool {
+/// True if the error affects only one row, so that the other rows can still be trusted.
+pub(crate) const fn is_row_error(error: &rusqlite::Error) -> bool {
     matches!(
         error,
         rusqlite::Error::FromSqlConversionFailure(..)

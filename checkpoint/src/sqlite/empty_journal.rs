@@ -1,32 +1,33 @@
-//! A journal that holds nothing: one that was never made, or one that was lost. The mark in the run's lock parts them,
-//! and whoever meets nothing, a driver or one who only looks, is told the same (C15).
+//! Distinguishes a journal that was never created from one that was lost, using the mark in the
+//! run's lock file.
 
 use crate::{
     local::{paths::StatePaths, run_lock::RunLock},
     store::OpenError,
 };
 
-/// In what way a journal holds nothing.
+/// The way in which a journal is absent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Void {
+pub(crate) enum NoJournal {
     /// There is no file.
     Gone,
-    /// The file has no table.
+    /// The file has no tables.
     Empty,
 }
 
-impl Void {
-    /// Passes if none was ever made here, so that a first one may be.
+impl NoJournal {
+    /// Succeeds if no journal was ever created here, so that creating one is safe.
     ///
     /// # Errors
-    /// A journal that was kept here and holds nothing any more is damaged; fails if the lock cannot be read.
+    ///
+    /// Reports damage if there used to be a journal. Fails if the lock file cannot be read.
     pub(crate) fn is_new(self, paths: &StatePaths) -> Result<(), OpenError> {
         match RunLock::was_used(&paths.lock()) {
             Ok(false) => Ok(()),
             Ok(true) => {
                 let what = match self {
-                    Self::Gone => "it is gone, although a journal was kept here",
-                    Self::Empty => "it is empty, although a journal was kept here",
+                    Self::Gone => "it is missing, although this directory had a journal",
+                    Self::Empty => "it is empty, although this directory had a journal",
                 };
                 Err(OpenError::Damaged { path: paths.journal(), what: what.to_owned() })
             }
@@ -34,8 +35,8 @@ impl Void {
         }
     }
 
-    /// What it is called by who needs one.
-    pub(crate) fn named(self, paths: &StatePaths) -> OpenError {
+    /// The error for a caller that needs an existing journal.
+    pub(crate) fn to_error(self, paths: &StatePaths) -> OpenError {
         let missing = || OpenError::Missing { dir: paths.dir().to_owned() };
         self.is_new(paths).err().unwrap_or_else(missing)
     }

@@ -1,9 +1,9 @@
-//! Hands an open operation whose lease ran out to another controller, with everything that is attached to it: one
-//! transaction, exactly the operation that was named, or nothing (R145).
+//! Transfers an open operation with an expired lease, and its ownership rows, to another
+//! controller.
 //!
-//! It takes the locks that a driver takes: of the run, so that none is about, and of the operation, so that it waits
-//! for effects under way. The journal's fence rises with it, so that who had the operation can write nothing more. It
-//! runs no recovery itself.
+//! A handoff is one transaction. It takes the run lock, so no driver can be running, and the
+//! operation's lock, so it waits for effects in flight. It also raises the fence, so the previous
+//! controller can no longer write. It does not run recovery.
 
 use std::{path::Path, time::Duration};
 
@@ -20,7 +20,7 @@ use serde::Serialize;
 use super::{
     journal::lock,
     maintenance::swap,
-    open::open_kept,
+    open::open_existing,
     rows::{event, operation_lease, ownership},
     schema,
 };
@@ -30,70 +30,71 @@ use crate::{
     store::OpenError,
 };
 
-/// How long to wait for effects under way of the operation.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long to wait for the operation's effects in flight.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Why nothing was handed over; nothing was changed.
+/// Why a handoff failed. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum HandoffError {
-    /// The journal cannot be used, or a driver has the run.
+    /// The journal cannot be used, or a driver is running.
     #[error(transparent)]
     Journal(#[from] OpenError),
-    /// No open operation has this number.
+    /// No open operation has this id.
     #[error("operation {0} is not open")]
     NotOpen(OperationId),
-    /// Effects of it are under way, or somebody else takes it over.
-    #[error("operation {0} is locked: effects of it are under way, or somebody else takes it over")]
+    /// The operation has effects in flight, or another handoff is in progress.
+    #[error("operation {0} is locked: it has effects in flight, or another handoff is in progress")]
     Busy(OperationId),
-    /// It was to be taken back, and was opened without anything to be taken back to.
+    /// A rollback was requested, but the operation has no rollback target.
     #[error(
-        "operation {0} repairs what was declared before it; there is nothing to take it back to"
+        "operation {0} is a repair and cannot be rolled back"
     )]
     NoWayBack(OperationId),
-    /// It is not what was named, or its lease is not over.
-    #[error("operation {operation} stays where it is: {refusal}")]
+    /// The operation does not match the request, or its lease has not expired.
+    #[error("cannot hand off operation {operation}: {refusal}")]
     Refused {
         /// The operation.
         operation: OperationId,
-        /// Why.
+        /// The reason.
         refusal: HandoffRefusal,
     },
 }
 
-/// What is to be handed over, and to whom.
+/// A request to transfer an operation.
 #[derive(Clone, Debug)]
 pub struct Handoff<'a> {
     /// The state directory.
     pub dir: &'a Path,
-    /// The operation, exactly as it stands.
+    /// The operation's current values, which must match exactly.
     pub asked: Claimed,
-    /// Who gets it.
+    /// The new controller.
     pub to: ControllerId,
-    /// How long the new lease is.
+    /// The length of the new lease.
     pub length: LeaseLength,
-    /// What for.
+    /// Whether the new controller is to resume the operation or roll it back.
     pub target: HandoffTarget,
-    /// The time.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// What was handed over.
+/// The result of a handoff.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HandedOff {
-    /// The lease now.
+    /// The new lease.
     pub lease: OperationLease,
-    /// What it was handed over for.
+    /// The purpose of the handoff.
     pub target: HandoffTarget,
-    /// How many attempts' property went with it.
+    /// The number of ownership rows that were transferred.
     pub attached: usize,
 }
 
 impl Handoff<'_> {
-    /// Hands it over.
+    /// Performs the handoff.
     ///
     /// # Errors
-    /// Refuses a run that is driven, an operation that is not exactly the one that was named, and a lease that is not
-    /// over. Nothing is changed then.
+    ///
+    /// Fails without changing anything if a driver is running, the operation does not match the
+    /// request, or its lease has not expired.
     pub fn perform(&self) -> Result<HandedOff, HandoffError> {
         let paths = StatePaths::new(self.dir);
         if !paths.lock().exists() {
@@ -103,11 +104,11 @@ impl Handoff<'_> {
         let _run = lock(&paths)?;
         swap::finish(&paths)?;
         let id = self.asked.operation;
-        let locked = OperationLock::take(&paths, id, PATIENCE);
+        let locked = OperationLock::take(&paths, id, LOCK_TIMEOUT);
         let locked = locked.map_err(|error| OpenError::io(&paths.operation_locks(), error))?;
         let Some(_operation) = locked else { return Err(HandoffError::Busy(id)) };
         let path = paths.journal();
-        let mut conn = open_kept(&paths)?;
+        let mut conn = open_existing(&paths)?;
         schema::check(&conn).map_err(|error| OpenError::schema(&path, error))?;
         self.transact(&mut conn).map_err(|error| OpenError::sql(&path, error))?
     }
@@ -115,32 +116,32 @@ impl Handoff<'_> {
     fn transact(&self, conn: &mut Connection) -> rusqlite::Result<Result<HandedOff, HandoffError>> {
         let id = self.asked.operation;
         let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
-        let stands = operation_lease::open(&tx)?.into_iter().find(|row| row.operation == id);
-        let (Some(stands), Some(owner)) = (stands, OwnerRecord::find(&tx)?) else {
+        let current = operation_lease::open(&tx)?.into_iter().find(|row| row.operation == id);
+        let (Some(current), Some(owner)) = (current, OwnerRecord::find(&tx)?) else {
             return Ok(Err(HandoffError::NotOpen(id)));
         };
         let fence = owner.fence.next();
         let to = (self.to.clone(), fence, self.length);
-        let claimed = stands.claimed();
-        let lease = match hand_off((&claimed, &stands.lease), &self.asked, to, self.now) {
+        let claimed = current.claimed();
+        let lease = match hand_off((&claimed, &current.lease), &self.asked, to, self.now) {
             Ok(lease) => lease,
             Err(refusal) => return Ok(Err(HandoffError::Refused { operation: id, refusal })),
         };
-        if self.target == HandoffTarget::Rollback && !stands.way_back {
+        if self.target == HandoffTarget::Rollback && !current.way_back {
             return Ok(Err(HandoffError::NoWayBack(id)));
         }
         OwnerRecord { fence, ..owner }.write(&tx)?;
-        // It was handed over here: who takes the run here next goes on with it at once.
+        // Record this machine, so that the next driver here can continue without waiting.
         operation_lease::put(&tx, id, &lease, &this_machine(), Some(self.target))?;
         let attached = self.rebind(&tx, fence)?;
-        self.tell(&tx, &lease)?;
+        self.log_event(&tx, &lease)?;
         tx.commit()?;
         Ok(Ok(HandedOff { lease, target: self.target, attached }))
     }
 
-    /// Gives everything that is attached to the operation to its new controller; says how much that was.
+    /// Transfers the operation's ownership rows to the new controller. Returns their number.
     fn rebind(&self, conn: &Connection, fence: Fence) -> rusqlite::Result<usize> {
-        // What cannot be read is made anew by the driver that takes the run, under its own fence.
+        // The next driver rebuilds unreadable rows under its own fence.
         let mut rows = ownership::all(conn)?.rows;
         rows.retain(|row| row.tenure.operation == self.asked.operation);
         let attached = rows.len();
@@ -150,9 +151,9 @@ impl Handoff<'_> {
         Ok(attached)
     }
 
-    fn tell(&self, conn: &Connection, lease: &OperationLease) -> rusqlite::Result<()> {
+    fn log_event(&self, conn: &Connection, lease: &OperationLease) -> rusqlite::Result<()> {
         let text = format!(
-            "operation {} went from {} to {} under fence {}, to {}",
+            "operation {} was handed off from {} to {} (fence {}, target {})",
             self.asked.operation, self.asked.owner, lease.owner, lease.fence, self.target
         );
         let subject = Subject::Group(self.asked.group.clone());

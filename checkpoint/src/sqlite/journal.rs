@@ -1,6 +1,5 @@
-//! The journal proper: takes a run, recovers what it knows, and hands commits to the writer thread.
-//!
-//! Expected flow: [`Journal::open`] → submit, poll, … → drop, which drains the queue and then lets the run go.
+//! The journal: takes ownership of a run, recovers its state, and passes commits to the writer
+//! thread.
 
 use std::{
     collections::VecDeque,
@@ -18,18 +17,18 @@ use reconciler_core::id::{Fence, PlanHash};
 use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
 
 use super::{
-    empty_journal::Void,
+    empty_journal::NoJournal,
     maintenance::swap,
     open,
-    open::Beside,
+    open::Sidecars,
     open_read_only,
     rows::{operation_lease, operation_lease::Holder, owner, ownership, recovered},
     schema,
     schema::SchemaError,
     write::{
-        event_dedup::Repeats,
-        thread::{Order, Shared, Wake, Writer},
-        transaction::Tables,
+        event_dedup::EventDedup,
+        thread::{Request, Shared, Wake, Writer},
+        transaction::Database,
     },
 };
 use crate::{
@@ -41,21 +40,25 @@ use crate::{
     store::{Commit, Committed, OpenError, Store, StoreError, StoreStats, Ticket},
 };
 
-/// Orders that may wait: more than a driver ever has on its way; beyond it submitting waits.
+/// The capacity of the writer's queue, beyond which `submit` blocks. A driver never has this many
+/// outstanding.
 const QUEUE_MAX: usize = 1_024;
 
-/// Bounds of a journal.
+/// Size limits of a journal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct JournalLimits {
-    /// Most pages of 4 KiB that the file may have; beyond it writing fails as on a full disk.
+    /// Maximum size of the file, in 4 KiB pages. Beyond it, writes fail as on a full disk.
     pub pages_max: Option<u32>,
 }
 
-/// The journal of a run, owned: one writer thread behind a bounded queue.
+/// The [`Store`] on disk. It owns its run for as long as it exists.
+///
+/// [`open`](Self::open) locks the run and starts a writer thread. Dropping the journal writes the
+/// queued commits and then releases the lock.
 #[derive(Debug)]
 pub struct Journal {
-    /// Nothing once the journal is being dropped.
-    jobs: Option<SyncSender<Order>>,
+    /// `None` only during drop.
+    jobs: Option<SyncSender<Request>>,
     /// True if something was submitted since the last flush.
     unflushed: bool,
     answers: Receiver<Committed>,
@@ -64,17 +67,20 @@ pub struct Journal {
     fence: Fence,
     shared: Arc<Shared>,
     writer: Option<JoinHandle<()>>,
-    /// Let go last, when the writer has ended.
+    /// Declared last, so that it is released after the writer has exited.
     _lock: RunLock,
 }
 
 impl Journal {
-    /// Takes the run in `dir` for `claim` and reads what is known of it. `wake` is called from the writer thread
-    /// whenever answers are there to be polled, and once when the thread ends.
+    /// Takes ownership of the run in `dir` for `claim`, and returns its recovered state.
+    ///
+    /// The writer thread calls `wake` whenever results are ready to poll, and once when it exits.
     ///
     /// # Errors
-    /// Refuses a run that is driven by somebody else, another run, a newer schema, a damaged file, links and
-    /// other people's files; fails if the directory cannot be written. Nothing is changed then.
+    ///
+    /// Refuses a run that another driver owns, another run's journal, a newer schema, a damaged
+    /// file, links and other users' files. Fails if the directory is not writable. The journal is
+    /// unchanged in each case.
     pub fn open(
         dir: &Path,
         claim: &OwnerClaim,
@@ -83,10 +89,11 @@ impl Journal {
         Self::open_with(dir, claim, JournalLimits::default(), wake)
     }
 
-    /// As [`open`](Self::open), with bounds.
+    /// Like [`open`](Self::open), with size limits.
     ///
     /// # Errors
-    /// As [`open`](Self::open).
+    ///
+    /// The same as [`open`](Self::open).
     pub fn open_with(
         dir: &Path,
         claim: &OwnerClaim,
@@ -95,19 +102,19 @@ impl Journal {
     ) -> Result<(Self, Recovered), OpenError> {
         let paths = StatePaths::new(dir);
         permissions::make_dir(dir)?;
-        permissions::narrow_files(&paths)?;
+        permissions::restrict_files(&paths)?;
         let lock = lock(&paths)?;
         swap::finish(&paths)?;
         let was_used = RunLock::was_used(&paths.lock());
         let was_used = was_used.map_err(|error| OpenError::io(&paths.lock(), error))?;
         let shared = Arc::new(Shared::default());
-        let beside = Beside::note(&paths.journal());
+        let sidecars = Sidecars::note(&paths.journal());
         let opened = open::open_writing(&paths).and_then(|mut conn| {
             let taken = take(&mut conn, &paths, claim)?;
-            serve(&mut conn, limits, &shared).map_err(|e| OpenError::sql(&paths.journal(), e))?;
+            configure(&mut conn, limits, &shared).map_err(|e| OpenError::sql(&paths.journal(), e))?;
             Ok((conn, taken))
         });
-        let (conn, taken) = opened.map_err(|error| beside.after(error))?;
+        let (conn, taken) = opened.map_err(|error| sidecars.clean_up(error))?;
         if !was_used {
             let marked = lock.mark_used(claim.run);
             marked.map_err(|error| OpenError::io(&paths.lock(), error))?;
@@ -118,9 +125,9 @@ impl Journal {
         let (jobs, queue) = sync_channel(QUEUE_MAX);
         let (answer, answers) = channel();
         let locks = OperationLocks::new(paths.clone());
-        let found = (recovered.open_operations.as_slice(), taken.repeats);
+        let found = (recovered.open_operations.as_slice(), taken.event_dedup);
         let writer = Writer {
-            tables: Tables::new(conn, taken.holder, found, claim.started),
+            database: Database::new(conn, taken.holder, found, claim.started),
             locks: locks.map_err(|error| OpenError::io(&paths.operation_locks(), error))?,
             jobs: queue,
             answers: answer,
@@ -149,19 +156,21 @@ impl Journal {
         self.fence
     }
 
-    /// Reads the fence that the journal was last seen to have: another one than [`fence`](Self::fence) once a newer
-    /// driver took the run, so that effects whose intents are durable already are not sent any more (D11).
+    /// Returns a function that reads the latest fence seen in the journal.
+    ///
+    /// It differs from [`fence`](Self::fence) once a write has found that another driver took over.
+    /// The dispatcher uses it to stop effects whose intents are already durable.
     pub fn fence_reader(&self) -> Arc<dyn Fn() -> Fence + Send + Sync> {
         let shared = Arc::clone(&self.shared);
         Arc::new(move || Fence::new(shared.fence.load(Ordering::SeqCst)))
     }
 
-    fn order(&self, order: Order) {
-        // A writer that is gone answers through `poll`, which sees its closed channel.
-        self.jobs.as_ref().map(|jobs| jobs.send(order)).and_then(Result::ok).unwrap_or_default();
+    fn send(&self, request: Request) {
+        // If the writer has exited, `poll` sees the closed channel and reports that.
+        self.jobs.as_ref().map(|jobs| jobs.send(request)).and_then(Result::ok).unwrap_or_default();
     }
 
-    /// Waits for the next answer; nothing if none is outstanding.
+    /// Blocks until the next result is ready. Returns `None` if no commit is outstanding.
     pub fn wait(&mut self) -> Option<Committed> {
         self.flush();
         let ticket = self.outstanding.pop_front()?;
@@ -176,14 +185,14 @@ impl Store for Journal {
     fn submit(&mut self, commit: Commit) -> Ticket {
         self.last = Ticket(self.last.0.saturating_add(1));
         self.outstanding.push_back(self.last);
-        self.order(Order::Apply(Box::new((self.last, commit))));
+        self.send(Request::Apply(Box::new((self.last, commit))));
         self.unflushed = true;
         self.last
     }
 
     fn flush(&mut self) {
         if std::mem::take(&mut self.unflushed) {
-            self.order(Order::Sync);
+            self.send(Request::Sync);
         }
     }
 
@@ -218,23 +227,23 @@ impl Drop for Journal {
     fn drop(&mut self) {
         self.shared.closing.store(true, Ordering::Relaxed);
         self.flush();
-        // Closing the queue ends the writer after what it holds; only then may the lock go.
+        // Closing the queue makes the writer finish its work and exit. Hold the lock until then.
         drop(self.jobs.take());
         if let Some(writer) = self.writer.take() {
-            // A writer that panicked wrote nothing after that, and its open transaction is void.
+            // If the writer panicked, its open transaction was rolled back.
             writer.join().unwrap_or_default();
         }
     }
 }
 
-/// Takes the lock, or says who has it.
+/// Takes the run lock, or reports who holds it.
 pub(crate) fn lock(paths: &StatePaths) -> Result<RunLock, OpenError> {
     let path = paths.lock();
     permissions::check_own(&path, false)?;
     let taken = RunLock::take(&path).map_err(|error| OpenError::io(&path, error))?;
     taken.ok_or_else(|| {
-        // Who holds it is told as far as it can be read; that it is held is certain. Whoever took it a moment ago has
-        // not written yet that it is the owner, and the one before it must not be named in its place.
+        // Naming the owner is best effort. A new holder may not have recorded itself yet, and the
+        // previous owner must not be named instead.
         let owner =
             open_read_only::open_reading(paths).ok().and_then(|conn| OwnerRecord::find(&conn).ok());
         let owner = owner.flatten().filter(|owner| RunLock::is_of(&path, owner.pid));
@@ -243,22 +252,23 @@ pub(crate) fn lock(paths: &StatePaths) -> Result<RunLock, OpenError> {
 }
 
 struct Taken {
-    /// What the journal held, with the fence of the new owner.
+    /// The journal's state, with the new owner's fence.
     recovered: Recovered,
-    /// The plans that were confirmed.
+    /// The confirmed plans.
     used: Vec<PlanHash>,
-    repeats: Repeats,
+    event_dedup: EventDedup,
     holder: Holder,
 }
 
-/// Reads everything, brings the schema up and writes the new owner, in one transaction: a file that is another run's,
-/// or that cannot be read, keeps every byte.
+/// Migrates the schema, reads the state and records the new owner.
+///
+/// It is one transaction, so a file that is unreadable or belongs to another run is left unchanged.
 fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result<Taken, OpenError> {
     let path = paths.journal();
     let sql = |error| OpenError::sql(&path, error);
     let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate).map_err(sql)?;
     match schema::check(&tx) {
-        Err(SchemaError::Empty) => Void::Empty.is_new(paths)?,
+        Err(SchemaError::Empty) => NoJournal::Empty.is_new(paths)?,
         Ok(()) | Err(SchemaError::Older { .. }) => {
             let previous = OwnerRecord::find(&tx).map_err(sql)?;
             if let Some(owner) = previous.filter(|owner| owner.run != claim.run) {
@@ -268,10 +278,10 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
         }
         Err(error) => return Err(OpenError::schema(&path, error)),
     }
-    schema::bring_up(&tx).map_err(|error| OpenError::schema(&path, error))?;
+    schema::migrate(&tx).map_err(|error| OpenError::schema(&path, error))?;
     let claim_it = || {
         let mut recovered = recovered::scan(&tx)?;
-        let (used, repeats) = (recovered::used_plans(&tx)?, Repeats::read(&tx)?);
+        let (used, event_dedup) = (recovered::used_plans(&tx)?, EventDedup::read(&tx)?);
         recovered.fence = owner::take(&tx, claim, recovered.previous_owner.as_ref())?;
         let (controller, fence) = (claim.controller(), recovered.fence);
         let holder = Holder { controller, machine: claim.machine.clone(), fence };
@@ -281,7 +291,7 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
         recovered.unreadable.extend(ownership::clear(&tx, &recovered.records)?);
         ownership::fill(&tx, &recovered.records, &holder.controller, fence)?;
         tx.commit()?;
-        Ok(Ok(Taken { recovered, used, repeats, holder }))
+        Ok(Ok(Taken { recovered, used, event_dedup, holder }))
     };
     claim_it().map_err(sql)?.map_err(|held| {
         let dir = paths.dir().to_owned();
@@ -289,8 +299,8 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
     })
 }
 
-/// Prepares the connection for its writer.
-fn serve(
+/// Configures the connection for the writer thread.
+fn configure(
     conn: &mut Connection,
     limits: JournalLimits,
     shared: &Arc<Shared>,
@@ -298,9 +308,9 @@ fn serve(
     if let Some(pages) = limits.pages_max {
         conn.pragma_update(None, "max_page_count", pages)?;
     }
-    // From here on the file is this driver's: the last one to close it may move its log.
+    // The file is now accepted, so the last connection to close may checkpoint it.
     conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false)?;
-    // The hook takes the place of the automatic checkpoint: the writer moves the log when it is idle.
+    // This hook replaces the automatic checkpoint. The writer checkpoints when it is idle.
     let pages = Arc::clone(shared);
     conn.wal_hook(Some(move |_log: &mut rusqlite::hooks::Wal, n: std::ffi::c_int| {
         pages.log_pages.store(u32::try_from(n).unwrap_or(0), Ordering::Relaxed);

@@ -1,4 +1,7 @@
-//! The SQLite store.
+//! The journal on disk, in an `SQLite` database.
+//!
+//! [`Journal`] is the driver's store, [`reader`] gives read-only access, [`handoff`] transfers an
+//! operation to another controller, and [`maintenance`] verifies, backs up and restores.
 
 mod checksum;
 mod codec;

@@ -1,5 +1,4 @@
-//! Opening a journal to write it, and leaving nothing behind where it is refused. How one is read stands in `reading`,
-//! and what a failure is called in `error`.
+//! Opens a journal for writing, and cleans up after an attempt to open a damaged one.
 
 use std::{
     fs,
@@ -13,10 +12,10 @@ use std::{
 use rusqlite::{Connection, OpenFlags, config::DbConfig};
 use rustix::fs::OFlags;
 
-use super::empty_journal::Void;
+use super::empty_journal::NoJournal;
 use crate::{
     local::{
-        file_names::{SHM, WAL, beside},
+        file_names::{SHM, WAL, with_suffix},
         paths::StatePaths,
         permissions::check_files,
         run_lock::RunLock,
@@ -24,26 +23,27 @@ use crate::{
     store::OpenError,
 };
 
-/// How long a reader waits for the lock of another one's recovery.
+/// How long to wait for another connection's database lock.
 pub(crate) const BUSY: Duration = Duration::from_secs(5);
-/// Page cache in KiB: a pass touches few pages, and the records live in the driver.
+/// The page cache size in KiB. A pass touches few pages, and the driver holds the records in
+/// memory.
 const CACHE_KIB: i64 = 2_048;
 
-/// Opens the database for writing; `SQLite` gives the files beside it the mode of this one.
+/// Opens the database for writing. `SQLite` gives the sidecar files the same mode.
 ///
-/// The log is not moved when it is closed again, until somebody says that it may.
+/// Checkpointing on close is disabled until the caller has accepted the file.
 pub(crate) fn open_writing(paths: &StatePaths) -> Result<Connection, OpenError> {
     check_files(paths)?;
     let path = paths.journal();
     let fail = |error| OpenError::io(&path, error);
-    // Asked before SQLite writes the head of a database into it.
+    // Check this before SQLite writes a database header to the file.
     match fs::symlink_metadata(&path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Void::Gone.is_new(paths)?,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => NoJournal::Gone.is_new(paths)?,
         Err(error) => return Err(fail(error)),
-        Ok(found) if found.len() == 0 => Void::Empty.is_new(paths)?,
+        Ok(found) if found.len() == 0 => NoJournal::Empty.is_new(paths)?,
         Ok(_holds_something) => {}
     }
-    // Made before SQLite sees it, so that it never stands there with a wider mode.
+    // Create the file here, so that it never exists with a wider mode.
     let made = OpenOptions::new()
         .write(true)
         .create_new(true)
@@ -61,11 +61,11 @@ pub(crate) fn open_writing(paths: &StatePaths) -> Result<Connection, OpenError> 
         conn.busy_timeout(BUSY)?;
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
         conn.set_prepared_statement_cache_capacity(64);
-        // Without this guarantee SQLite compiles some statements anew whenever their parameters change.
+        // Otherwise SQLite recompiles some statements whenever their parameters change.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         conn.pragma_update(None, "journal_mode", "WAL")?;
         conn.pragma_update(None, "synchronous", "FULL")?;
-        // What a savepoint keeps for its undoing would otherwise be a file made and removed with each large commit.
+        // Otherwise each large commit would create and delete a temporary file for its undo data.
         conn.pragma_update(None, "temp_store", "MEMORY")?;
         conn.pragma_update(None, "cache_size", CACHE_KIB.saturating_neg())?;
         Ok(conn)
@@ -73,61 +73,63 @@ pub(crate) fn open_writing(paths: &StatePaths) -> Result<Connection, OpenError> 
     tune().map_err(|error| OpenError::sql(&path, error))
 }
 
-/// Opens the database of a journal that is there, for writing; makes none.
-pub(crate) fn open_kept(paths: &StatePaths) -> Result<Connection, OpenError> {
-    if paths.journal().exists() { open_writing(paths) } else { Err(Void::Gone.named(paths)) }
+/// Opens an existing journal for writing.
+pub(crate) fn open_existing(paths: &StatePaths) -> Result<Connection, OpenError> {
+    if paths.journal().exists() { open_writing(paths) } else { Err(NoJournal::Gone.to_error(paths)) }
 }
 
-/// What stood beside a journal before it was opened, so that one that is refused leaves nothing new behind.
+/// Tracks the sidecar files that opening a journal creates, so that they can be removed if it is
+/// damaged.
 #[derive(Clone, Debug)]
-pub(crate) struct Beside {
+pub(crate) struct Sidecars {
     path: PathBuf,
     new: Vec<PathBuf>,
 }
 
-impl Beside {
-    /// Notes which of the files of `SQLite` beside `path` are not there yet.
+impl Sidecars {
+    /// Notes which sidecar files of `path` do not exist yet.
     pub(crate) fn note(path: &Path) -> Self {
-        let ends = [WAL, SHM].map(|end| beside(path, end));
+        let ends = [WAL, SHM].map(|end| with_suffix(path, end));
         Self { path: path.to_owned(), new: ends.into_iter().filter(|end| !end.exists()).collect() }
     }
 
-    /// Takes away what opening made, if the journal is refused because it is damaged; gives the error on.
+    /// Removes the new files if `error` reports damage, and returns `error`.
     ///
-    /// Nothing is lost with it: a log that was not there before holds nothing, and shared memory never does.
-    pub(crate) fn after(&self, error: OpenError) -> OpenError {
+    /// No data is lost: only an empty log and the shared-memory index are removed.
+    pub(crate) fn clean_up(&self, error: OpenError) -> OpenError {
         if matches!(error, OpenError::Damaged { .. }) {
-            self.forget();
+            self.remove_new();
         }
         error
     }
 
-    /// As [`after`](Self::after), for who only looks: beside a driver everything is the driver's.
-    pub(crate) fn after_look(&self, paths: &StatePaths, error: OpenError) -> OpenError {
+    /// Like [`clean_up`](Self::clean_up), for a reader. Leaves the files alone if a driver is
+    /// running.
+    pub(crate) fn clean_up_as_reader(&self, paths: &StatePaths, error: OpenError) -> OpenError {
         if matches!(error, OpenError::Damaged { .. }) {
-            self.forget_undriven(paths);
+            self.remove_new_if_no_driver(paths);
         }
         error
     }
 
-    /// Takes away what opening made, unless a driver has the run.
-    pub(crate) fn forget_undriven(&self, paths: &StatePaths) {
+    /// Removes the new files, unless a driver holds the run.
+    pub(crate) fn remove_new_if_no_driver(&self, paths: &StatePaths) {
         let lock = paths.lock();
         if lock.exists()
             && let Ok(Some(_held)) = RunLock::take(&lock)
         {
-            self.forget();
+            self.remove_new();
         }
     }
 
-    /// Takes away what opening made; the caller holds the run.
-    pub(crate) fn forget(&self) {
+    /// Removes the new files. The caller must hold the run lock.
+    pub(crate) fn remove_new(&self) {
         let is_scratch = |path: &&PathBuf| {
             let len = fs::symlink_metadata(path).map_or(0, |found| found.len());
-            **path == beside(&self.path, SHM) || len == 0
+            **path == with_suffix(&self.path, SHM) || len == 0
         };
         for path in self.new.iter().filter(is_scratch) {
-            // What cannot be taken away is as harmless as it was.
+            // A leftover file is harmless.
             fs::remove_file(path).unwrap_or_default();
         }
     }

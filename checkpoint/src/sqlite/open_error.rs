@@ -1,12 +1,12 @@
-//! What a schema that does not fit means to whoever opens the journal; `void` judges one that holds nothing.
+//! Converts database and schema errors to [`OpenError`].
 
 use std::path::Path;
 
 use rusqlite::ErrorCode;
 
 use super::{
-    codec::{is_of_row, why},
-    empty_journal::Void,
+    codec::{is_row_error, why},
+    empty_journal::NoJournal,
     schema::SchemaError,
 };
 use crate::{local::paths::StatePaths, store::OpenError};
@@ -19,38 +19,38 @@ impl OpenError {
         code == Some(ErrorCode::DatabaseBusy)
     }
 
-    /// Names a schema that does not fit.
+    /// Converts a schema error for the file `path`.
     pub(crate) fn schema(path: &Path, error: SchemaError) -> Self {
         let path = path.to_owned();
         match error {
             SchemaError::Newer { found, known } => Self::NewerSchema { path, found, known },
             SchemaError::Older { found, known } => Self::OlderSchema { path, found, known },
             SchemaError::Empty => {
-                Void::Empty.named(&StatePaths::new(path.parent().unwrap_or(&path)))
+                NoJournal::Empty.to_error(&StatePaths::new(path.parent().unwrap_or(&path)))
             }
             SchemaError::Foreign(what) => Self::Damaged { path, what: what.to_owned() },
             SchemaError::Sql(error) => Self::sql(&path, error),
         }
     }
 
-    /// Names a failure of the database file `path`.
+    /// Converts a database error for the file `path`.
     pub(crate) fn sql(path: &Path, error: rusqlite::Error) -> Self {
         damage(path, &error)
             .unwrap_or_else(|| Self::Io { path: path.to_owned(), source: Box::new(error) })
     }
 }
 
-/// The error as damage of the file, if that is what it says.
+/// The error as [`OpenError::Damaged`], if it indicates corruption.
 fn damage(path: &Path, error: &rusqlite::Error) -> Option<OpenError> {
     let code = error.sqlite_error_code();
-    // Tables are strict and written by us alone: a misread that is not of a single row is damage as well.
-    // A statement of ours that does not compile met another schema than the one that its version names.
+    // The tables are strict and only Levelhead writes them, so a value of the wrong type is damage.
+    // So is a statement that fails to compile: the schema differs from the version that it claims.
     let broken = matches!(
         code,
         Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase | ErrorCode::Unknown)
     ) || matches!(
         error,
         rusqlite::Error::SqlInputError { .. } | rusqlite::Error::InvalidColumnName(_)
-    ) || is_of_row(error);
+    ) || is_row_error(error);
     broken.then(|| OpenError::Damaged { path: path.to_owned(), what: why(error) })
 }

@@ -1,8 +1,8 @@
-//! Opening a journal to read it: beside a live driver, without one, and where nothing can be written beside it.
+//! Opens a journal for reading, even on a full or read-only disk.
 //!
-//! `SQLite` shares the index of a log through a file of its own, which even a reader makes. Where it cannot, as on a
-//! full disk, a journal that no driver has is read without: as a file that does not change if its log holds nothing,
-//! and otherwise under `SQLite`'s own lock, with which the index stands in memory.
+//! `SQLite` normally creates a shared-memory file, even for a reader. If that fails and no driver
+//! is running, the journal is opened as immutable if its log is empty. Otherwise it is opened with
+//! an exclusive lock, which keeps the log's index in memory.
 
 use std::{
     fs,
@@ -12,12 +12,12 @@ use std::{
 use rusqlite::{Connection, ErrorCode, OpenFlags, config::DbConfig};
 
 use super::{
-    empty_journal::Void,
-    open::{BUSY, Beside},
+    empty_journal::NoJournal,
+    open::{BUSY, Sidecars},
 };
 use crate::{
     local::{
-        file_names::{WAL, beside},
+        file_names::{WAL, with_suffix},
         paths::StatePaths,
         permissions::{check_files, check_own},
         run_lock::RunLock,
@@ -25,64 +25,63 @@ use crate::{
     store::OpenError,
 };
 
-/// The length of a log's head: one that is no longer holds no commit.
+/// The size of the log's header. A log that is no larger contains no commits.
 const LOG_HEAD: u64 = 32;
-/// How a file is opened that is only read.
 const READ: OpenFlags = OpenFlags::SQLITE_OPEN_READ_ONLY.union(OpenFlags::SQLITE_OPEN_NO_MUTEX);
 
-/// Opens the database for reading, beside a live driver or without one.
+/// Opens the journal for reading, whether or not a driver is running.
 pub(crate) fn open_reading(paths: &StatePaths) -> Result<Connection, OpenError> {
     check_own(paths.dir(), true)?;
     check_files(paths)?;
-    let Some(path) = paths.present_journal() else { return Err(Void::Gone.named(paths)) };
-    let before = Beside::note(&path);
-    let failed = match shared(&path) {
-        Err(error) if cannot_write(&error) && !is_driven(paths)? => error,
+    let Some(path) = paths.current_journal() else { return Err(NoJournal::Gone.to_error(paths)) };
+    let before = Sidecars::note(&path);
+    let failed = match open_shared(&path) {
+        Err(error) if cannot_write(&error) && !has_driver(paths)? => error,
         opened => return opened.map_err(|error| OpenError::sql(&path, error)),
     };
-    before.forget_undriven(paths);
-    let opened = if log_is_empty(&path) { unchanging(&path) } else { alone(&path) };
-    // The first failure says what is in the way; the second one only that there was no other way.
-    opened.map_err(|_no_other_way| OpenError::sql(&path, failed))
+    before.remove_new_if_no_driver(paths);
+    let opened = if log_is_empty(&path) { open_immutable(&path) } else { open_exclusive(&path) };
+    // Report the first error, which names the real problem.
+    opened.map_err(|_fallback| OpenError::sql(&path, failed))
 }
 
-/// Opens one database file that nobody writes for reading.
+/// Opens a database file that has no writer, such as a backup.
 pub(crate) fn open_file(path: &Path) -> Result<Connection, OpenError> {
-    match shared(path) {
-        Err(error) if cannot_write(&error) && log_is_empty(path) => unchanging(path),
+    match open_shared(path) {
+        Err(error) if cannot_write(&error) && log_is_empty(path) => open_immutable(path),
         opened => opened,
     }
     .map_err(|error| OpenError::sql(path, error))
 }
 
-fn is_driven(paths: &StatePaths) -> Result<bool, OpenError> {
+fn has_driver(paths: &StatePaths) -> Result<bool, OpenError> {
     RunLock::is_held(&paths.lock()).map_err(|error| OpenError::io(&paths.lock(), error))
 }
 
-/// As one of several who look, with a driver that writes among them.
-fn shared(path: &Path) -> rusqlite::Result<Connection> {
-    tuned(Connection::open_with_flags(path, READ)?)
+/// Opens the file normally, allowing other readers and a writer.
+fn open_shared(path: &Path) -> rusqlite::Result<Connection> {
+    configured(Connection::open_with_flags(path, READ)?)
 }
 
-/// As a file that does not change, whose log holds nothing.
-fn unchanging(path: &Path) -> rusqlite::Result<Connection> {
-    tuned(Connection::open_with_flags(immutable(path), READ | OpenFlags::SQLITE_OPEN_URI)?)
+/// Opens the file as immutable. Its log must be empty.
+fn open_immutable(path: &Path) -> rusqlite::Result<Connection> {
+    configured(Connection::open_with_flags(immutable_uri(path), READ | OpenFlags::SQLITE_OPEN_URI)?)
 }
 
-/// As the only one who has it, for as long as this lives. The lock needs a file that may be written; nothing is.
-fn alone(path: &Path) -> rusqlite::Result<Connection> {
+/// Opens the file with an exclusive lock. The lock needs write access, but nothing is written.
+fn open_exclusive(path: &Path) -> rusqlite::Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let conn = Connection::open_with_flags(path, flags)?;
     conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     conn.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
-    tuned(conn)
+    configured(conn)
 }
 
-/// A connection that was read from once, so that what is in the way shows here.
-fn tuned(conn: Connection) -> rusqlite::Result<Connection> {
+/// Configures the connection and reads once, so that any error shows up here.
+fn configured(conn: Connection) -> rusqlite::Result<Connection> {
     conn.busy_timeout(BUSY)?;
     conn.pragma_update(None, "query_only", true)?;
-    // What is sorted would otherwise need room on some disk.
+    // Otherwise sorting would need disk space.
     conn.pragma_update(None, "temp_store", "MEMORY")?;
     conn.query_row("SELECT count(*) FROM sqlite_schema", [], |_row| Ok(()))?;
     Ok(conn)
@@ -101,11 +100,11 @@ fn cannot_write(error: &rusqlite::Error) -> bool {
 }
 
 fn log_is_empty(path: &Path) -> bool {
-    fs::symlink_metadata(beside(path, WAL)).map_or(0, |found| found.len()) <= LOG_HEAD
+    fs::symlink_metadata(with_suffix(path, WAL)).map_or(0, |found| found.len()) <= LOG_HEAD
 }
 
 /// The path as a URI that says that the file never changes.
-fn immutable(path: &Path) -> PathBuf {
+fn immutable_uri(path: &Path) -> PathBuf {
     let escaped =
         path.to_string_lossy().replace('%', "%25").replace('?', "%3f").replace('#', "%23");
     format!("file:{escaped}?immutable=1").into()

@@ -1,4 +1,4 @@
-//! Looks at a journal without owning it: beside a live driver, or when none lives. Writes nothing.
+//! Read-only access to a journal, whether or not a driver is running.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use reconciler_core::{
 use rusqlite::{Connection, Params, Row};
 
 use super::{
-    open::Beside,
+    open::Sidecars,
     open_read_only::open_reading,
     rows::{operation_lease, ownership, recovered},
     scan_operations, schema,
@@ -29,48 +29,54 @@ use crate::{
     store::OpenError,
 };
 
-/// A journal, open for reading.
+/// A journal opened for reading.
 #[derive(Debug)]
 pub struct Reader {
     conn: Connection,
     paths: StatePaths,
-    beside: Beside,
+    sidecars: Sidecars,
 }
 
 impl Reader {
     /// Opens the journal in `dir`.
     ///
     /// # Errors
-    /// Says so if there is none, if its schema is not the present one, if it is damaged, a link or somebody
-    /// else's, and if it cannot be read.
+    ///
+    /// Fails if the journal is missing, damaged or unreadable, has a different schema version, is a
+    /// link, or belongs to another user.
     pub fn open(dir: &Path) -> Result<Self, OpenError> {
         let paths = StatePaths::new(dir);
-        let beside = Beside::note(&paths.journal());
+        let sidecars = Sidecars::note(&paths.journal());
         let opened = open_reading(&paths).and_then(|conn| {
             schema::check(&conn).map_err(|error| OpenError::schema(&paths.journal(), error))?;
             Ok(conn)
         });
-        let conn = opened.map_err(|error| beside.after_look(&paths, error))?;
-        Ok(Self { conn, paths, beside })
+        let conn = opened.map_err(|error| sidecars.clean_up_as_reader(&paths, error))?;
+        Ok(Self { conn, paths, sidecars })
     }
 
-    fn named(&self, error: rusqlite::Error) -> OpenError {
-        self.beside.after_look(&self.paths, OpenError::sql(&self.paths.journal(), error))
+    fn to_error(&self, error: rusqlite::Error) -> OpenError {
+        self.sidecars.clean_up_as_reader(&self.paths, OpenError::sql(&self.paths.journal(), error))
     }
 
-    /// Everything that a driver would start from, of one moment.
+    /// A consistent snapshot of the state that a driver would start from.
     ///
     /// # Errors
-    /// Fails if the file is damaged or cannot be read; single bad rows are reported inside.
+    ///
+    /// Fails if the file is damaged or cannot be read. Individual bad rows are listed in the
+    /// result.
     pub fn recovered(&mut self) -> Result<Recovered, OpenError> {
         let mut read = || recovered::scan(&*self.conn.transaction()?);
-        read().map_err(|error| self.named(error))
+        read().map_err(|error| self.to_error(error))
     }
 
-    /// Events in the order of their numbers: those after `after`, or the newest if that is not given; at most
-    /// `limit`. A repeat raises the count of a row that keeps its number.
+    /// Up to `limit` events in sequence order: those after `after`, or the newest if that is
+    /// `None`.
+    ///
+    /// A repeated event keeps its sequence number and only its count increases.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn events(&self, after: Option<u64>, limit: u32) -> Result<Vec<EventRow>, OpenError> {
         let columns = EventRow::COLUMNS;
@@ -85,9 +91,10 @@ impl Reader {
         self.rows(&sql, (after, limit), EventRow::read)
     }
 
-    /// The newest passes, the newest first.
+    /// The latest passes, newest first.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn passes(&self, limit: u32) -> Result<Vec<PassRow>, OpenError> {
         let columns = PassRow::COLUMNS;
@@ -95,9 +102,10 @@ impl Reader {
         self.rows(&sql, [limit], PassRow::read)
     }
 
-    /// The newest operations, open and closed, the newest first.
+    /// The latest operations, open and closed, newest first.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn operations(&self, limit: u32) -> Result<Vec<OperationRow>, OpenError> {
         let columns = OperationRow::COLUMNS;
@@ -105,10 +113,12 @@ impl Reader {
         self.rows(&sql, [limit], OperationRow::read)
     }
 
-    /// One operation, open or closed, with those of its steps that can be read; nothing if it cannot be read itself, or
-    /// if history does not reach it. [`unreadable`](Self::unreadable) has the rest.
+    /// One operation, open or closed, with its readable steps.
+    ///
+    /// Returns `None` if it is unknown, pruned or unreadable; see [`unreadable`](Self::unreadable).
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn operation(&self, id: OperationId) -> Result<Option<OpenOperation>, OpenError> {
         let mut bad = Vec::new();
@@ -121,12 +131,13 @@ impl Reader {
                 steps: scan_operations::steps_of(&self.conn, id, &mut bad)?,
             }))
         };
-        read().map_err(|error| self.named(error))
+        read().map_err(|error| self.to_error(error))
     }
 
-    /// What of one operation and its steps cannot be read.
+    /// The unreadable rows of one operation and its steps.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn unreadable(&self, id: OperationId) -> Result<Vec<Unreadable>, OpenError> {
         let mut bad = Vec::new();
@@ -134,25 +145,27 @@ impl Reader {
             scan_operations::operation(&self.conn, id, &mut bad)?;
             scan_operations::steps_of(&self.conn, id, &mut bad).map(drop)
         };
-        read().map_err(|error| self.named(error))?;
+        read().map_err(|error| self.to_error(error))?;
         Ok(bad)
     }
 
-    /// The columns of one operation as they stand, also of one that cannot be read: names and texts, cleaned.
+    /// The column names and redacted raw values of one operation, even an unreadable one.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
-    pub fn operation_as_it_stands(
+    pub fn raw_operation(
         &self,
         id: OperationId,
     ) -> Result<Vec<(&'static str, Redacted)>, OpenError> {
-        let read = || scan_operations::operation_as_it_stands(&self.conn, id);
-        read().map_err(|error| self.named(error))
+        let read = || scan_operations::raw_operation(&self.conn, id);
+        read().map_err(|error| self.to_error(error))
     }
 
-    /// The newest steps of all operations, the newest first.
+    /// The latest steps of all operations, newest first.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn steps(&self, limit: u32) -> Result<Vec<StepRow>, OpenError> {
         let columns = StepRow::COLUMNS;
@@ -165,15 +178,17 @@ impl Reader {
     /// # Errors
     /// Fails if the file is damaged or cannot be read.
     pub fn leases(&self) -> Result<Vec<LeaseRow>, OpenError> {
-        operation_lease::open(&self.conn).map_err(|error| self.named(error))
+        operation_lease::open(&self.conn).map_err(|error| self.to_error(error))
     }
 
-    /// What attempts own.
+    /// The ownership rows.
     ///
     /// # Errors
-    /// Fails if the file is damaged or cannot be read; single bad rows are reported inside.
+    ///
+    /// Fails if the file is damaged or cannot be read. Individual bad rows are listed in the
+    /// result.
     pub fn ownership(&self) -> Result<Owned, OpenError> {
-        ownership::all(&self.conn).map_err(|error| self.named(error))
+        ownership::all(&self.conn).map_err(|error| self.to_error(error))
     }
 
     /// True if a plan with this hash was confirmed.
@@ -181,7 +196,7 @@ impl Reader {
     /// # Errors
     /// Fails if the file is damaged or cannot be read.
     pub fn is_used(&self, hash: &PlanHash) -> Result<bool, OpenError> {
-        recovered::is_used(&self.conn, &hash.to_string()).map_err(|error| self.named(error))
+        recovered::is_used(&self.conn, &hash.to_string()).map_err(|error| self.to_error(error))
     }
 
     /// The hashes of the confirmed plans that the journal still records.
@@ -192,9 +207,10 @@ impl Reader {
         recovered::used_plans(&self.conn).map_err(|error| self.named(error))
     }
 
-    /// True if a plan was confirmed, opened operations that history still has, and each of them succeeded.
+    /// True if the history has at least one operation of `plan`, and all of them succeeded.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn has_succeeded(&self, plan: &PlanHash) -> Result<bool, OpenError> {
         let sql = "SELECT count(*), total(status = 'succeeded') = count(*) FROM operation \
@@ -204,21 +220,23 @@ impl Reader {
                 Ok(row.get::<_, i64>(0)? > 0 && row.get::<_, bool>(1)?)
             })
         };
-        read().map_err(|error| self.named(error))
+        read().map_err(|error| self.to_error(error))
     }
 
-    /// Who owns the run, or did last.
+    /// The current or most recent owner of the run.
     ///
     /// # Errors
+    ///
     /// Fails if the file is damaged or cannot be read.
     pub fn owner(&self) -> Result<Option<OwnerRecord>, OpenError> {
-        OwnerRecord::find(&self.conn).map_err(|error| self.named(error))
+        OwnerRecord::find(&self.conn).map_err(|error| self.to_error(error))
     }
 
-    /// True if a driver lives.
+    /// True if a driver is running.
     ///
     /// # Errors
-    /// Fails if the lock cannot be asked.
+    ///
+    /// Fails if the lock file cannot be checked.
     pub fn is_locked(&self) -> Result<bool, OpenError> {
         is_locked(self.paths.dir())
     }
@@ -232,14 +250,15 @@ impl Reader {
         let all = || -> rusqlite::Result<Vec<T>> {
             self.conn.prepare_cached(sql)?.query_map(values, read)?.collect()
         };
-        all().map_err(|error| self.named(error))
+        all().map_err(|error| self.to_error(error))
     }
 }
 
-/// True if a driver lives in the state directory `dir`, whether or not it has a journal yet.
+/// True if a driver is running in the state directory `dir`, even if it has no journal yet.
 ///
 /// # Errors
-/// Fails if the lock cannot be asked.
+///
+/// Fails if the lock file cannot be checked.
 pub fn is_locked(dir: &Path) -> Result<bool, OpenError> {
     let path = StatePaths::new(dir).lock();
     RunLock::is_held(&path).map_err(|error| OpenError::Io { path, source: Box::new(error) })

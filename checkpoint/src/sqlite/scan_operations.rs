@@ -1,4 +1,4 @@
-//! Operations and their steps as recovery finds them: those that can be read, those that cannot, and any as it stands.
+//! Queries for operations and their steps that tolerate unreadable rows.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ pub(crate) fn open_operations(
         .collect())
 }
 
-/// One operation, open or closed; one that cannot be read goes to `unreadable`.
+/// One operation, open or closed. If it is unreadable, it is added to `unreadable`.
 pub(crate) fn operation(
     conn: &Connection,
     id: OperationId,
@@ -51,7 +51,7 @@ pub(crate) fn operation(
     Ok(read_all(conn, &sql, kind, unreadable, OperationRow::read)?.pop())
 }
 
-/// The steps of one operation; those that cannot be read go to `unreadable`.
+/// The steps of one operation. Unreadable ones are added to `unreadable`.
 pub(crate) fn steps_of(
     conn: &Connection,
     id: OperationId,
@@ -62,8 +62,8 @@ pub(crate) fn steps_of(
     read_all(conn, &sql, (RowKind::Step, "slot"), unreadable, StepRow::read)
 }
 
-/// The columns of one operation as they stand, without any being understood; none if there is no such operation.
-pub(crate) fn operation_as_it_stands(
+/// The columns of one operation as unparsed text. Empty if it does not exist.
+pub(crate) fn raw_operation(
     conn: &Connection,
     id: OperationId,
 ) -> rusqlite::Result<Vec<(&'static str, Redacted)>> {

@@ -4,50 +4,55 @@ use reconciler_core::{durable::Durable, effect::Intent, id::PlanHash};
 
 use super::{commit::Commit, error::StoreError};
 
-/// A store of commits.
+/// Durable storage for commits.
+///
+/// The driver submits commits and polls for their results, and neither call waits for the disk.
+/// This also lets the simulator control when a commit completes. Commits that are submitted before
+/// a flush can share one sync.
 pub trait Store: Send {
-    /// Takes a commit. It is kept by the next [`flush`](Self::flush), or sooner; the answer comes from
-    /// [`poll`](Self::poll) under the ticket.
+    /// Queues a commit. [`poll`](Self::poll) later returns its result under the same ticket.
     ///
-    /// Waits only while more is queued than the store has room for.
+    /// Writing starts at the next [`flush`](Self::flush) at the latest. This blocks only if the
+    /// queue is full.
     fn submit(&mut self, commit: Commit) -> Ticket;
 
-    /// Begins to keep what was submitted; polling does so too. A store that writes when it is polled has nothing to
-    /// begin.
+    /// Starts making the submitted commits durable. Polling does this too, so a store that writes
+    /// when it is polled needs no implementation.
     fn flush(&mut self) {}
 
-    /// The next answer, if one is there. Answers come in the order of submission, each once.
+    /// The next result, if one is ready. Each is returned once, in submission order.
     fn poll(&mut self) -> Option<Committed>;
 
-    /// True if a plan with this hash was confirmed before.
+    /// True if a plan with this hash has been confirmed.
     fn is_used(&self, hash: &PlanHash) -> bool;
 
-    /// What it has done since it was opened; nothing of a store that keeps nothing.
+    /// Counters since the store was opened. The default is all zeros.
     fn stats(&self) -> StoreStats {
         StoreStats::default()
     }
 }
 
-/// What a store has done since it was opened.
+/// A store's counters since it was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoreStats {
-    /// Syncs of the write-ahead log and of the file; none where nothing is kept.
+    /// Syncs of the write-ahead log and the database file.
     pub syncs: u64,
-    /// Commits that were kept.
+    /// Successful commits.
     pub commits: u64,
-    /// Rows that they touched.
+    /// Rows that those commits changed.
     pub rows: u64,
 }
 
-/// The number of a submitted commit; rises by one with each.
+/// Identifies a submitted commit. Tickets are consecutive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// What became of a commit.
+/// The result of a commit.
 #[derive(Debug)]
 pub struct Committed {
-    /// Which one.
+    /// The commit's ticket.
     pub ticket: Ticket,
-    /// Its intents, now on disk and in the order given; or why nothing of it was kept.
+    /// The commit's intents, now durable and in their original order, or the reason nothing was
+    /// written.
     pub result: Result<Vec<Durable<Intent>>, StoreError>,
 }

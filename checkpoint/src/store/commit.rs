@@ -1,7 +1,4 @@
-//! The seam between the driver and whatever keeps its journal: submit and poll.
-//!
-//! Submitting never waits for the disk, and polling never waits at all, so that a simulator can complete commits
-//! in an order of its own. What is submitted up to a flush can share one sync. Answers come in the order of submission.
+//! A commit: the writes of one pass.
 
 use reconciler_core::{effect::Intent, time::Timestamp};
 
@@ -12,38 +9,38 @@ use crate::model::{
     step::StepWrite,
 };
 
-/// Everything that one pass wants written: all of it, or nothing.
+/// The writes of one pass, applied atomically.
 ///
-/// The parts are applied in the order of the fields. An operation may be opened, get steps and be closed in one
-/// commit; closing comes last.
+/// One commit may open an operation, add steps to it and close it. Operations are opened before the
+/// steps are written, and closed afterwards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Commit {
-    /// When the pass ran: the time of everything here that has none of its own.
+    /// The time of the pass. It applies to every write that has no time of its own.
     pub at: Timestamp,
-    /// The pass itself.
+    /// The statistics of the pass.
     pub pass: Option<PassRow>,
-    /// A new shape, or the present one with a new file digest.
+    /// A new shape, or the current one with a new file digest.
     pub shape: Option<ShapeRow>,
-    /// The plan that is confirmed.
+    /// The plan that this commit confirms.
     pub used_plan: Option<UsedPlan>,
-    /// Operations that are opened and closed.
+    /// Changes to operations.
     pub operations: Vec<OperationWrite>,
     /// Results of earlier steps.
     pub steps: Vec<StepWrite>,
-    /// Effects that are to happen next; each becomes a step that is pending.
+    /// The effects to dispatch next. Each becomes a pending step.
     pub intents: Vec<Intent>,
     /// Records that changed.
     pub records: Vec<RecordWrite>,
     /// Group holds that changed.
     pub groups: Vec<GroupWrite>,
-    /// Updates that began, moved or ended.
+    /// Rollouts that started, progressed or ended.
     pub rollouts: Vec<RolloutWrite>,
-    /// What there is to tell.
+    /// Events for the history.
     pub events: Vec<EventWrite>,
 }
 
 impl Commit {
-    /// True if there is nothing to write; such a commit is answered, and costs no sync.
+    /// True if there is nothing to write. An empty commit still gets a result, but costs no sync.
     pub fn is_empty(&self) -> bool {
         let Self {
             at: _,

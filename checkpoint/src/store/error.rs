@@ -8,100 +8,101 @@ use reconciler_core::{
     ownership::{OwnershipError, Resource},
 };
 
-/// A lease that would take more than its provider has.
+/// A lease that would exceed its provider's capacity.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{slot} asks {provider} for {} {}, and {used} of {capacity} are taken", .asked, .resource.as_str())]
+#[error("{slot} needs {} {} from {provider}, but {used} of {capacity} are in use", .asked, .resource.as_str())]
 pub struct Shortfall {
     /// The slot.
     pub slot: LogicalNodeId,
     /// The provider.
     pub provider: ProviderName,
-    /// Of what.
+    /// The resource that is short.
     pub resource: Resource,
-    /// How much is asked for.
+    /// The amount requested.
     pub asked: u64,
-    /// How much is taken.
+    /// The amount in use.
     pub used: u64,
-    /// How much there is.
+    /// The provider's capacity.
     pub capacity: u64,
 }
 
-/// Why a commit was not kept.
+/// Why a commit was not written.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Another driver took the run; this one must stop (C16).
-    #[error("another driver took the run: this one has fence {mine}, the journal has {present}")]
+    /// Another driver took over the run, so this one must stop.
+    #[error("another driver took over the run (this driver has fence {mine}, the journal {present})")]
     Fenced {
         /// The fence of this store.
         mine: Fence,
         /// The fence in the journal.
         present: Fence,
     },
-    /// The plan was confirmed before.
-    #[error("plan {} was used before", .0.short())]
+    /// The plan has already been confirmed.
+    #[error("plan {} has already been applied", .0.short())]
     PlanUsed(PlanHash),
-    /// The shape may not follow the present one.
-    #[error("the shape may not follow the present one")]
+    /// The new shape is not a valid successor of the current one.
+    #[error("the new shape cannot replace the current one")]
     Shape(#[source] ShapeError),
-    /// An intent carries another fence than this store's.
-    #[error("the intent of step {step} carries fence {found}, this store has {mine}")]
+    /// An intent's fence differs from the store's.
+    #[error("the intent of step {step} has fence {found}, but the store has fence {mine}")]
     IntentFence {
         /// The step.
         step: StepId,
-        /// Its fence.
+        /// The intent's fence.
         found: Fence,
-        /// The store's.
+        /// The store's fence.
         mine: Fence,
     },
-    /// The number of an operation is taken.
-    #[error("operation {0} exists already")]
+    /// The operation id is already in use.
+    #[error("operation {0} already exists")]
     OperationUsed(OperationId),
-    /// The operation does not exist or is closed; closed ones never change.
+    /// The operation does not exist or is closed.
     #[error("operation {0} is not open")]
     OperationNotOpen(OperationId),
-    /// The number of a step is taken.
-    #[error("step {0} exists already")]
+    /// The step id is already in use.
+    #[error("step {0} already exists")]
     StepUsed(StepId),
     /// There is no such step.
     #[error("step {0} does not exist")]
     StepUnknown(StepId),
-    /// What an intent or a record says of what its attempt owns may not be.
+    /// An intent or a record implies an invalid change of ownership.
     #[error(transparent)]
     Ownership(Box<OwnershipError>),
-    /// The evidence on which a lease was admitted is too old.
-    #[error("the admission of {0} is over")]
+    /// The lease's capacity admission has expired.
+    #[error("the capacity admission of {0} has expired")]
     AdmissionOver(LogicalNodeId),
-    /// What a lease takes is not free any more.
+    /// The capacity that the lease needs is no longer free.
     #[error(transparent)]
     NoCapacity(Box<Shortfall>),
-    /// Somebody else has the lock of the operation.
+    /// Another process holds the operation's lock.
     #[error("operation {0} is locked by another process")]
     OperationLocked(OperationId),
-    /// The lock of an operation cannot be used.
-    #[error("the lock of an operation cannot be used")]
+    /// An operation's lock file could not be used.
+    #[error("cannot use an operation's lock file")]
     Lock(#[source] Arc<io::Error>),
-    /// A value could not be written as JSON.
-    #[error("{what} cannot be written")]
+    /// A value could not be serialised to JSON.
+    #[error("cannot serialise {what}")]
     Encode {
-        /// Which value.
+        /// A description of the value.
         what: String,
-        /// Why.
+        /// The cause.
         #[source]
         source: Arc<serde_json::Error>,
     },
-    /// The disk or the journal's own bound is full.
-    #[error("there is no room to write")]
+    /// The disk is full, or the journal has reached its size limit.
+    #[error("no space left for the journal")]
     Full(#[source] Arc<rusqlite::Error>),
     /// The database failed.
-    #[error("the journal cannot be written")]
+    #[error("cannot write the journal")]
     Database(#[source] Arc<rusqlite::Error>),
-    /// The writer ended without an answer.
-    #[error("the journal's writer is gone")]
+    /// The writer thread exited without returning a result.
+    #[error("the journal's writer thread has stopped")]
     WriterGone,
 }
 
 impl StoreError {
-    /// True if only this commit was refused and the store goes on; after any other error it takes nothing more.
+    /// True if only this commit was rejected. After any other error the store accepts no more
+    /// commits.
     pub const fn is_refusal(&self) -> bool {
         match self {
             Self::PlanUsed(_)

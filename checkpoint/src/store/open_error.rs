@@ -1,4 +1,4 @@
-//! Why a journal cannot be opened, and which failures of the database are damage.
+//! Errors of opening or reading a journal.
 
 use std::{
     error::Error,
@@ -10,7 +10,7 @@ use reconciler_core::id::Uuid;
 
 use crate::model::{operation_lease::LeaseRow, owner::OwnerRecord};
 
-/// Why a journal cannot be opened.
+/// Why a journal could not be opened or read.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// There is no journal yet.
@@ -19,84 +19,84 @@ pub enum OpenError {
         /// The state directory.
         dir: PathBuf,
     },
-    /// A driver has the run (R189).
-    #[error("{} is driven by another process{}", dir.display(), held_by(owner.as_deref()))]
+    /// Another driver owns the run.
+    #[error("{} is in use by another driver{}", dir.display(), held_by(owner.as_deref()))]
     Held {
         /// The state directory.
         dir: PathBuf,
-        /// Who has it: process, since when, host, fence. Nothing if it has not said so yet.
+        /// The owner. `None` if it has not recorded itself in the journal yet.
         owner: Option<Box<OwnerRecord>>,
     },
-    /// A controller on another machine has an operation that is open, and its lease is not over (R143).
-    #[error("operation {} of {} is {}'s until its lease ends", .lease.operation, dir.display(), .lease.lease.owner)]
+    /// A controller on another machine holds an unexpired lease on an open operation.
+    #[error("operation {} in {} is held by {} until its lease expires", .lease.operation, dir.display(), .lease.lease.owner)]
     Leased {
         /// The state directory.
         dir: PathBuf,
         /// The lease.
         lease: Box<LeaseRow>,
     },
-    /// The journal is of another run.
-    #[error("{} keeps run {found}, not {expected}", dir.display())]
+    /// The journal belongs to another run.
+    #[error("{} belongs to run {found}, not {expected}", dir.display())]
     OtherRun {
         /// The state directory.
         dir: PathBuf,
-        /// The run that was asked for.
+        /// The requested run.
         expected: Uuid,
-        /// The run that is there.
+        /// The run in the journal.
         found: Uuid,
     },
-    /// A newer version wrote it.
-    #[error("{} has schema {found}; this version knows {known} at most", path.display())]
+    /// A newer version of Levelhead wrote the journal.
+    #[error("{} has schema {found}, but this version of levelhead supports only up to {known}", path.display())]
     NewerSchema {
         /// The file.
         path: PathBuf,
-        /// Its schema.
+        /// The file's schema version.
         found: u32,
-        /// The newest that is known.
+        /// The newest supported schema version.
         known: u32,
     },
-    /// An older version wrote it, and a reader never migrates.
-    #[error("{} has schema {found}; the next driver brings it to {known}", path.display())]
+    /// An older version wrote the journal, and readers do not migrate it.
+    #[error("{} has schema {found}; the next driver to start will migrate it to {known}", path.display())]
     OlderSchema {
         /// The file.
         path: PathBuf,
-        /// Its schema.
+        /// The file's schema version.
         found: u32,
-        /// The present one.
+        /// The current schema version.
         known: u32,
     },
-    /// It is no journal, or it is broken; it is left as it is.
+    /// The file is corrupt or is not a journal. It is left untouched.
     #[error("{} is damaged: {what}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// A description of the damage.
         what: String,
     },
-    /// It is a link, of the wrong kind, or somebody else's.
-    #[error("{} is not used: {why}", path.display())]
+    /// The path is a link, has the wrong file type, or belongs to another user.
+    #[error("refusing to use {}: {why}", path.display())]
     Unsafe {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The reason.
         why: &'static str,
     },
-    /// Its owner took its own rights on it away.
-    #[error("{} has mode {found:04o}, which bars its own owner; it is left so", path.display())]
+    /// The path's mode denies its owner access that Levelhead needs.
+    #[error("{} has mode {found:04o}, which denies its owner access", path.display())]
     Narrow {
         /// The file or directory.
         path: PathBuf,
-        /// Its mode.
+        /// The current mode.
         found: u32,
-        /// The mode that it needs.
+        /// The required mode.
         wanted: u32,
     },
     /// Reading or writing failed.
-    #[error("{} cannot be used", path.display())]
+    #[error("cannot access {}", path.display())]
     Io {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },

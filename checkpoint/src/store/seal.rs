@@ -1,8 +1,8 @@
-//! The one place where an intent becomes durable: both stores call this after their sync, nothing else does.
+//! The only place where intents become [`Durable`]. Stores call it after their sync.
 
 use reconciler_core::{durable::Durable, effect::Intent};
 
-/// Vouches that `intents` stand on disk.
+/// Marks `intents` as written to disk.
 pub(crate) fn seal(intents: Vec<Intent>) -> Vec<Durable<Intent>> {
     let seal_one = |intent: Intent| {
         let (operation, step, fence) = (intent.operation, intent.step, intent.fence);

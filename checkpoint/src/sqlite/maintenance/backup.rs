@@ -1,4 +1,4 @@
-//! A copy of a journal in one file, made beside a live driver or without one.
+//! Copies a journal to a single file, whether or not a driver is running.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use rusqlite::{Connection, OpenFlags, backup::Backup, ffi};
 use super::{
     finding::Integrity,
     manifest::Manifest,
-    temp_file::{Part, PartError},
+    temp_file::{TempFile, PartError},
     verify,
     verify::Report,
 };
@@ -18,76 +18,77 @@ use crate::{
     store::OpenError,
 };
 
-/// Why there is no backup; nothing was written then.
+/// Why a backup could not be made or used.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The journal or the backup cannot be read.
     #[error(transparent)]
     Journal(#[from] OpenError),
-    /// The file cannot be made.
+    /// The file cannot be created.
     #[error(transparent)]
     File(#[from] PartError),
-    /// The copy was begun and cannot be written to its end.
-    #[error("{} cannot be written", path.display())]
+    /// Writing the copy failed partway.
+    #[error("cannot write {}", path.display())]
     Unwritten {
         /// The backup.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// What would be copied is not worth it.
+    /// The journal or the backup failed verification.
     #[error("{} is {}", .0.file.display(), .0.integrity.as_str())]
     Unsound(Box<Report>),
-    /// It is of another run.
-    #[error("{} is of run {found}, not {expected}", path.display())]
+    /// The backup belongs to another run.
+    #[error("{} belongs to run {found}, not {expected}", path.display())]
     OtherRun {
         /// The backup.
         path: PathBuf,
-        /// The run that was asked for.
+        /// The requested run.
         expected: Uuid,
-        /// The run that it is of.
+        /// The run in the backup.
         found: Uuid,
     },
 }
 
-/// Copies the journal in `dir` to the new file `target`, checks the copy, and says what it is.
+/// Copies the journal in `dir` to the new file `target`, and returns the backup's manifest.
 ///
-/// The copy is of one moment, and its owner's alone. Nothing is overwritten, and `target` stands there only once the
-/// whole of it is checked and on disk.
+/// The copy is a consistent snapshot that only its owner can read. It appears at `target` only
+/// after it is verified and synced.
 ///
 /// # Errors
-/// Refuses a journal that is unrecoverable and a file that exists; fails if either cannot be used.
+///
+/// Refuses an unrecoverable journal and an existing `target`. Fails on I/O errors.
 pub fn make(dir: &Path, target: &Path, now: Timestamp) -> Result<Manifest, BackupError> {
     let paths = StatePaths::new(dir);
     let source = open_reading(&paths)?;
-    let journal = paths.present_journal().unwrap_or_else(|| paths.journal());
+    let journal = paths.current_journal().unwrap_or_else(|| paths.journal());
     schema::check(&source).map_err(|error| OpenError::schema(&journal, error))?;
-    let part = Part::begin(target)?;
-    let manifest = match fill(&source, &journal, &part, now) {
-        Err(OpenError::Io { path, source }) if path == part.path() => {
+    let temp = TempFile::create(target)?;
+    let manifest = match fill(&source, &journal, &temp, now) {
+        Err(OpenError::Io { path, source }) if path == temp.path() => {
             return Err(BackupError::Unwritten { path: target.to_owned(), source });
         }
         filled => filled?,
     };
-    let report = verify::backup(part.path())?;
+    let report = verify::backup(temp.path())?;
     if report.integrity == Integrity::Unrecoverable {
         return Err(BackupError::Unsound(Box::new(report)));
     }
-    part.place(target)?;
+    temp.persist(target)?;
     Ok(manifest)
 }
 
 fn fill(
     source: &Connection,
     journal: &Path,
-    part: &Part,
+    temp: &TempFile,
     now: Timestamp,
 ) -> Result<Manifest, OpenError> {
-    let of_part = |error| OpenError::sql(part.path(), error);
-    let mut copy = open_part(part.path()).map_err(of_part)?;
+    let temp_error = |error| OpenError::sql(temp.path(), error);
+    let mut copy = open_temp(temp.path()).map_err(temp_error)?;
     copy_all(source, &mut copy).map_err(|error| {
-        OpenError::sql(if is_of_writing(&error) { part.path() } else { journal }, error)
+        OpenError::sql(if is_write_error(&error) { temp.path() } else { journal }, error)
     })?;
     let mut made = || {
         let tx = copy.transaction()?;
@@ -98,21 +99,21 @@ fn fill(
         tx.commit()?;
         Ok(manifest)
     };
-    made().map_err(of_part)?.ok_or_else(|| OpenError::Damaged {
+    made().map_err(temp_error)?.ok_or_else(|| OpenError::Damaged {
         path: journal.to_owned(),
         what: "it has no owner".to_owned(),
     })
 }
 
-/// True for what only the side of a copy that is written can fail of.
-fn is_of_writing(error: &rusqlite::Error) -> bool {
+/// True for errors that can only come from the destination of a copy.
+fn is_write_error(error: &rusqlite::Error) -> bool {
     let codes = [ffi::SQLITE_FULL, ffi::SQLITE_IOERR_WRITE, ffi::SQLITE_IOERR_TRUNCATE];
     error.sqlite_error().is_some_and(|error| codes.contains(&error.extended_code))
 }
 
-/// Opens the unfinished file `path`, which nobody else knows: what it takes to undo is kept in memory, and the whole
-/// of it is synced before it gets its name.
-pub(crate) fn open_part(path: &Path) -> rusqlite::Result<Connection> {
+/// Opens a private temporary database without a rollback file or syncs. The caller syncs it before
+/// renaming it.
+pub(crate) fn open_temp(path: &Path) -> rusqlite::Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let conn = Connection::open_with_flags(path, flags)?;
     conn.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
@@ -121,13 +122,13 @@ pub(crate) fn open_part(path: &Path) -> rusqlite::Result<Connection> {
     Ok(conn)
 }
 
-/// Copies every page of one moment, and makes the copy a file that needs no log beside it.
+/// Copies a snapshot of every page, and makes the copy a standalone file without a log.
 pub(crate) fn copy_all(source: &Connection, copy: &mut Connection) -> rusqlite::Result<()> {
-    // All pages in one step: between two steps a driver that writes would begin the copy anew.
+    // Copy in one step, because a write between two steps would restart the copy.
     Backup::new(source, copy)?.step(-1)?;
-    // The first page says that there is a log, as the original has one.
+    // The copied header still says WAL mode.
     copy.pragma_update(None, "journal_mode", "DELETE")?;
-    // Given back once, the lock takes the file with it that the change left behind.
+    // Releasing the lock once deletes the rollback file that the mode change left.
     copy.pragma_update(None, "locking_mode", "NORMAL")?;
     copy.query_row("SELECT count(*) FROM sqlite_schema", [], |_row| Ok(()))?;
     copy.pragma_update(None, "journal_mode", "MEMORY")

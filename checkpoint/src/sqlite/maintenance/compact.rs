@@ -1,6 +1,6 @@
-//! Makes a journal smaller: drops history by age and count, and gives the room back.
+//! Shrinks a journal by deleting old history and reclaiming its space.
 //!
-//! What recovery needs is never history (`retention`). A backup of exactly this journal stands before anything goes.
+//! Data that recovery needs is never deleted, and a verified backup must exist first.
 
 use std::{
     fs,
@@ -21,7 +21,7 @@ use super::{
 use crate::{
     local::{
         check_modes,
-        file_names::{WAL, beside},
+        file_names::{WAL, with_suffix},
         make_dir,
         paths::StatePaths,
     },
@@ -29,129 +29,133 @@ use crate::{
         event::Subject,
         retention::{Bound, History},
     },
-    sqlite::{journal::lock, open::open_kept, rows::event, schema, write::prune::prune},
+    sqlite::{journal::lock, open::open_existing, rows::event, schema, write::prune::prune},
     store::OpenError,
 };
 
-/// Why a journal was not made smaller.
+/// Why a compaction failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CompactError {
-    /// The journal cannot be used, or a driver has the run.
+    /// The journal cannot be used, or a driver is running.
     #[error(transparent)]
     Journal(#[from] OpenError),
-    /// There is no backup, or it does not verify.
+    /// The backup could not be made, or failed verification.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// The backup is not of the journal as it is now.
-    #[error("{} is not of the journal as it is now", .0.display())]
+    /// The backup does not match the current journal.
+    #[error("{} is not a backup of the current journal", .0.display())]
     OtherContent(PathBuf),
     /// The journal is damaged.
     #[error("{} is {}", .0.file.display(), .0.integrity.as_str())]
     Unsound(Box<Report>),
-    /// What was confirmed is not what would be done now.
-    #[error("what would be done is {now}, not {confirmed}", now = .now.short(), confirmed = .confirmed.short())]
+    /// The confirmed hash no longer matches the preview.
+    #[error("hash {confirmed} does not match the current preview {now}", now = .now.short(), confirmed = .confirmed.short())]
     Stale {
-        /// What was confirmed.
+        /// The hash that was confirmed.
         confirmed: PlanHash,
-        /// What it would be now.
+        /// The current hash.
         now: PlanHash,
     },
 }
 
-/// What is to go.
+/// A request to compact a journal.
 #[derive(Clone, Debug)]
 pub struct Compaction<'a> {
     /// The state directory.
     pub dir: &'a Path,
-    /// Rows older than this go.
+    /// Older rows are deleted.
     pub older_than: Millis,
-    /// Of each kind at most so many of the newest stay.
+    /// Maximum rows to keep of each kind.
     pub keep: u64,
-    /// A backup of the journal as it is; without one it is made.
+    /// An existing backup of the current journal. If `None`, one is made.
     pub backup: Option<PathBuf>,
-    /// The time.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// What a compaction drops, to be shown before it is confirmed.
+/// The effect of a compaction, shown for confirmation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Preview {
-    /// The hash that confirms exactly this.
+    /// The hash that confirms this preview.
     pub hash: PlanHash,
-    /// How many rows of each kind go.
+    /// The number of rows to delete, by kind.
     pub drops: Vec<(&'static str, u64)>,
-    /// How large the journal is, in bytes.
+    /// The journal's size in bytes.
     pub bytes: u64,
 }
 
-/// What was done.
+/// The result of a compaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Compacted {
-    /// What was confirmed.
+    /// The confirmed preview.
     pub preview: Preview,
-    /// The backup that has everything.
+    /// The backup that contains the deleted rows.
     pub backup: PathBuf,
-    /// How large the journal is now, in bytes.
+    /// The journal's new size in bytes.
     pub bytes: u64,
-    /// How whole it is now.
+    /// The journal's integrity afterwards.
     pub integrity: Integrity,
 }
 
-/// A journal that is held for the while.
-struct Held {
+/// A journal that is locked for compaction.
+struct Locked {
     conn: Connection,
-    /// The digest of what it says.
+    /// The digest of its rows.
     sha256: String,
     preview: Preview,
-    /// Given back last.
+    /// Declared last, so that it is released last.
     _lock: crate::local::run_lock::RunLock,
 }
 
 impl Compaction<'_> {
-    /// Shows what would go.
+    /// Reports which rows would be deleted.
     ///
     /// # Errors
-    /// Refuses a run that is driven, a damaged journal, and a backup of anything else.
+    ///
+    /// Fails if a driver is running, the journal is damaged, or the given backup does not match it.
     pub fn preview(&self) -> Result<Preview, CompactError> {
-        let held = self.hold()?;
+        let locked = self.prepare()?;
         if self.backup.is_some() {
-            self.backed_up(&held.sha256)?;
+            self.backed_up(&locked.sha256)?;
         }
-        Ok(held.preview)
+        Ok(locked.preview)
     }
 
-    /// Drops what `confirmed` showed, once a backup of all of it stands.
+    /// Backs up the journal if necessary, then performs the compaction whose preview has the hash
+    /// `confirmed`.
     ///
     /// # Errors
-    /// As [`preview`](Self::preview); refuses if something moved since.
+    ///
+    /// The same as [`preview`](Self::preview). Also fails if the preview has changed.
     pub fn confirm(&self, confirmed: PlanHash) -> Result<Compacted, CompactError> {
-        let mut held = self.hold()?;
-        if held.preview.hash != confirmed {
-            return Err(CompactError::Stale { confirmed, now: held.preview.hash });
+        let mut locked = self.prepare()?;
+        if locked.preview.hash != confirmed {
+            return Err(CompactError::Stale { confirmed, now: locked.preview.hash });
         }
-        let backup = self.backed_up(&held.sha256)?;
+        let backup = self.backed_up(&locked.sha256)?;
         let path = StatePaths::new(self.dir).journal();
         let shrink = |conn: &mut Connection| {
             let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
             prune(&tx, self.now, |_kind| self.bound())?;
-            self.tell(&tx, &backup)?;
+            self.log_event(&tx, &backup)?;
             tx.commit()?;
             conn.execute_batch("VACUUM")?;
             conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false)?;
             conn.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_row| Ok(()))
         };
-        shrink(&mut held.conn).map_err(|error| OpenError::sql(&path, error))?;
-        let report = verify::check(&mut held.conn, &path, |_checked| Ok(()))?;
-        let preview = held.preview;
-        held.conn.close().map_err(|(_conn, error)| OpenError::sql(&path, error))?;
+        shrink(&mut locked.conn).map_err(|error| OpenError::sql(&path, error))?;
+        let report = verify::check(&mut locked.conn, &path, |_checked| Ok(()))?;
+        let preview = locked.preview;
+        locked.conn.close().map_err(|(_conn, error)| OpenError::sql(&path, error))?;
         if report.integrity == Integrity::Unrecoverable {
             return Err(CompactError::Unsound(Box::new(report)));
         }
         Ok(Compacted { preview, backup, bytes: bytes(&path), integrity: report.integrity })
     }
 
-    /// Takes the run, checks the journal, and counts what would go in a transaction that is undone.
-    fn hold(&self) -> Result<Held, CompactError> {
+    /// Locks the run, verifies the journal, and counts the rows to delete in a transaction that is
+    /// rolled back.
+    fn prepare(&self) -> Result<Locked, CompactError> {
         let paths = StatePaths::new(self.dir);
         check_modes(&paths)?;
         let report = verify::journal(self.dir)?;
@@ -161,29 +165,29 @@ impl Compaction<'_> {
         let lock = lock(&paths)?;
         super::swap::finish(&paths)?;
         let path = paths.journal();
-        let mut conn = open_kept(&paths)?;
+        let mut conn = open_existing(&paths)?;
         schema::check(&conn).map_err(|error| OpenError::schema(&path, error))?;
         let mut count = || {
             let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
             let (sha256, _counts) = digest::digest(&tx)?;
-            let gone = prune(&tx, self.now, |_kind| self.bound())?;
+            let deleted = prune(&tx, self.now, |_kind| self.bound())?;
             tx.rollback()?;
-            Ok((sha256, gone))
+            Ok((sha256, deleted))
         };
-        let (sha256, gone) = count().map_err(|error| OpenError::sql(&path, error))?;
-        let drops: Vec<_> = History::ALL.map(History::as_str).into_iter().zip(gone).collect();
+        let (sha256, deleted) = count().map_err(|error| OpenError::sql(&path, error))?;
+        let drops: Vec<_> = History::ALL.map(History::as_str).into_iter().zip(deleted).collect();
         let shown = format!("{sha256} {drops:?}");
         let hash = PlanHash::of(shown.as_bytes());
         let preview = Preview { hash, drops, bytes: bytes(&path) };
-        Ok(Held { conn, sha256, preview, _lock: lock })
+        Ok(Locked { conn, sha256, preview, _lock: lock })
     }
 
-    /// The same for every kind of row.
+    /// The limits, which are the same for every kind of row.
     const fn bound(&self) -> Bound {
         Bound { least: self.keep, per_hundred: 0, age: Some(self.older_than) }
     }
 
-    /// A backup of exactly what the journal says: the one that was named, or a new one.
+    /// Returns a verified backup of the current journal: the given one, or a new one.
     fn backed_up(&self, sha256: &str) -> Result<PathBuf, CompactError> {
         let path = self.backup.clone().map_or_else(|| self.back_up(sha256), Ok)?;
         let report = verify::backup(&path)?;
@@ -200,15 +204,15 @@ impl Compaction<'_> {
         let seconds = (self.now.as_millis() / 1_000).cast_signed();
         let stamp = stamp(seconds).map_err(|error| OpenError::sql(&dir, error))?;
         let path = dir.join(format!("{stamp}-{}.db", sha256.get(..12).unwrap_or(sha256)));
-        // One of the same second and the same content stands for this one.
+        // A backup with the same time and content can be reused.
         if !path.exists() {
             backup::make(self.dir, &path, self.now)?;
         }
         Ok(path)
     }
 
-    fn tell(&self, conn: &Connection, backup: &Path) -> rusqlite::Result<()> {
-        let text = format!("history was dropped; the backup {} has it", backup.display());
+    fn log_event(&self, conn: &Connection, backup: &Path) -> rusqlite::Result<()> {
+        let text = format!("the journal was compacted; the deleted history is in the backup {}", backup.display());
         event::append(conn, &Subject::Run, "compacted", &text, self.now)
     }
 }
@@ -216,5 +220,5 @@ impl Compaction<'_> {
 /// The size of the journal with its log, in bytes.
 fn bytes(path: &Path) -> u64 {
     let size = |path: &Path| fs::metadata(path).map_or(0, |found| found.len());
-    size(path).saturating_add(size(&beside(path, WAL)))
+    size(path).saturating_add(size(&with_suffix(path, WAL)))
 }

@@ -1,4 +1,4 @@
-//! What a journal says, as one digest: the same rows give the same digest, however the file lays them out.
+//! A digest of a journal's rows that does not depend on the file's physical layout.
 
 use rusqlite::{Connection, types::ValueRef};
 use sha2::{Digest as _, Sha256};
@@ -20,15 +20,15 @@ pub(crate) const TABLES: [(&str, &str); 13] = [
     ("pass", "number"),
 ];
 
-/// How many rows a table has.
+/// A table and its number of rows.
 pub(crate) type Count = (&'static str, u64);
 
-/// The digest of everything that the journal says, and how many rows each table has. The caller holds a transaction.
+/// The digest of all rows, and the row count of each table. The caller must hold a transaction.
 pub(crate) fn digest(conn: &Connection) -> rusqlite::Result<(String, Vec<Count>)> {
     let mut hash = Sha256::new();
     let mut counts = Vec::new();
     for (table, order) in TABLES {
-        // A backup of an older program has fewer of them, and is vouched for as it is.
+        // A backup from an older version has fewer tables.
         if !conn.table_exists(None, table)? {
             continue;
         }
@@ -42,7 +42,7 @@ pub(crate) fn digest(conn: &Connection) -> rusqlite::Result<(String, Vec<Count>)
                 add(&mut hash, row.get_ref(column)?);
             }
         }
-        // The count parts the tables, as its length parts each value from the next.
+        // The count separates the tables, as the length prefix separates the values.
         hash.update([b'#']);
         hash.update(count.to_le_bytes());
         counts.push((table, count));

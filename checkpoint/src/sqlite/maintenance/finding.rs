@@ -1,22 +1,23 @@
-//! What is wrong with a journal, and how bad that is.
+//! The problems that verification finds, and their severity.
 
 use reconciler_core::redact::Redacted;
 use serde::Serialize;
 
-/// How whole a journal is.
+/// The health of a journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Integrity {
-    /// Nothing is wrong.
+    /// No problems were found.
     Healthy,
-    /// A driver takes it: what is bad is history, or is looked for at the providers before anything is done.
+    /// A driver can use it. The bad rows are history, or are checked against the providers before
+    /// any action.
     Degraded,
-    /// A driver refuses it, or must not be given it.
+    /// A driver refuses it, or must not use it.
     Unrecoverable,
 }
 
 impl Integrity {
-    /// The stable text.
+    /// The stable name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Healthy => "healthy",
@@ -26,15 +27,15 @@ impl Integrity {
     }
 }
 
-/// One thing that is wrong.
+/// One problem in a journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// What it makes of the journal.
+    /// Its severity.
     pub integrity: Integrity,
     /// The table, or `pages` or `schema`.
     pub place: &'static str,
-    /// The row's key as it stands there; empty where it is no row.
+    /// The row's raw key. Empty if the problem is not in a row.
     pub key: String,
-    /// What is wrong, and what becomes of it.
+    /// The problem and its consequence.
     pub what: Redacted,
 }

@@ -1,4 +1,4 @@
-//! Rows as JSON, for people and for programs that want everything. What looks like a secret is not shown.
+//! Exports journal rows as JSON, with anything that looks like a secret redacted.
 
 use std::{
     io::{BufWriter, Write as _},
@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 use super::{
     backup::BackupError,
     digest::TABLES,
-    temp_file::{Part, PartError},
+    temp_file::{TempFile, PartError},
 };
 use crate::{
     local::paths::StatePaths,
@@ -23,7 +23,7 @@ use crate::{
     store::OpenError,
 };
 
-/// A kind of row that can be looked at.
+/// A kind of row to inspect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Operations.
@@ -50,18 +50,19 @@ impl Kind {
     }
 }
 
-/// Which rows to look at.
+/// A selection of rows, with a limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Which {
-    /// The newest of one kind, the newest first; records in the order of slots.
+    /// The latest rows of one kind, newest first. Records are ordered by slot.
     Newest(Kind, u32),
-    /// All that is about one slot: its record, its newest steps and its newest events.
+    /// One slot's record, latest steps and latest events.
     Slot(String, u32),
 }
 
-/// The rows of the journal in `dir` that `which` names, as objects whose `table` says what they are.
+/// The selected rows of the journal in `dir`, as objects with a `table` field.
 ///
 /// # Errors
+///
 /// Fails if there is no journal or it cannot be read.
 pub fn rows(dir: &Path, which: &Which) -> Result<Vec<Value>, OpenError> {
     let mut all = Vec::new();
@@ -69,7 +70,7 @@ pub fn rows(dir: &Path, which: &Which) -> Result<Vec<Value>, OpenError> {
         all.push(value);
         true
     };
-    look(dir, |conn| match which {
+    with_snapshot(dir, |conn| match which {
         Which::Newest(kind, limit) => {
             let (table, order) = kind.table();
             each(conn, table, &format!("ORDER BY {order} LIMIT {limit}"), &[], &mut keep).map(drop)
@@ -85,12 +86,13 @@ pub fn rows(dir: &Path, which: &Which) -> Result<Vec<Value>, OpenError> {
     Ok(all)
 }
 
-/// Gives every row of the journal in `dir` to `take`, all of one moment, until it says no.
+/// Passes every row of a snapshot of the journal in `dir` to `take`, until that returns false.
 ///
 /// # Errors
+///
 /// Fails if there is no journal or it cannot be read.
 pub fn export(dir: &Path, mut take: impl FnMut(Value) -> bool) -> Result<(), OpenError> {
-    look(dir, |conn| {
+    with_snapshot(dir, |conn| {
         for (table, order) in TABLES {
             if !each(conn, table, &format!("ORDER BY {order}"), &[], &mut take)? {
                 break;
@@ -100,14 +102,16 @@ pub fn export(dir: &Path, mut take: impl FnMut(Value) -> bool) -> Result<(), Ope
     })
 }
 
-/// Writes every row of the journal in `dir` to the new file `target`, one object a line; says how many.
+/// Writes every row of the journal in `dir` to the new file `target` as JSON lines. Returns the
+/// number of rows.
 ///
 /// # Errors
-/// Fails if there is no journal or it cannot be read, and if the file exists or cannot be written.
+///
+/// Fails if there is no journal or it cannot be read, or if `target` exists or cannot be written.
 pub fn export_to(dir: &Path, target: &Path) -> Result<u64, BackupError> {
-    let mut part = Part::begin(target)?;
+    let mut temp = TempFile::create(target)?;
     let (mut count, mut failed) = (0_u64, None);
-    let mut out = BufWriter::new(part.file());
+    let mut out = BufWriter::new(temp.file());
     export(dir, |row| {
         count = count.saturating_add(1);
         failed = writeln!(out, "{row}").err();
@@ -116,11 +120,11 @@ pub fn export_to(dir: &Path, target: &Path) -> Result<u64, BackupError> {
     let written = failed.map_or_else(|| out.flush(), Err);
     drop(out);
     written.map_err(PartError::io(target))?;
-    part.place(target)?;
+    temp.persist(target)?;
     Ok(count)
 }
 
-fn look(
+fn with_snapshot(
     dir: &Path,
     read: impl FnOnce(&Connection) -> rusqlite::Result<()>,
 ) -> Result<(), OpenError> {
@@ -154,7 +158,7 @@ fn each(
 fn object(table: &str, names: &[String], row: &Row<'_>) -> rusqlite::Result<Value> {
     let mut object = Map::new();
     object.insert("table".to_owned(), table.into());
-    // The sums are the journal's own.
+    // Checksums are internal.
     for (column, name) in names.iter().enumerate().filter(|(_, name)| *name != "sum") {
         object.insert(name.clone(), value(row.get_ref(column)?));
     }
@@ -177,11 +181,12 @@ fn value(raw: ValueRef<'_>) -> Value {
     }
 }
 
-/// Redacts the free text in `json`, which is the value of the field `field`. Identifiers and keys are never rewritten.
+/// Redacts the free text in `json`, which is the value of the field `field`. Identifiers and keys
+/// are never rewritten.
 fn clean(field: &str, json: Value) -> Value {
     match json {
         Value::Null | Value::Bool(_) | Value::Number(_) => json,
-        // A lease or a workload handle, as its provider gave it.
+        // A lease or workload handle from a provider.
         Value::Object(ref fields)
             if fields.contains_key("handle") && fields.contains_key("fence") =>
         {
@@ -199,7 +204,7 @@ fn clean(field: &str, json: Value) -> Value {
         }
         Value::Array(items) => items.into_iter().map(|item| clean(field, item)).collect(),
         Value::Object(fields) => {
-            // Elsewhere a key is a field of ours, or the name of a group or a port.
+            // Elsewhere, keys are our own field names, or the names of groups and ports.
             let has_user_values = matches!(field, "env" | "labels" | "secret_env");
             let member = |(name, value): (String, Value)| {
                 let hidden = has_user_values && value.is_string() && is_secret_key(&name);

@@ -1,7 +1,7 @@
-//! What a backup says of itself.
+//! The manifest that describes a backup.
 //!
-//! It stands in the backup as one more table, not in a file beside it: one file cannot be parted from what vouches for
-//! it, and it is placed by one rename. Its digest is over what the rows say, since a file cannot hold its own.
+//! It is an extra table in the backup, so the two cannot be separated and one rename publishes
+//! both. Its digest covers the rows, because a file cannot contain its own digest.
 
 use std::collections::BTreeMap;
 
@@ -15,32 +15,33 @@ use serde::{Deserialize, Serialize};
 use super::digest;
 use crate::{
     model::owner::OwnerRecord,
-    sqlite::{codec::misread, schema, schema::BACKUP_ID},
+    sqlite::{codec::decode_error, schema, schema::BACKUP_ID},
 };
 
-/// What a backup is of, and what vouches for it.
+/// A description of a backup, with the digest that verifies it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     /// The run.
     pub run: Uuid,
-    /// Its name.
+    /// The run's name.
     pub name: RunName,
-    /// The schema of its tables.
+    /// The schema version.
     pub schema: u32,
-    /// The fence of the newest driver that it knows.
+    /// The fence of the latest owner.
     pub fence: Fence,
-    /// The generation of its newest shape; zero if there is none.
+    /// The generation of the latest shape, or zero if there is none.
     pub generation: Generation,
-    /// When it was made.
+    /// When the backup was made.
     pub made_at: Timestamp,
-    /// How many rows each table has.
+    /// The number of rows in each table.
     pub rows: BTreeMap<String, u64>,
-    /// The SHA-256 of everything that its rows say, in hexadecimal digits.
+    /// The SHA-256 digest of all rows, in hex.
     pub sha256: String,
 }
 
 impl Manifest {
-    /// What the journal behind `conn` is now; nothing if it never had an owner. The caller holds a transaction.
+    /// Describes the journal behind `conn`. `None` if it never had an owner. The caller must hold a
+    /// transaction.
     pub(crate) fn of(conn: &Connection, made_at: Timestamp) -> rusqlite::Result<Option<Self>> {
         let Some(owner) = OwnerRecord::find(conn)? else { return Ok(None) };
         let (sha256, counts) = digest::digest(conn)?;
@@ -58,25 +59,26 @@ impl Manifest {
         }))
     }
 
-    /// Makes the file behind `conn` a backup that says so.
+    /// Stores the manifest and marks the file as a backup.
     pub(crate) fn write(&self, conn: &Connection) -> rusqlite::Result<()> {
         let json = serde_json::to_string(self)
             .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
         conn.execute_batch("CREATE TABLE manifest (json TEXT NOT NULL) STRICT")?;
         conn.execute("INSERT INTO manifest VALUES (?1)", params![json])?;
-        // A backup that is put in a journal's place by hand would bring an old fence back: it is no journal.
+        // Drivers refuse this id, because a backup copied into place by hand would restore an old
+        // fence.
         conn.pragma_update(None, "application_id", BACKUP_ID)
     }
 
-    /// Makes the file behind `conn` a journal again.
-    pub(crate) fn take_out(conn: &Connection) -> rusqlite::Result<()> {
+    /// Removes the manifest and marks the file as a journal.
+    pub(crate) fn remove(conn: &Connection) -> rusqlite::Result<()> {
         conn.execute_batch("DROP TABLE manifest")?;
         conn.pragma_update(None, "application_id", schema::APPLICATION_ID)
     }
 
-    /// What the backup behind `conn` says of itself.
+    /// Reads a backup's manifest.
     pub(crate) fn read(conn: &Connection) -> rusqlite::Result<Self> {
         let json: String = conn.query_row("SELECT json FROM manifest", [], |row| row.get(0))?;
-        serde_json::from_str(&json).map_err(|error| misread(Type::Text, error))
+        serde_json::from_str(&json).map_err(|error| decode_error(Type::Text, error))
     }
 }

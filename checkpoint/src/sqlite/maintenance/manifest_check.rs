@@ -1,4 +1,4 @@
-//! Opening a backup: only where its manifest vouches for everything in it.
+//! Opens a backup and verifies it against its manifest.
 
 use std::path::Path;
 
@@ -11,10 +11,11 @@ use crate::{
     store::OpenError,
 };
 
-/// Opens the backup at `file`, whose manifest vouches for everything in it.
+/// Opens the backup at `file`.
 ///
 /// # Errors
-/// Refuses what is no backup, what was changed since it was made, and a newer schema.
+///
+/// Refuses a file that is not a backup, was modified, or has a newer schema.
 pub(crate) fn open(file: &Path) -> Result<(Connection, Manifest), OpenError> {
     check_own(file, false)?;
     if !file.exists() {
@@ -25,17 +26,17 @@ pub(crate) fn open(file: &Path) -> Result<(Connection, Manifest), OpenError> {
     let mut read = || {
         let tx = conn.transaction()?;
         let manifest = Manifest::read(&tx)?;
-        vouches(&tx, &manifest).map(|vouched| (manifest, vouched))
+        matches_digest(&tx, &manifest).map(|is_intact| (manifest, is_intact))
     };
-    let (manifest, vouched) = read().map_err(|error| OpenError::sql(file, error))?;
-    if vouched {
+    let (manifest, is_intact) = read().map_err(|error| OpenError::sql(file, error))?;
+    if is_intact {
         return Ok((conn, manifest));
     }
-    let what = "its rows are not those that its manifest vouches for".to_owned();
+    let what = "its rows do not match the digest in its manifest".to_owned();
     Err(OpenError::Damaged { path: file.to_owned(), what })
 }
 
-/// True if everything that the rows say gives the digest that `manifest` has.
-fn vouches(conn: &Connection, manifest: &Manifest) -> rusqlite::Result<bool> {
+/// True if the digest of the rows equals the one in `manifest`.
+fn matches_digest(conn: &Connection, manifest: &Manifest) -> rusqlite::Result<bool> {
     digest::digest(conn).map(|(digest, _counts)| digest == manifest.sha256)
 }

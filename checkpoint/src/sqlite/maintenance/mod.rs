@@ -1,7 +1,7 @@
-//! Looking after a journal: is it whole, copies of it, putting one back, setting one aside, making it smaller.
+//! Journal maintenance: verify, inspect, back up, restore and compact.
 //!
-//! Everything here that changes a journal holds its run's lock, so that no driver lives beside it, and changes what
-//! stands on disk by one rename; a process that is killed anywhere leaves the journal of before or of after.
+//! Anything that changes a journal holds the run lock, so no driver can run at the same time. Each
+//! change is atomic: a process that is killed leaves either the old journal or the new one.
 
 pub mod backup;
 pub mod compact;

@@ -1,8 +1,9 @@
-//! A backup, or an empty journal, in the place of the present one, which is set aside and never deleted.
+//! Replaces the journal with a backup or an empty journal. The old one is quarantined, never
+//! deleted.
 //!
-//! Whatever the new journal knows, its fence is above every fence that is known to have been given out, so that a
-//! driver that is still about stays fenced (C16). What it does not know, the next driver finds at the providers and
-//! reports as owned without record; it destroys none of it (C4).
+//! The new journal's fence is higher than every known fence, so a driver that is still running
+//! stays fenced. The next driver reports the provider resources that the new journal lacks as
+//! orphans, and does not destroy them.
 
 use std::path::{Path, PathBuf};
 
@@ -19,16 +20,16 @@ use super::{
     finding::Integrity,
     manifest::Manifest,
     manifest_check, swap,
-    temp_file::{Part, PartError},
+    temp_file::{TempFile, PartError},
     verify,
 };
 use crate::{
     local::{make_dir, paths::StatePaths, run_lock::RunLock},
     model::{event::Subject, owner::OwnerRecord},
     sqlite::{
-        codec::misread,
+        codec::decode_error,
         journal::lock,
-        open::Beside,
+        open::Sidecars,
         open_read_only::{open_file, open_reading},
         rows::event,
         schema,
@@ -37,10 +38,10 @@ use crate::{
     store::OpenError,
 };
 
-/// Why nothing took the journal's place.
+/// Why the journal was not replaced.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplaceError {
-    /// The journal cannot be used, or a driver has the run.
+    /// The journal cannot be used, or a driver is running.
     #[error(transparent)]
     Journal(#[from] OpenError),
     /// The backup cannot be used.
@@ -49,107 +50,113 @@ pub enum ReplaceError {
     /// The new journal cannot be written.
     #[error(transparent)]
     File(#[from] PartError),
-    /// What was confirmed is not what would be done now.
-    #[error("what would be done is {now}, not {confirmed}", now = .now.short(), confirmed = .confirmed.short())]
+    /// The confirmed hash no longer matches the preview.
+    #[error("hash {confirmed} does not match the current preview {now}", now = .now.short(), confirmed = .confirmed.short())]
     Stale {
-        /// What was confirmed.
+        /// The hash that was confirmed.
         confirmed: PlanHash,
-        /// What it would be now.
+        /// The current hash.
         now: PlanHash,
     },
-    /// Neither the journal, nor the lock, nor the caller says which run it is.
-    #[error("it is not known which run {} keeps", .0.display())]
+    /// The run cannot be determined from the journal, the lock file or the request.
+    #[error("cannot determine which run {} belongs to", .0.display())]
     UnknownRun(PathBuf),
 }
 
-/// What takes the journal's place.
+/// The contents of the new journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Source {
     /// The backup in this file.
     Backup(PathBuf),
-    /// A journal that knows nothing but its fence.
+    /// An empty journal that has only an owner and a fence.
     Nothing,
 }
 
-/// What is to be done, and where.
+/// A request to replace a journal.
 #[derive(Clone, Debug)]
 pub struct Replacement<'a> {
     /// The state directory.
     pub dir: &'a Path,
-    /// What takes the journal's place.
+    /// The contents of the new journal.
     pub source: Source,
-    /// The run that it must be, if the caller knows.
+    /// The expected run, if known.
     pub run: Option<Uuid>,
     /// The highest fence that the providers have seen.
     pub seen: Fence,
-    /// The time.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// What a replacement does, to be shown before it is confirmed.
+/// The effect of a replacement, shown for confirmation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Preview {
-    /// The hash that confirms exactly this.
+    /// The hash that confirms this preview.
     pub hash: PlanHash,
     /// The run.
     pub run: Uuid,
-    /// What is wrong with the present journal; nothing if there is none.
+    /// The integrity of the current journal. `None` if there is none.
     pub present: Option<Integrity>,
-    /// What the present journal holds, as far as it can be read.
+    /// A description of the current journal, if it is readable.
     pub present_is: Option<Manifest>,
-    /// What the backup holds.
+    /// The backup's manifest.
     pub backup: Option<Manifest>,
     /// The fence of the new journal.
     pub fence: Fence,
 }
 
-/// What was done.
+/// The result of a replacement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Replaced {
-    /// What was confirmed.
+    /// The confirmed preview.
     pub preview: Preview,
-    /// Where the old journal went; nothing if there was none.
+    /// The old journal's directory in the quarantine. `None` if there was no journal.
     pub aside: Option<PathBuf>,
 }
 
 impl Replacement<'_> {
-    /// Shows what would be done.
+    /// Reports what the replacement would do.
     ///
     /// # Errors
-    /// Refuses a run that is driven, a backup that is of another run, newer, or does not verify.
+    ///
+    /// Fails if a driver is running, or if the backup belongs to another run, has a newer schema or
+    /// fails verification.
     pub fn preview(&self) -> Result<Preview, ReplaceError> {
-        // Where no driver ever was there is nothing to hold.
+        // There is no lock file if no driver ever ran here.
         let paths = StatePaths::new(self.dir);
         let _lock = paths.lock().exists().then(|| lock(&paths)).transpose()?;
-        self.look()
+        self.compute_preview()
     }
 
-    /// Does what `confirmed` showed, telling of each deed before it is done.
+    /// Performs the replacement whose preview has the hash `confirmed`, and calls `progress` before
+    /// each step.
+    ///
+    /// An interrupted replacement leaves either the old journal or the new one.
     ///
     /// # Errors
-    /// As [`preview`](Self::preview); refuses if something moved since. Nothing is changed then. A process that ends
-    /// on the way leaves the journal of before, or of after.
+    ///
+    /// The same as [`preview`](Self::preview). Also fails, without changing anything, if the
+    /// preview has changed.
     pub fn confirm(
         &self,
         confirmed: PlanHash,
-        tell: &mut dyn FnMut(&str),
+        progress: &mut dyn FnMut(&str),
     ) -> Result<Replaced, ReplaceError> {
         make_dir(self.dir)?;
         let lock = lock(&StatePaths::new(self.dir))?;
-        let preview = self.look()?;
+        let preview = self.compute_preview()?;
         if preview.hash != confirmed {
             return Err(ReplaceError::Stale { confirmed, now: preview.hash });
         }
         let paths = StatePaths::new(self.dir);
-        // One that was broken off after its rename is the present journal, and goes aside like any other.
+        // Finish an interrupted replacement first. Its journal is the current one.
         swap::finish(&paths)?;
-        tell("begins a new journal");
-        let part = Part::begin(&paths.next_journal())?;
-        self.fill(&part, &preview, tell)?;
-        tell("puts it in the journal's place");
-        part.place(&paths.next_journal())?;
-        let aside = swap::finish_watched(&paths, tell)?;
-        tell("notes the run");
+        progress("creating a new journal");
+        let temp = TempFile::create(&paths.next_journal())?;
+        self.fill(&temp, &preview, progress)?;
+        progress("activating the new journal");
+        temp.persist(&paths.next_journal())?;
+        let aside = swap::finish_with_progress(&paths, progress)?;
+        progress("recording the run in the lock file");
         let io = |error| OpenError::io(&paths.lock(), error);
         if !RunLock::was_used(&paths.lock()).map_err(io)? {
             lock.mark_used(preview.run).map_err(io)?;
@@ -157,7 +164,7 @@ impl Replacement<'_> {
         Ok(Replaced { preview, aside })
     }
 
-    fn look(&self) -> Result<Preview, ReplaceError> {
+    fn compute_preview(&self) -> Result<Preview, ReplaceError> {
         let paths = StatePaths::new(self.dir);
         let io = |error| OpenError::io(&paths.lock(), error);
         let (present, owner) = present(&paths)?;
@@ -171,7 +178,7 @@ impl Replacement<'_> {
         }
         let expected = kept.or(self.run).or(marked);
         let backup = match &self.source {
-            Source::Backup(file) => Some(sound(file)?),
+            Source::Backup(file) => Some(verified_manifest(file)?),
             Source::Nothing => None,
         };
         if let (Source::Backup(path), Some(manifest), Some(expected)) =
@@ -197,7 +204,7 @@ impl Replacement<'_> {
         Ok(preview)
     }
 
-    /// A hash of everything that is shown.
+    /// A hash of everything in the preview.
     fn hash(&self, preview: &Preview) -> PlanHash {
         let digest = |manifest: &Option<Manifest>| {
             manifest.as_ref().map_or_else(String::new, |manifest| manifest.sha256.clone())
@@ -216,30 +223,30 @@ impl Replacement<'_> {
 
     fn fill(
         &self,
-        part: &Part,
+        temp: &TempFile,
         preview: &Preview,
-        tell: &mut dyn FnMut(&str),
+        progress: &mut dyn FnMut(&str),
     ) -> Result<(), ReplaceError> {
-        let sql = |error| OpenError::sql(part.path(), error);
-        let mut conn = backup::open_part(part.path()).map_err(sql)?;
+        let sql = |error| OpenError::sql(temp.path(), error);
+        let mut conn = backup::open_temp(temp.path()).map_err(sql)?;
         if let Source::Backup(file) = &self.source {
-            tell("copies the backup");
+            progress("copying the backup");
             let (source, _manifest) = manifest_check::open(file)?;
             backup::copy_all(&source, &mut conn).map_err(sql)?;
         }
-        tell("makes it a journal");
+        progress("initialising the new journal");
         let tx = conn.transaction().map_err(sql)?;
         if matches!(self.source, Source::Backup(_)) {
-            Manifest::take_out(&tx).map_err(sql)?;
+            Manifest::remove(&tx).map_err(sql)?;
         }
-        schema::bring_up(&tx).map_err(|error| OpenError::schema(part.path(), error))?;
+        schema::migrate(&tx).map_err(|error| OpenError::schema(temp.path(), error))?;
         self.claim(&tx, preview).map_err(sql)?;
         tx.commit().map_err(sql)?;
         conn.close().map_err(|(_conn, error)| sql(error))?;
-        tell("checks it");
-        let mut conn = open_file(part.path())?;
-        let report = verify::check(&mut conn, part.path(), |conn| {
-            schema::check(conn).map_err(|error: SchemaError| OpenError::schema(part.path(), error))
+        progress("verifying the new journal");
+        let mut conn = open_file(temp.path())?;
+        let report = verify::check(&mut conn, temp.path(), |conn| {
+            schema::check(conn).map_err(|error: SchemaError| OpenError::schema(temp.path(), error))
         })?;
         match report.integrity {
             Integrity::Healthy | Integrity::Degraded => Ok(()),
@@ -247,7 +254,7 @@ impl Replacement<'_> {
         }
     }
 
-    /// Raises the fence above all that are known, and says in the history what happened.
+    /// Writes the new fence, and an event that records the replacement.
     fn claim(&self, conn: &Connection, preview: &Preview) -> rusqlite::Result<()> {
         let before = OwnerRecord::find(conn)?;
         let owner = match before {
@@ -262,13 +269,13 @@ impl Replacement<'_> {
             },
         };
         owner.write(conn)?;
-        // Whoever had an operation is fenced now; nobody need wait for the end of its lease.
+        // Every earlier controller is now fenced, so its leases can expire at once.
         conn.execute("UPDATE operation_lease SET until = 0", [])?;
         let (kind, text) = match (&self.source, &preview.backup) {
             (Source::Backup(file), Some(manifest)) => (
                 "restored",
                 format!(
-                    "the journal is a backup of generation {} and fence {} from {}; what happened since is not known",
+                    "the journal was restored to generation {} and fence {} from {}; later changes are not recorded",
                     manifest.generation,
                     manifest.fence,
                     file.display()
@@ -276,7 +283,7 @@ impl Replacement<'_> {
             ),
             (Source::Backup(_) | Source::Nothing, _) => (
                 "set-aside",
-                "the journal was set aside and begins anew; what the providers hold has no record"
+                "the journal was replaced with an empty one; existing nodes are not recorded"
                     .to_owned(),
             ),
         };
@@ -284,33 +291,33 @@ impl Replacement<'_> {
     }
 }
 
-/// The run's name, as far as it can be read: the next driver writes its own.
+/// The run's name, or a placeholder that the next driver overwrites.
 fn name(preview: &Preview) -> rusqlite::Result<RunName> {
     match &preview.present_is {
         Some(present) => Ok(present.name.clone()),
-        None => "unknown".parse().map_err(|error: IdError| misread(Type::Text, error)),
+        None => "unknown".parse().map_err(|error: IdError| decode_error(Type::Text, error)),
     }
 }
 
-/// The present journal's report, and its owner as far as that can be read.
+/// Verifies the current journal, and reads its owner if possible.
 fn present(paths: &StatePaths) -> Result<(Option<verify::Report>, Option<OwnerRecord>), OpenError> {
     let report = match verify::held(paths) {
         Ok(report) => report,
         Err(OpenError::Missing { .. }) => return Ok((None, None)),
         Err(error) => return Err(error),
     };
-    // A journal that is bad elsewhere may still say who owned it.
-    let file = paths.present_journal().unwrap_or_else(|| paths.journal());
-    let beside = Beside::note(&file);
+    // The owner row may be readable even if the rest is damaged.
+    let file = paths.current_journal().unwrap_or_else(|| paths.journal());
+    let sidecars = Sidecars::note(&file);
     let owner = open_reading(paths).ok().and_then(|conn| OwnerRecord::find(&conn).ok()).flatten();
     if report.integrity == Integrity::Unrecoverable {
-        beside.forget();
+        sidecars.remove_new();
     }
     Ok((Some(report), owner))
 }
 
-/// The manifest of a backup that a driver would take.
-fn sound(file: &Path) -> Result<Manifest, BackupError> {
+/// The manifest of a backup, unless the backup is unrecoverable.
+fn verified_manifest(file: &Path) -> Result<Manifest, BackupError> {
     let report = verify::backup(file)?;
     match (report.integrity, &report.manifest) {
         (Integrity::Healthy | Integrity::Degraded, Some(_)) => Ok(manifest_check::open(file)?.1),

@@ -1,9 +1,9 @@
-//! One journal takes the place of another, however often that is broken off.
+//! Swaps in a replacement journal, and can resume after an interruption at any point.
 //!
-//! The new one is made under a name of its own and renamed to `journal.db.next`: from that rename on it is the journal
-//! for whoever looks. The rest is tidying, done by whoever holds the run's lock next: the old one goes aside with its
-//! log, and the new one takes the usual name. Its log cannot be taken for the new one's, because the new name is taken
-//! only after the log is gone.
+//! The replacement is built under a temporary name and renamed to `journal.db.next`, which makes it
+//! the journal. The next holder of the run lock finishes the swap: it moves the old journal and its
+//! log to the quarantine, then renames the new one to `journal.db`. In that order, the old log can
+//! never be applied to the new journal.
 
 use std::{
     fs,
@@ -18,22 +18,23 @@ use rusqlite::Connection;
 use super::temp_file::sync_dir_of;
 use crate::{
     local::{
-        file_names::{SHM, WAL, beside},
+        file_names::{SHM, WAL, with_suffix},
         paths::StatePaths,
         permissions::check_own,
     },
     store::OpenError,
 };
 
-/// Puts a journal that stands ready in its place, and says where the old one went. The caller holds the run's lock.
+/// Finishes a pending swap, and returns where the old journal went. The caller must hold the run
+/// lock.
 pub(crate) fn finish(paths: &StatePaths) -> Result<Option<PathBuf>, OpenError> {
-    finish_watched(paths, &mut |_deed| {})
+    finish_with_progress(paths, &mut |_step| {})
 }
 
-/// As [`finish`], telling of each deed before it is done.
-pub(crate) fn finish_watched(
+/// Like [`finish`], and calls `progress` before each step.
+pub(crate) fn finish_with_progress(
     paths: &StatePaths,
-    tell: &mut dyn FnMut(&str),
+    progress: &mut dyn FnMut(&str),
 ) -> Result<Option<PathBuf>, OpenError> {
     let next = paths.next_journal();
     check_own(&next, false)?;
@@ -42,31 +43,31 @@ pub(crate) fn finish_watched(
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(OpenError::io(&next, error)),
     };
-    // Named after when the new one was made, so that one that is broken off goes on with the same name.
+    // The name derives from the new file, so a resumed swap uses the same directory.
     let stamp = stamp(found.mtime()).map_err(|error| OpenError::sql(&next, error))?;
     let aside = paths.quarantine().join(format!("{stamp}-{}", found.ino()));
     let journal = paths.journal();
-    let old = [WAL, SHM, ""].map(|end| beside(&journal, end));
-    let there = |path: &&PathBuf| fs::symlink_metadata(path).is_ok();
-    if old.iter().any(|path| there(&path)) {
-        tell("makes room in the quarantine");
+    let old = [WAL, SHM, ""].map(|end| with_suffix(&journal, end));
+    let exists = |path: &&PathBuf| fs::symlink_metadata(path).is_ok();
+    if old.iter().any(|path| exists(&path)) {
+        progress("creating the quarantine directory");
         make_dir(&paths.quarantine()).and_then(|()| make_dir(&aside)).map_err(failed(&aside))?;
     }
-    for path in old.iter().filter(there) {
+    for path in old.iter().filter(exists) {
         let name = path.file_name().unwrap_or_default();
-        tell(&format!("moves {} aside", name.display()));
+        progress(&format!("moving {} to the quarantine", name.display()));
         fs::rename(path, aside.join(name)).map_err(failed(path))?;
     }
     let moved = aside.exists().then_some(aside);
     if let Some(aside) = &moved {
-        tell("syncs the quarantine");
+        progress("syncing the quarantine");
         for made in [&aside.join("journal.db"), aside, &paths.quarantine()] {
             sync_dir_of(made).map_err(failed(made))?;
         }
     }
-    tell("gives the new journal its name");
+    progress("renaming the new journal");
     fs::rename(&next, &journal).map_err(failed(&next))?;
-    tell("syncs the state directory");
+    progress("syncing the state directory");
     sync_dir_of(&journal).map_err(failed(&journal))?;
     Ok(moved)
 }
@@ -82,7 +83,7 @@ fn make_dir(path: &Path) -> io::Result<()> {
     }
 }
 
-/// A time in whole seconds as `20261129T223904Z`.
+/// Formats a Unix time as in `20261129T223904Z`.
 pub(crate) fn stamp(seconds: i64) -> rusqlite::Result<String> {
     let conn = Connection::open_in_memory()?;
     conn.query_row("SELECT strftime('%Y%m%dT%H%M%SZ', ?1, 'unixepoch')", [seconds], |row| {

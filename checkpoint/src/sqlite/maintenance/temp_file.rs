@@ -1,4 +1,4 @@
-//! A file that is being made: under a name of its own, private, and removed only while it is proven to be ours (R127).
+//! A private temporary file that is renamed into place when it is complete.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -9,44 +9,44 @@ use std::{
 
 use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 
-/// Why a file could not be made.
+/// Why a file could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum PartError {
-    /// Something has that name already; nothing is overwritten.
-    #[error("{} exists already", .0.display())]
+    /// The target already exists, and is not overwritten.
+    #[error("{} already exists", .0.display())]
     Exists(PathBuf),
-    /// Somebody put another file in the place of the unfinished one; it is left alone.
-    #[error("{} is not the file that was begun; it is left alone", .0.display())]
+    /// Another process replaced the temporary file. The replacement is left untouched.
+    #[error("the temporary file {} was replaced by another process", .0.display())]
     Swapped(PathBuf),
     /// Reading or writing failed.
-    #[error("{} cannot be written", path.display())]
+    #[error("cannot write {}", path.display())]
     Io {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: io::Error,
     },
 }
 
 impl PartError {
-    /// Names a failure at `path`.
+    /// Wraps an I/O error for `path`.
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         |source| Self::Io { path: path.to_owned(), source }
     }
 }
 
-/// An unfinished file. Dropped without being placed, it is removed, if it is still the one that was begun.
+/// An unfinished file. Dropping it deletes it, unless another file has taken its name.
 #[derive(Debug)]
-pub(crate) struct Part {
+pub(crate) struct TempFile {
     path: PathBuf,
     file: File,
-    placed: bool,
+    persisted: bool,
 }
 
-impl Part {
-    /// Begins a file that is to stand at `target` in the end; nothing may stand there now.
-    pub(crate) fn begin(target: &Path) -> Result<Self, PartError> {
+impl TempFile {
+    /// Creates a temporary file next to `target`, which must not exist.
+    pub(crate) fn create(target: &Path) -> Result<Self, PartError> {
         if fs::symlink_metadata(target).is_ok() {
             return Err(PartError::Exists(target.to_owned()));
         }
@@ -60,21 +60,20 @@ impl Part {
             .custom_flags(OFlags::NOFOLLOW.bits().cast_signed())
             .open(&path)
             .map_err(PartError::io(&path))?;
-        Ok(Self { path, file, placed: false })
+        Ok(Self { path, file, persisted: false })
     }
 
-    /// Where it stands until it is placed.
+    /// The temporary path.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The file itself.
     pub(crate) fn file(&mut self) -> &mut File {
         &mut self.file
     }
 
-    /// Syncs it and gives it its name, unless something took that meanwhile.
-    pub(crate) fn place(mut self, target: &Path) -> Result<(), PartError> {
+    /// Syncs the file and renames it to `target`, unless that exists by now.
+    pub(crate) fn persist(mut self, target: &Path) -> Result<(), PartError> {
         self.file.sync_all().map_err(PartError::io(&self.path))?;
         if !self.is_ours() {
             return Err(PartError::Swapped(self.path.clone()));
@@ -82,7 +81,8 @@ impl Part {
         match renameat_with(CWD, &self.path, CWD, target, RenameFlags::NOREPLACE) {
             Ok(()) => {}
             Err(rustix::io::Errno::EXIST) => return Err(PartError::Exists(target.to_owned())),
-            // A file system that cannot do it at once: a second name is refused where one stands as well.
+            // The file system lacks `RENAME_NOREPLACE`. A hard link also fails if the target
+            // exists.
             Err(rustix::io::Errno::INVAL | rustix::io::Errno::NOSYS) => {
                 fs::hard_link(&self.path, target).map_err(|error| {
                     if error.kind() == io::ErrorKind::AlreadyExists {
@@ -94,11 +94,11 @@ impl Part {
             }
             Err(error) => return Err(PartError::io(target)(error.into())),
         }
-        self.placed = true;
+        self.persisted = true;
         sync_dir_of(target).map_err(PartError::io(target))
     }
 
-    /// True if the name still means the file that was begun.
+    /// True if the path still refers to the file that was created.
     fn is_ours(&self) -> bool {
         let (Ok(named), Ok(held)) = (fs::symlink_metadata(&self.path), self.file.metadata()) else {
             return false;
@@ -107,16 +107,16 @@ impl Part {
     }
 }
 
-impl Drop for Part {
+impl Drop for TempFile {
     fn drop(&mut self) {
-        if !self.placed && self.is_ours() {
-            // One that cannot be removed stays under a name that says what it is.
+        if !self.persisted && self.is_ours() {
+            // If this fails, the `.part` suffix shows that the file is a leftover.
             fs::remove_file(&self.path).unwrap_or_default();
         }
     }
 }
 
-/// Syncs the directory in which `path` stands.
+/// Syncs the directory that contains `path`.
 pub(crate) fn sync_dir_of(path: &Path) -> io::Result<()> {
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(dir)?.sync_all()
@@ -126,34 +126,34 @@ pub(crate) fn sync_dir_of(path: &Path) -> io::Result<()> {
 mod tests {
     use std::fs;
 
-    use super::{Part, PartError};
+    use super::{TempFile, PartError};
 
-    /// R127: a file that was swapped while it was written is neither placed nor removed.
+    /// A file that was swapped during writing is neither renamed nor deleted.
     #[test]
     fn a_swapped_file_is_left_alone() {
         let home = tempfile::tempdir().unwrap();
         let target = home.path().join("copy.db");
-        let part = Part::begin(&target).unwrap();
-        let path = part.path().to_owned();
+        let temp = TempFile::create(&target).unwrap();
+        let path = temp.path().to_owned();
         fs::rename(&path, home.path().join("elsewhere")).unwrap();
         fs::write(&path, "somebody else's").unwrap();
-        assert!(matches!(part.place(&target), Err(PartError::Swapped(_))));
+        assert!(matches!(temp.persist(&target), Err(PartError::Swapped(_))));
         assert_eq!(fs::read_to_string(&path).unwrap(), "somebody else's");
         assert!(!target.exists());
     }
 
-    /// R127: what is given up is removed, what stands is not overwritten.
+    /// An abandoned file is deleted, and an existing target is not overwritten.
     #[test]
     fn an_unfinished_file_goes_and_a_finished_one_stays() {
         let home = tempfile::tempdir().unwrap();
         let target = home.path().join("copy.db");
-        let part = Part::begin(&target).unwrap();
-        let path = part.path().to_owned();
-        drop(part);
+        let temp = TempFile::create(&target).unwrap();
+        let path = temp.path().to_owned();
+        drop(temp);
         assert!(!path.exists());
-        let part = Part::begin(&target).unwrap();
+        let temp = TempFile::create(&target).unwrap();
         fs::write(&target, "came first").unwrap();
-        assert!(matches!(part.place(&target), Err(PartError::Exists(_))));
+        assert!(matches!(temp.persist(&target), Err(PartError::Exists(_))));
         assert_eq!(fs::read_to_string(&target).unwrap(), "came first");
         assert!(!path.exists());
     }

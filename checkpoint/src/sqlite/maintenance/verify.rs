@@ -1,4 +1,4 @@
-//! Is a journal whole: its pages, its schema, each of its rows, and what they say of each other. Writes nothing.
+//! Verifies a journal's pages, schema, rows and cross-references. Writes nothing.
 
 use std::path::{Path, PathBuf};
 
@@ -13,23 +13,23 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::{open::Beside, open_read_only::open_reading, schema},
+    sqlite::{open::Sidecars, open_read_only::open_reading, schema},
     store::OpenError,
 };
 
-/// Faults of the pages that are told; after so many the rest is no news.
+/// Maximum page errors to report.
 const PAGE_FAULTS: u32 = 20;
 
-/// What a check found.
+/// The result of a verification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Report {
-    /// How whole it is: the worst of the findings.
+    /// The worst severity among the findings.
     pub integrity: Integrity,
     /// The file that was read.
     pub file: PathBuf,
-    /// What it is, as far as it can be read.
+    /// A description of the journal, if it is readable.
     pub manifest: Option<Manifest>,
-    /// What is wrong, in the order of the checks.
+    /// The problems, in the order of the checks.
     pub findings: Vec<Finding>,
 }
 
@@ -41,44 +41,47 @@ impl Report {
     }
 }
 
-/// Checks the journal in `dir`, beside a live driver or without one.
+/// Verifies the journal in `dir`, whether or not a driver is running.
 ///
 /// # Errors
-/// Says so if there is none, if its schema is not the present one, and if it cannot be read. Damage is no error here.
+///
+/// Fails if the journal is missing or unreadable, or has a different schema version. Damage is
+/// reported in the result instead.
 pub fn journal(dir: &Path) -> Result<Report, OpenError> {
     let paths = StatePaths::new(dir);
-    let (report, beside) = look(&paths)?;
+    let (report, sidecars) = open_and_check(&paths)?;
     if report.integrity == Integrity::Unrecoverable {
-        beside.forget_undriven(&paths);
+        sidecars.remove_new_if_no_driver(&paths);
     }
     Ok(report)
 }
 
-/// As [`journal`], for who holds the run's lock.
+/// Like [`journal`], for a caller that holds the run lock.
 pub(crate) fn held(paths: &StatePaths) -> Result<Report, OpenError> {
-    let (report, beside) = look(paths)?;
+    let (report, sidecars) = open_and_check(paths)?;
     if report.integrity == Integrity::Unrecoverable {
-        beside.forget();
+        sidecars.remove_new();
     }
     Ok(report)
 }
 
-fn look(paths: &StatePaths) -> Result<(Report, Beside), OpenError> {
-    let file = paths.present_journal().unwrap_or_else(|| paths.journal());
-    let beside = Beside::note(&file);
+fn open_and_check(paths: &StatePaths) -> Result<(Report, Sidecars), OpenError> {
+    let file = paths.current_journal().unwrap_or_else(|| paths.journal());
+    let sidecars = Sidecars::note(&file);
     let report = match open_reading(paths) {
         Ok(mut conn) => check(&mut conn, &file, |conn| {
             schema::check(conn).map_err(|error| OpenError::schema(&file, error))
         }),
         Err(error) => damaged(&file, error),
     }?;
-    Ok((report, beside))
+    Ok((report, sidecars))
 }
 
-/// Checks the backup at `file`, its own digest included.
+/// Verifies the backup at `file`, including its digest.
 ///
 /// # Errors
-/// Says so if there is none, if its schema is newer than what is known, and if it cannot be read.
+///
+/// Fails if the backup is missing or unreadable, or has a newer schema.
 pub fn backup(file: &Path) -> Result<Report, OpenError> {
     match manifest_check::open(file) {
         Ok((mut conn, _manifest)) => check(&mut conn, file, |_checked| Ok(())),
@@ -86,7 +89,7 @@ pub fn backup(file: &Path) -> Result<Report, OpenError> {
     }
 }
 
-/// Checks what `conn` is open on, in one transaction and so of one moment.
+/// Verifies the database behind `conn`, in one transaction.
 pub(crate) fn check(
     conn: &mut Connection,
     file: &Path,
@@ -113,7 +116,7 @@ pub(crate) fn check(
     }
 }
 
-/// Damage as a report; any other error stays one.
+/// Turns damage into a report, and returns any other error.
 fn damaged(file: &Path, error: OpenError) -> Result<Report, OpenError> {
     let OpenError::Damaged { what, .. } = error else { return Err(error) };
     let finding = Finding {
@@ -127,8 +130,8 @@ fn damaged(file: &Path, error: OpenError) -> Result<Report, OpenError> {
 
 fn pages(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite::Result<()> {
     let mut statement = conn.prepare(&format!("PRAGMA integrity_check({PAGE_FAULTS})"))?;
-    let mut said = statement.query([])?;
-    while let Some(row) = said.next()? {
+    let mut rows = statement.query([])?;
+    while let Some(row) = rows.next()? {
         let what: String = row.get(0)?;
         if what != "ok" {
             findings.push(Finding {
@@ -142,7 +145,7 @@ fn pages(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite::Result<()>
     Ok(())
 }
 
-/// Compares every table and index with what the migrations make; a backup has one table more.
+/// Compares every table and index with the expected schema. A backup also has the `manifest` table.
 fn objects(conn: &Connection, findings: &mut Vec<Finding>) -> Result<(), schema::SchemaError> {
     let expected = schema::objects_expected()?;
     let found = schema::objects(conn)?;
@@ -151,10 +154,10 @@ fn objects(conn: &Connection, findings: &mut Vec<Finding>) -> Result<(), schema:
     let missing = expected
         .iter()
         .filter(|object| !found.contains(object))
-        .map(|(name, _)| (name, "it is missing, or not as the migrations make it"));
-    let strange = found.iter().filter(|(name, _)| !is_known(name));
-    let strange = strange.map(|(name, _)| (name, "no migration makes it"));
-    findings.extend(missing.chain(strange).map(|(name, what)| Finding {
+        .map(|(name, _)| (name, "it is missing or differs from the expected schema"));
+    let unexpected = found.iter().filter(|(name, _)| !is_known(name));
+    let unexpected = unexpected.map(|(name, _)| (name, "it is not part of the expected schema"));
+    findings.extend(missing.chain(unexpected).map(|(name, what)| Finding {
         integrity: Integrity::Unrecoverable,
         place: "schema",
         key: name.clone(),

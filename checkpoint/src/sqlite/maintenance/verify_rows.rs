@@ -1,4 +1,4 @@
-//! Reads every row as its own kind, and says of each bad one what a driver makes of it.
+//! Decodes every row, and reports each bad one with its consequence for a driver.
 
 use reconciler_core::{effect::Action, redact::Redacted};
 use rusqlite::{Connection, Row, types::Type};
@@ -13,7 +13,7 @@ use crate::{
         step::StepRow,
     },
     sqlite::{
-        codec::{is_of_row, misread, why},
+        codec::{is_row_error, decode_error, why},
         rows::{operation_lease, ownership, recovered, unreadable},
     },
 };
@@ -23,51 +23,51 @@ struct Table {
     name: &'static str,
     key: &'static str,
     read: fn(&Row<'_>) -> rusqlite::Result<()>,
-    /// What a bad row makes of the journal, and what becomes of it.
+    /// The severity and the consequence of a bad row.
     bad: (Integrity, &'static str),
 }
 
-const HISTORY: (Integrity, &str) = (Integrity::Degraded, "history; nothing is decided on it");
+const HISTORY: (Integrity, &str) = (Integrity::Degraded, "only history is affected");
 
 const TABLES: [Table; 11] = [
     Table {
         name: "used_plan",
         key: "hash",
         read: |row| recovered::used_plan(row).map(drop),
-        bad: (Integrity::Unrecoverable, "a plan could be used twice"),
+        bad: (Integrity::Unrecoverable, "a plan could be applied twice"),
     },
     Table {
         name: "operation",
         key: "id",
         read: |row| {
             let operation = OperationRow::read(row)?;
-            operation.checkpoint.map(drop).map_err(|error| misread(Type::Text, error))
+            operation.checkpoint.map(drop).map_err(|error| decode_error(Type::Text, error))
         },
-        bad: (Integrity::Degraded, "effects under way are known from the records"),
+        bad: (Integrity::Degraded, "effects in flight are recovered from the records"),
     },
     Table {
         name: "step",
         key: "id",
         read: step,
-        bad: (Integrity::Degraded, "effects under way are known from the records"),
+        bad: (Integrity::Degraded, "effects in flight are recovered from the records"),
     },
     Table {
         name: "record",
         key: "slot",
         read: |row| recovered::record(row).map(drop),
-        bad: (Integrity::Degraded, "the slot is held until it was looked at"),
+        bad: (Integrity::Degraded, "the slot is held until it has been inspected"),
     },
     Table {
         name: "operation_lease",
         key: "operation",
-        read: |row| operation_lease::read_alone(row).map(drop),
-        bad: (Integrity::Degraded, "the next driver takes its operation anew"),
+        read: |row| operation_lease::read_lease_columns(row).map(drop),
+        bad: (Integrity::Degraded, "the next driver takes a new lease on the operation"),
     },
     Table {
         name: "ownership",
         key: "slot",
         read: |row| ownership::read(row).map(drop),
-        bad: (Integrity::Degraded, "what its attempt owns is known from the record"),
+        bad: (Integrity::Degraded, "it is rebuilt from the slot's record"),
     },
     Table {
         name: "group_hold",
@@ -79,7 +79,7 @@ const TABLES: [Table; 11] = [
         name: "rollout",
         key: "node_group",
         read: |row| recovered::rollout(row).map(drop),
-        bad: (Integrity::Degraded, "the update begins anew"),
+        bad: (Integrity::Degraded, "the update restarts"),
     },
     Table { name: "event", key: "seq", read: |row| EventRow::read(row).map(drop), bad: HISTORY },
     Table { name: "pass", key: "number", read: |row| PassRow::read(row).map(drop), bad: HISTORY },
@@ -91,16 +91,16 @@ const TABLES: [Table; 11] = [
     },
 ];
 
-/// Reads everything; bad rows become findings, damage of the file is an error.
+/// Adds a finding for each bad row. Damage to the file itself is an error.
 pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite::Result<()> {
     let mut bad = |integrity, place, key, what: &str| {
         findings.push(Finding { integrity, place, key, what: Redacted::new(what) });
     };
-    // The two that nothing can be decided without.
+    // A driver cannot start without the owner and the current shape.
     match OwnerRecord::find(conn) {
         Ok(Some(_owner)) => {}
-        Ok(None) => bad(Integrity::Unrecoverable, "owner", String::new(), "there is none"),
-        Err(error) if is_of_row(&error) => {
+        Ok(None) => bad(Integrity::Unrecoverable, "owner", String::new(), "the row is missing"),
+        Err(error) if is_row_error(&error) => {
             bad(Integrity::Unrecoverable, "owner", String::new(), &why(&error));
         }
         Err(error) => return Err(error),
@@ -112,14 +112,14 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
         let mut rows = statement.query([])?;
         while let Some(row) = rows.next()? {
             let Err(error) = (table.read)(row) else { continue };
-            if !is_of_row(&error) {
+            if !is_row_error(&error) {
                 return Err(error);
             }
             let key = unreadable::key(row, table.key)?;
             let is_present_shape =
                 table.name == "shape" && newest.map(|n| n.to_string()).as_ref() == Some(&key);
             let (integrity, then) = if is_present_shape {
-                (Integrity::Unrecoverable, "nothing can be decided without the present shape")
+                (Integrity::Unrecoverable, "a driver cannot start without the current shape")
             } else {
                 table.bad
             };
@@ -129,18 +129,18 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
     Ok(())
 }
 
-/// A step, and what was sent while it is not known what came of it.
+/// Checks a step, and its stored command if it still has one.
 fn step(row: &Row<'_>) -> rusqlite::Result<()> {
     let step = StepRow::read(row)?;
-    step.checkpoint.map_err(|error| misread(Type::Text, error))?;
+    step.checkpoint.map_err(|error| decode_error(Type::Text, error))?;
     let command = row.get_ref("command")?.as_blob()?;
     if command.is_empty() && step.finished_at.is_some() {
         return Ok(());
     }
     let sent: Result<Action, _> = serde_json::from_slice(command);
-    let sent = sent.map_err(|error| misread(Type::Blob, error))?;
+    let sent = sent.map_err(|error| decode_error(Type::Blob, error))?;
     if sent.kind() == step.command && sent.idempotency_key(step.attempt.uuid) == step.key {
         return Ok(());
     }
-    Err(misread(Type::Blob, "what was sent is not what its key is for"))
+    Err(decode_error(Type::Blob, "the stored command does not match its idempotency key"))
 }

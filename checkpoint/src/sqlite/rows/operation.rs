@@ -11,7 +11,7 @@ use crate::{
     model::operation::{OperationRow, OperationStatus},
     sqlite::{
         checksum,
-        codec::{direction, misread, number, parsed, parsed_if_any, time_if_any},
+        codec::{direction, decode_error, number, parsed, parsed_if_any, time_if_any},
     },
 };
 
@@ -26,7 +26,7 @@ impl OperationRow {
         let status = OperationStatus::ALL
             .into_iter()
             .find(|known| known.as_str() == status)
-            .ok_or_else(|| misread(Type::Text, "the status is not known"))?;
+            .ok_or_else(|| decode_error(Type::Text, "unknown status"))?;
         Ok(Self {
             id: OperationId::new(number(row, "id")?),
             group: parsed(row, "node_group")?,
@@ -47,10 +47,10 @@ impl OperationRow {
     }
 }
 
-/// What an operation is taken back to, with the sum over it.
+/// Reads an operation's rollback target and verifies its checksum.
 pub(crate) fn compensation(row: &Row<'_>) -> rusqlite::Result<Option<Compensation>> {
     let Some(json) = row.get_ref("compensation")?.as_blob_or_null()? else { return Ok(None) };
     let id = row.get_ref("id")?.as_i64()?;
     checksum::check(row, &[&id.to_le_bytes(), json])?;
-    serde_json::from_slice(json).map(Some).map_err(|error| misread(Type::Blob, error))
+    serde_json::from_slice(json).map(Some).map_err(|error| decode_error(Type::Blob, error))
 }

@@ -14,10 +14,10 @@ use rusqlite::{Connection, Row, params, types::Type};
 
 use crate::{
     model::operation_lease::LeaseRow,
-    sqlite::codec::{is_of_row, misread, num, number, parsed, time},
+    sqlite::codec::{is_row_error, decode_error, num, number, parsed, time},
 };
 
-/// Who writes: the controller, and the machine that it runs on.
+/// The identity under which a journal writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Holder {
     pub(crate) controller: ControllerId,
@@ -26,9 +26,9 @@ pub(crate) struct Holder {
 }
 
 impl LeaseRow {
-    /// A row of the lease's table joined with its operation.
+    /// Reads a row of [`OPEN`].
     pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
-        let (lease, machine, target) = read_alone(row)?;
+        let (lease, machine, target) = read_lease_columns(row)?;
         Ok(Self {
             operation: OperationId::new(number(row, "operation")?),
             group: parsed(row, "node_group")?,
@@ -41,13 +41,13 @@ impl LeaseRow {
     }
 }
 
-/// What stands in the lease's own table: the lease, the machine of its owner, and what it was handed over for.
-pub(crate) fn read_alone(
+/// Reads the lease table's own columns: the lease, its owner's machine and the handoff target.
+pub(crate) fn read_lease_columns(
     row: &Row<'_>,
 ) -> rusqlite::Result<(OperationLease, String, Option<HandoffTarget>)> {
     let secs = number(row, "length")?.checked_div(1_000).unwrap_or(0);
     let length = LeaseLength::from_secs(secs);
-    let length = length.ok_or_else(|| misread(Type::Integer, "no lease has this length"))?;
+    let length = length.ok_or_else(|| decode_error(Type::Integer, "invalid lease length"))?;
     let target: Option<String> = row.get("target")?;
     let target = target.map(|text| text.parse()).transpose();
     let lease = OperationLease {
@@ -57,19 +57,19 @@ pub(crate) fn read_alone(
         length,
         handoffs: row.get("handoffs")?,
     };
-    Ok((lease, row.get("machine")?, target.map_err(|error| misread(Type::Text, error))?))
+    Ok((lease, row.get("machine")?, target.map_err(|error| decode_error(Type::Text, error))?))
 }
 
-/// Every lease on an open operation, in the order of the operations.
+/// Selects the leases on open operations, ordered by operation.
 pub(crate) const OPEN: &str = "SELECT operation_lease.*, node_group, plan, \
     compensation IS NOT NULL OR direction = 'rollback' AS way_back FROM operation_lease \
     JOIN operation ON operation.id = operation WHERE status = 'active' ORDER BY operation";
 
-/// Every lease on an open operation that can be read.
+/// The readable leases on open operations.
 pub(crate) fn open(conn: &Connection) -> rusqlite::Result<Vec<LeaseRow>> {
     let mut statement = conn.prepare(OPEN)?;
     let rows = statement.query_map([], LeaseRow::read)?;
-    rows.filter(|row| !row.as_ref().is_err_and(is_of_row)).collect()
+    rows.filter(|row| !row.as_ref().is_err_and(is_row_error)).collect()
 }
 
 /// Writes the lease on `operation`.
@@ -94,20 +94,22 @@ pub(crate) fn put(
     ])
 }
 
-/// Renews the lease on `operation` by a write of its owner at `now`, unless it is as good as new.
+/// Renews the lease on `operation` at `now`, unless it was renewed recently.
 pub(crate) fn renew(
     conn: &Connection,
     operation: OperationId,
     now: Timestamp,
 ) -> rusqlite::Result<usize> {
-    // As `OperationLease::renewed`, in one statement that mostly finds nothing to write.
+    // The same rule as `OperationLease::renewed`, as one statement that usually changes no row.
     let sql = "UPDATE operation_lease SET until = ?2 + length WHERE operation = ?1 \
                AND (until <= ?2 + length - length / 10 OR until > ?2 + length)";
     conn.prepare_cached(sql)?.execute(params![num(operation.get()), time(now)])
 }
 
-/// Takes every open operation for `holder`, whose lock on the run is proof that who held it on this machine has
-/// ended; gives back the first that is somebody's on another machine still.
+/// Takes over the lease of every open operation for `holder`.
+///
+/// Holding the run lock proves that an earlier holder on this machine has exited. Returns the first
+/// lease that a controller on another machine still holds, if any.
 pub(crate) fn take_all(
     conn: &Connection,
     holder: &Holder,
@@ -123,8 +125,8 @@ pub(crate) fn take_all(
             Err(_held) => return Ok(Some(row)),
         };
     }
-    // What an older program opened has no lease yet; one that cannot be read is nobody's, and must not stop the whole
-    // run: the lock on it and the fence stand all the same.
+    // An operation opened by an older version has no lease, and an unreadable lease has no owner.
+    // Neither should block the run, since the run lock and the fence still protect it.
     let known: BTreeSet<_> = open(conn)?.into_iter().map(|row| row.operation).collect();
     for id in active(conn)?.difference(&known).copied() {
         let (owner, length) = (holder.controller.clone(), LeaseLength::default());
@@ -140,8 +142,8 @@ fn active(conn: &Connection) -> rusqlite::Result<BTreeSet<OperationId>> {
     statement.query_map([], |row| number(row, "id").map(OperationId::new))?.collect()
 }
 
-/// Ends the leases of `fence` at `now`: their owner leaves in good order, and nobody need wait.
-pub(crate) fn give_back(
+/// Expires the leases of `fence` on a clean shutdown, so that the next owner need not wait.
+pub(crate) fn release_all(
     conn: &Connection,
     fence: Fence,
     now: Timestamp,

@@ -24,9 +24,9 @@ impl OwnerRecord {
         })
     }
 
-    /// The present owner, if there ever was one.
+    /// The current owner, if the run ever had one.
     ///
-    /// The sum is checked where it is there: a file of an older schema has no such column, and is asked as well.
+    /// This is also called before migration, so the checksum column may be missing.
     pub(crate) fn find(conn: &Connection) -> rusqlite::Result<Option<Self>> {
         let mut statement = conn.prepare("SELECT * FROM owner")?;
         let has_sum = statement.column_index("sum").is_ok();
@@ -40,7 +40,7 @@ impl OwnerRecord {
         statement.query_row([], read).optional()
     }
 
-    /// What the row's sum is over.
+    /// The values that the checksum covers.
     fn parts(&self) -> [Vec<u8>; 6] {
         [
             self.run.as_bytes().to_vec(),
@@ -52,7 +52,7 @@ impl OwnerRecord {
         ]
     }
 
-    /// Makes this the owner.
+    /// Stores this as the owner.
     pub(crate) fn write(&self, conn: &Connection) -> rusqlite::Result<()> {
         conn.execute(
             "INSERT OR REPLACE INTO owner (only_row, run, name, pid, started_at, host, fence, sum) \
@@ -83,7 +83,7 @@ pub(crate) fn take(
     Ok(fence)
 }
 
-/// The fence of the present owner.
+/// The current owner's fence.
 pub(crate) fn fence(conn: &Connection) -> rusqlite::Result<Fence> {
     let mut statement = conn.prepare_cached("SELECT fence FROM owner")?;
     statement.query_row([], |row| number(row, "fence")).map(Fence::new)

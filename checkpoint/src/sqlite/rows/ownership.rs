@@ -24,7 +24,7 @@ use crate::{
     },
     sqlite::{
         checksum,
-        codec::{is_of_row, misread, num, number, parsed, time, time_if_any, uuid},
+        codec::{is_row_error, decode_error, num, number, parsed, time, time_if_any, uuid},
     },
 };
 
@@ -34,7 +34,7 @@ pub(crate) fn put(conn: &Connection, row: &Ownership) -> rusqlite::Result<usize>
                ?11, ?12, ?13, ?14, ?15, ?16, ?17)";
     let Ownership { identity: Identity { slot, attempt, provider }, demand, tenure } = row;
     let admission = tenure.admission.as_ref().map(serde_json::to_vec).transpose();
-    let admission = admission.map_err(|error| misread(Type::Blob, error))?;
+    let admission = admission.map_err(|error| decode_error(Type::Blob, error))?;
     conn.prepare_cached(sql)?.execute(params![
         slot.to_string(),
         num(attempt.ordinal.get()),
@@ -83,7 +83,7 @@ fn sum_of(row: &Ownership, admission: Option<&[u8]>) -> i64 {
     ])
 }
 
-/// One row, by the places that [`put`] gives its columns: names would be searched for anew in each row.
+/// Reads a row by the column positions that [`put`] uses, which is faster than by name.
 pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ownership> {
     let admission = row.get_ref(15)?.as_blob_or_null()?;
     let admitted = admission.map(serde_json::from_slice).transpose();
@@ -111,12 +111,12 @@ pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ownership> {
             handoffs: row.get(11)?,
             deleting_at: time_if_any(row, 12)?,
             finalizers: finalizers
-                .ok_or_else(|| misread(Type::Text, "its finalizers are out of order"))?,
-            admission: admitted.map_err(|error| misread(Type::Blob, error))?,
+                .ok_or_else(|| decode_error(Type::Text, "invalid combination of finalizer states"))?,
+            admission: admitted.map_err(|error| decode_error(Type::Blob, error))?,
         },
     };
     if row.get::<_, i64>(16)? != sum_of(&held, admission) {
-        return Err(misread(Type::Integer, "its content is not what was written"));
+        return Err(decode_error(Type::Integer, "checksum mismatch"));
     }
     Ok(held)
 }
@@ -124,7 +124,7 @@ pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ownership> {
 fn state(row: &Row<'_>, column: usize) -> rusqlite::Result<FinalizerState> {
     let text = row.get_ref(column)?.as_str()?;
     let known = FinalizerState::ALL.into_iter().find(|state| state.as_str() == text);
-    known.ok_or_else(|| misread(Type::Text, format!("`{text}` is no state of a finalizer")))
+    known.ok_or_else(|| decode_error(Type::Text, format!("`{text}` is not a finalizer state")))
 }
 
 /// Every row.
@@ -135,7 +135,7 @@ pub(crate) fn all(conn: &Connection) -> rusqlite::Result<Owned> {
     while let Some(row) = rows.next()? {
         match read(row) {
             Ok(one) => owned.rows.push(one),
-            Err(error) if is_of_row(&error) => {
+            Err(error) if is_row_error(&error) => {
                 let kind = (RowKind::Ownership, "slot");
                 owned.unreadable.push(Unreadable::of(row, kind, &error)?);
             }
@@ -146,9 +146,10 @@ pub(crate) fn all(conn: &Connection) -> rusqlite::Result<Owned> {
     Ok(owned)
 }
 
-/// Takes away each row that cannot be read, so that it is made anew from its record, and says which those were.
+/// Deletes the unreadable rows, so that [`fill`] rebuilds them from the records, and returns them.
 ///
-/// A row of a slot whose record cannot be read either stays: nothing is left to make it from, and the slot is held.
+/// A row stays if its slot's record is unreadable too: there is nothing to rebuild it from, and the
+/// slot is held.
 pub(crate) fn clear(conn: &Connection, known: &[NodeRecord]) -> rusqlite::Result<Vec<Unreadable>> {
     let bad = all(conn)?.unreadable;
     if bad.is_empty() {
@@ -184,7 +185,7 @@ pub(crate) fn of_slot(conn: &Connection, slot: &LogicalNodeId) -> rusqlite::Resu
     conn.prepare_cached(sql)?.query_map([slot.to_string()], read)?.collect()
 }
 
-/// What all attempts take of a provider; reads every row.
+/// The total resources held at `provider`. Scans the whole table.
 pub(crate) fn taken(conn: &Connection, provider: &ProviderName) -> rusqlite::Result<Demand> {
     let sql = "SELECT count(*), coalesce(sum(cpu_millis), 0), coalesce(sum(memory_mib), 0), \
                coalesce(sum(gpus), 0) FROM ownership WHERE provider = ?1";
@@ -199,14 +200,15 @@ pub(crate) fn taken(conn: &Connection, provider: &ProviderName) -> rusqlite::Res
     })
 }
 
-/// Drops a row.
+/// Deletes a row.
 pub(crate) fn remove(conn: &Connection, identity: &Identity) -> rusqlite::Result<usize> {
     let sql = "DELETE FROM ownership WHERE slot = ?1 AND ordinal = ?2";
     let values = params![identity.slot.to_string(), num(identity.attempt.ordinal.get())];
     conn.prepare_cached(sql)?.execute(values)
 }
 
-/// Gives every attempt of `records` that owns something and has no row one: an older program wrote none.
+/// Adds the missing row for every attempt in `records` that may own something. Older versions wrote
+/// none.
 pub(crate) fn fill(
     conn: &Connection,
     records: &[NodeRecord],

@@ -28,23 +28,23 @@ use crate::{
     },
     sqlite::{
         checksum,
-        codec::{misread, number, parsed},
+        codec::{decode_error, number, parsed},
         scan_operations::open_operations,
     },
 };
 
-/// The tables that decisions start from; small beside the history, and so checked whole whenever they are read.
+/// The tables that decisions depend on. They are small, so every scan checks their structure.
 const DECIDING: [&str; 6] = ["owner", "shape", "used_plan", "record", "group_hold", "rollout"];
 
-/// Reads everything. The caller holds a transaction, so that it is of one moment.
+/// Reads everything. The caller must hold a transaction, so that the snapshot is consistent.
 pub(crate) fn scan(conn: &Connection) -> rusqlite::Result<Recovered> {
     for table in DECIDING {
-        // Without this a page that lost its count of rows would pass for an empty table.
+        // Otherwise a page with a corrupt cell count could look like an empty table.
         check_structure(conn, table)?;
     }
     let mut unreadable = Vec::new();
     let owner = OwnerRecord::find(conn)?;
-    let shape = present_shape(conn)?;
+    let shape = current_shape(conn)?;
     let top = |sql: &str| conn.query_row(sql, [], |row| row.get::<_, i64>(0));
     Ok(Recovered {
         fence: owner.as_ref().map_or(Fence::default(), |owner| owner.fence),
@@ -73,36 +73,36 @@ pub(crate) fn scan(conn: &Connection) -> rusqlite::Result<Recovered> {
     })
 }
 
-/// Fails unless the pages of `table` and of its indexes are as they must be.
+/// Fails if the pages of `table` or its indexes are corrupt.
 fn check_structure(conn: &Connection, table: &str) -> rusqlite::Result<()> {
     let sql = format!("PRAGMA integrity_check('{table}')");
-    let said: String = conn.query_row(&sql, [], |row| row.get(0))?;
-    if said == "ok" { Ok(()) } else { Err(misread(Type::Null, format!("{table}: {said}"))) }
+    let result: String = conn.query_row(&sql, [], |row| row.get(0))?;
+    if result == "ok" { Ok(()) } else { Err(decode_error(Type::Null, format!("{table}: {result}"))) }
 }
 
-/// The newest shape; one that cannot be read is an error, since nothing may be decided without it.
-pub(crate) fn present_shape(conn: &Connection) -> rusqlite::Result<Option<ShapeRow>> {
+/// The current shape. An unreadable one is an error, because nothing can be decided without it.
+pub(crate) fn current_shape(conn: &Connection) -> rusqlite::Result<Option<ShapeRow>> {
     let columns = ShapeRow::COLUMNS;
     let sql = format!("SELECT {columns} FROM shape ORDER BY generation DESC LIMIT 1");
     conn.prepare_cached(&sql)?.query_row([], ShapeRow::read).optional()
 }
 
-/// Reads a JSON value whose sum is over its key and itself.
-fn summed<T: DeserializeOwned>(row: &Row<'_>, (key, value): (&str, &str)) -> rusqlite::Result<T> {
+/// Reads a JSON column, and verifies the checksum over the key and the value.
+fn checked_json<T: DeserializeOwned>(row: &Row<'_>, (key, value): (&str, &str)) -> rusqlite::Result<T> {
     let json = row.get_ref(value)?.as_blob()?;
     checksum::check(row, &[row.get_ref(key)?.as_bytes()?, json])?;
-    serde_json::from_slice(json).map_err(|error| misread(Type::Blob, error))
+    serde_json::from_slice(json).map_err(|error| decode_error(Type::Blob, error))
 }
 
 fn records(
     conn: &Connection,
     unreadable: &mut Vec<Unreadable>,
 ) -> rusqlite::Result<Vec<NodeRecord>> {
-    let mut shared = Shared::default();
+    let mut interner = Interner::default();
     let sql = "SELECT slot, record, sum FROM record";
     let mut all = read_all(conn, sql, (RowKind::Record, "slot"), unreadable, |row| {
         let mut record = record(row)?;
-        shared.share(&mut record);
+        interner.intern(&mut record);
         Ok(record)
     })?;
     all.sort_unstable_by(|a, b| a.slot.cmp(&b.slot));
@@ -112,33 +112,34 @@ fn records(
 /// One slot's record.
 pub(crate) fn record(row: &Row<'_>) -> rusqlite::Result<NodeRecord> {
     let slot: LogicalNodeId = parsed(row, "slot")?;
-    let record: NodeRecord = summed(row, ("slot", "record"))?;
+    let record: NodeRecord = checked_json(row, ("slot", "record"))?;
     if record.slot != slot {
-        return Err(misread(Type::Blob, format!("the record is for {}", record.slot)));
+        return Err(decode_error(Type::Blob, format!("the record is for {}", record.slot)));
     }
     Ok(record)
 }
 
 /// One group's hold.
 pub(crate) fn group_hold(row: &Row<'_>) -> rusqlite::Result<(GroupId, Hold)> {
-    Ok((parsed(row, "node_group")?, summed(row, ("node_group", "hold"))?))
+    Ok((parsed(row, "node_group")?, checked_json(row, ("node_group", "hold"))?))
 }
 
-/// One group's update.
+/// One group's rollout.
 pub(crate) fn rollout(row: &Row<'_>) -> rusqlite::Result<(GroupId, Rollout)> {
-    Ok((parsed(row, "node_group")?, summed(row, ("node_group", "rollout"))?))
+    Ok((parsed(row, "node_group")?, checked_json(row, ("node_group", "rollout"))?))
 }
 
-/// Makes equal specs and policies one allocation again, as they were before they were written.
+/// Makes records with equal specs and policies share one allocation, as they did before they were
+/// stored.
 #[derive(Default)]
-struct Shared {
+struct Interner {
     specs: BTreeMap<RevisionDigest, NodeRecord>,
 }
 
-impl Shared {
-    fn share(&mut self, record: &mut NodeRecord) {
+impl Interner {
+    fn intern(&mut self, record: &mut NodeRecord) {
         if let Some(second) = &mut record.second {
-            self.share(&mut second.record);
+            self.intern(&mut second.record);
         }
         let Some(first) = self.specs.get(&record.revision) else {
             self.specs.insert(record.revision, record.clone());
@@ -169,7 +170,7 @@ fn rollouts(
     read_all(conn, sql, (RowKind::Rollout, "node_group"), unreadable, rollout)
 }
 
-/// The leases on open operations; the tables of a journal that an older program wrote last lack them.
+/// The leases on open operations. A journal last written by an older version has none.
 fn leases(conn: &Connection, unreadable: &mut Vec<Unreadable>) -> rusqlite::Result<Vec<LeaseRow>> {
     read_all(conn, operation_lease::OPEN, (RowKind::Lease, "operation"), unreadable, LeaseRow::read)
 }
@@ -185,7 +186,8 @@ fn events_tail(
     Ok(tail)
 }
 
-/// The hashes of all plans that were confirmed. One that cannot be read is an error: it could be used twice.
+/// The hashes of all confirmed plans. An unreadable one is an error, because that plan could be
+/// applied twice.
 pub(crate) fn used_plans(conn: &Connection) -> rusqlite::Result<Vec<PlanHash>> {
     let mut statement = conn.prepare("SELECT hash, serial, sum FROM used_plan")?;
     statement.query_map([], |row| used_plan(row).map(|plan| plan.hash))?.collect()
@@ -198,7 +200,7 @@ pub(crate) fn used_plan(row: &Row<'_>) -> rusqlite::Result<UsedPlan> {
     Ok(UsedPlan { hash: parsed(row, "hash")?, serial: PlanSerial::new(serial) })
 }
 
-/// Numbers that only the tests' differential law and the reader compare.
+/// True if the plan with this hash has been confirmed.
 pub(crate) fn is_used(conn: &Connection, hash: &str) -> rusqlite::Result<bool> {
     let mut statement =
         conn.prepare_cached("SELECT count(*) AS n FROM used_plan WHERE hash = ?1")?;

@@ -9,7 +9,7 @@ use crate::{
     model::record::{ShapeRow, ShapeSource},
     sqlite::{
         checksum,
-        codec::{misread, number},
+        codec::{decode_error, number},
     },
 };
 
@@ -21,18 +21,18 @@ impl ShapeRow {
         let generation = number(row, "generation")?;
         checksum::check(row, &[&generation.to_le_bytes(), json])?;
         let shape: ClusterShape =
-            serde_json::from_slice(json).map_err(|error| misread(Type::Blob, error))?;
+            serde_json::from_slice(json).map_err(|error| decode_error(Type::Blob, error))?;
         let source = row.get_ref("source")?.as_str()?;
         let source = ShapeSource::ALL
             .into_iter()
             .find(|known| known.as_str() == source)
-            .ok_or_else(|| misread(Type::Text, "the source is not known"))?;
+            .ok_or_else(|| decode_error(Type::Text, "unknown source"))?;
         let plan = row.get_ref("plan")?.as_str_or_null()?.map(str::parse).transpose();
         Ok(Self {
             shape: Arc::new(shape),
             source,
             who: Redacted::from(row.get::<_, String>("who")?),
-            plan: plan.map_err(|error| misread(Type::Text, error))?,
+            plan: plan.map_err(|error| decode_error(Type::Text, error))?,
             file_digest: row.get("file_digest")?,
             at: Timestamp::from_millis(number(row, "at")?),
         })

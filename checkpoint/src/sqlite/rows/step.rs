@@ -10,7 +10,7 @@ use rusqlite::{Row, types::Type};
 
 use crate::{
     model::step::StepRow,
-    sqlite::codec::{direction, misread, number, parsed, time_if_any, uuid},
+    sqlite::codec::{direction, decode_error, number, parsed, time_if_any, uuid},
 };
 
 impl StepRow {
@@ -40,10 +40,10 @@ impl StepRow {
     }
 }
 
-/// What a step does.
+/// Reads a step's command or hook.
 pub(crate) fn kind(row: &Row<'_>) -> rusqlite::Result<ActionKind> {
     let text = row.get_ref("kind")?.as_str()?;
-    let unknown = || misread(Type::Text, format!("`{text}` is neither a command nor a hook"));
+    let unknown = || decode_error(Type::Text, format!("`{text}` is neither a command nor a hook"));
     ActionKind::from_name(text).ok_or_else(unknown)
 }
 
@@ -54,6 +54,6 @@ fn failure(row: &Row<'_>) -> rusqlite::Result<Option<Box<str>>> {
 
 fn written_inverse(row: &Row<'_>) -> rusqlite::Result<Option<CommandKind>> {
     let Some(name) = row.get_ref("inverse")?.as_str_or_null()? else { return Ok(None) };
-    let unknown = || misread(Type::Text, format!("`{name}` is no command"));
+    let unknown = || decode_error(Type::Text, format!("`{name}` is not a command"));
     CommandKind::from_name(name).map(Some).ok_or_else(unknown)
 }

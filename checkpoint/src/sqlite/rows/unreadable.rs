@@ -5,11 +5,11 @@ use rusqlite::{Connection, Row};
 
 use crate::{
     model::unreadable::{RowKind, Unreadable},
-    sqlite::codec::{is_of_row, number, why},
+    sqlite::codec::{is_row_error, number, why},
 };
 
 impl Unreadable {
-    /// The row that `error` is of, with the column that names it.
+    /// Describes a row that failed with `error`. `key` is the column that identifies it.
     pub(crate) fn of(
         row: &Row<'_>,
         (kind, key): (RowKind, &str),
@@ -30,7 +30,8 @@ impl Unreadable {
     }
 }
 
-/// Reads all rows of `sql`, whose column `key` names each; rows that cannot be read go to `unreadable`.
+/// Reads all rows of `sql`, and adds those that fail to `unreadable`, identified by the column
+/// `key`.
 pub(crate) fn read_all<T>(
     conn: &Connection,
     sql: &str,
@@ -44,7 +45,7 @@ pub(crate) fn read_all<T>(
     while let Some(row) = rows.next()? {
         match read(row) {
             Ok(value) => all.push(value),
-            Err(error) if is_of_row(&error) => {
+            Err(error) if is_row_error(&error) => {
                 unreadable.push(Unreadable::of(row, (kind, key), &error)?);
             }
             Err(error) => return Err(error),
@@ -53,7 +54,7 @@ pub(crate) fn read_all<T>(
     Ok(all)
 }
 
-/// The key of a row as it stands there.
+/// The raw value of a key column, as text.
 pub(crate) fn key(row: &Row<'_>, column: &str) -> rusqlite::Result<String> {
     let key = row.get_ref(column)?;
     Ok(match key.as_i64() {

@@ -1,17 +1,18 @@
-//! Brings a file to the present schema, and refuses one that is not ours, newer, or tampered with.
+//! Migrates a database to the current schema, and refuses one that is foreign, newer or modified.
 //!
-//! Migrations are contiguous, and each is remembered with the digest of its text: a file whose history differs
-//! from this program's is not guessed at. Reading never migrates.
+//! Each applied migration is stored with the digest of its text, and a file whose digests differ
+//! from this version's is refused. Readers never migrate.
 
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use sha2::{Digest, Sha256};
 
-/// Marks a file as a journal of Levelhead: `LvHd`.
+/// The `application_id` of a journal: `LvHd`.
 pub(crate) const APPLICATION_ID: i32 = 0x4c76_4864;
-/// Marks a file as a backup of one: `LvBk`.
+/// The `application_id` of a backup: `LvBk`.
 pub(crate) const BACKUP_ID: i32 = 0x4c76_426b;
 
-/// Every migration in order; an entry is never edited once released.
+/// Every migration, in order. Never edit a released one, not even its comments: journals store its
+/// digest.
 const MIGRATIONS: [&str; 8] = [
     include_str!("0001_journal.sql"),
     include_str!("0002_rollout.sql"),
@@ -31,11 +32,11 @@ const MIGRATION_TABLE: &str = "CREATE TABLE migration (
 /// Why a file's schema cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SchemaError {
-    #[error("its schema {found} is newer than {known}, the newest that this version knows")]
+    #[error("its schema {found} is newer than {known}, the newest that this version supports")]
     Newer { found: u32, known: u32 },
-    #[error("its schema {found} is older than {known}; the next driver that opens it brings it up")]
+    #[error("its schema {found} is older than {known}; the next driver to start will migrate it")]
     Older { found: u32, known: u32 },
-    #[error("it holds no journal yet")]
+    #[error("it contains no journal yet")]
     Empty,
     #[error("{0}")]
     Foreign(&'static str),
@@ -43,22 +44,22 @@ pub(crate) enum SchemaError {
     Sql(#[from] rusqlite::Error),
 }
 
-/// The newest schema.
+/// The newest schema version.
 pub(crate) fn known() -> u32 {
     u32::try_from(MIGRATIONS.len()).unwrap_or(u32::MAX)
 }
 
-/// Checks that the file is a journal with the present schema; writes nothing.
+/// Checks that the file is a journal with the current schema. Writes nothing.
 pub(crate) fn check(conn: &Connection) -> Result<(), SchemaError> {
     match application(conn)? {
         BACKUP_ID => Err(SchemaError::Foreign(
-            "it is a backup; `levelhead journal restore` puts it in the journal's place",
+            "it is a backup, not a journal; use `levelhead journal restore` to restore it",
         )),
         _other => check_as(conn, APPLICATION_ID),
     }
 }
 
-/// Checks that the file is a backup with the present schema or an older one; writes nothing.
+/// Checks that the file is a backup with the current schema or an older one. Writes nothing.
 pub(crate) fn check_backup(conn: &Connection) -> Result<(), SchemaError> {
     match check_as(conn, BACKUP_ID) {
         Ok(()) | Err(SchemaError::Older { .. }) => Ok(()),
@@ -67,15 +68,15 @@ pub(crate) fn check_backup(conn: &Connection) -> Result<(), SchemaError> {
     }
 }
 
-/// Every table and index with the text that made it, as they must be in a file of the present schema.
+/// The name and SQL of every table and index in the current schema.
 pub(crate) fn objects_expected() -> Result<Vec<(String, Option<String>)>, SchemaError> {
     let mut conn = Connection::open_in_memory()?;
     let tx = conn.transaction()?;
-    bring_up(&tx)?;
+    migrate(&tx)?;
     Ok(objects(&tx)?)
 }
 
-/// Every table and index of a file with the text that made it.
+/// The name and SQL of every table and index in a file.
 pub(crate) fn objects(conn: &Connection) -> rusqlite::Result<Vec<(String, Option<String>)>> {
     let sql = "SELECT name, sql FROM sqlite_schema ORDER BY name";
     conn.prepare(sql)?.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
@@ -90,8 +91,8 @@ fn check_as(conn: &Connection, application: i32) -> Result<(), SchemaError> {
     }
 }
 
-/// Brings the file to the present schema, creating it in an empty one; the caller holds a transaction.
-pub(crate) fn bring_up(tx: &Transaction<'_>) -> Result<(), SchemaError> {
+/// Migrates the file to the current schema, or creates the schema in an empty file.
+pub(crate) fn migrate(tx: &Transaction<'_>) -> Result<(), SchemaError> {
     let found = match version(tx, APPLICATION_ID) {
         Ok(found) if found > known() => {
             return Err(SchemaError::Newer { found, known: known() });
@@ -121,7 +122,7 @@ fn application(conn: &Connection) -> rusqlite::Result<i32> {
     conn.pragma_query_value(None, "application_id", |row| row.get(0))
 }
 
-/// The file's schema version, after its history was compared with ours.
+/// The file's schema version, after checking its migration digests.
 fn version(conn: &Connection, expected: i32) -> Result<u32, SchemaError> {
     let application = application(conn)?;
     let tables: i64 = conn.query_row("SELECT count(*) FROM sqlite_schema", [], |row| row.get(0))?;
@@ -130,8 +131,8 @@ fn version(conn: &Connection, expected: i32) -> Result<u32, SchemaError> {
     }
     if application != expected {
         let what = match expected {
-            BACKUP_ID => "it is a database, and not a backup of a journal",
-            _journal => "it is a database, and not a journal of levelhead",
+            BACKUP_ID => "it is a database, but not a backup of a journal",
+            _journal => "it is a database, but not a journal of levelhead",
         };
         return Err(SchemaError::Foreign(what));
     }
@@ -151,7 +152,7 @@ fn version(conn: &Connection, expected: i32) -> Result<u32, SchemaError> {
             .optional()?;
         if stored != Some(digest(sql)) {
             return Err(SchemaError::Foreign(
-                "its migrations differ from the ones of this version",
+                "its migrations differ from this version's",
             ));
         }
     }

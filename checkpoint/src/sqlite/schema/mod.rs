@@ -1,8 +1,8 @@
-//! The tables, and how a file comes to have them.
+//! The database schema and its migrations.
 
 mod migrate;
 
 pub(crate) use migrate::{
-    APPLICATION_ID, BACKUP_ID, SchemaError, bring_up, check, check_backup, known, objects,
+    APPLICATION_ID, BACKUP_ID, SchemaError, migrate, check, check_backup, known, objects,
     objects_expected,
 };

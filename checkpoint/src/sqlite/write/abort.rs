@@ -1,8 +1,8 @@
-//! Breaking operations off where they stand, also those that nobody can read: closed, they are history, and what of
-//! them could not be read is brought to a form that says no more than is known.
+//! Aborts operations, including unreadable ones.
 //!
-//! What a row is by (its number, group, plan and fence; a step's slot, attempt and key) is never made up: where that
-//! cannot be read, the row stays as it is until compaction drops it.
+//! Unreadable columns of an aborted operation are reset to neutral values, so that it becomes
+//! ordinary history. Identifying columns (id, group, plan and fence; a step's slot, attempt and
+//! key) are never invented. A row in which those are unreadable stays until compaction deletes it.
 
 use reconciler_core::{
     checkpoint::{
@@ -28,7 +28,7 @@ use crate::{
 };
 
 impl Apply<'_> {
-    /// Breaks off whatever is open of a group.
+    /// Aborts every open operation of a group.
     pub(crate) fn abandon(&mut self, group: &GroupId, at: Timestamp) -> Applied {
         let sql = "SELECT id FROM operation \
                    WHERE node_group = ?1 AND (status = 'active' OR closed_at IS NULL)";
@@ -36,11 +36,11 @@ impl Apply<'_> {
             .prepare(sql)?
             .query_map([group.as_str()], |row| number(row, "id"))?
             .collect::<Result<_, _>>()?;
-        open.into_iter().try_for_each(|id| self.break_off(OperationId::new(id), at))
+        open.into_iter().try_for_each(|id| self.abort(OperationId::new(id), at))
     }
 
-    /// Breaks one operation off; nothing is done to one that is closed.
-    pub(crate) fn break_off(&mut self, id: OperationId, at: Timestamp) -> Applied {
+    /// Aborts one operation. Does nothing if it is closed.
+    pub(crate) fn abort(&mut self, id: OperationId, at: Timestamp) -> Applied {
         let sql = "UPDATE operation SET status = ?2, updated_at = ?3, closed_at = ?3 \
                    WHERE id = ?1 AND (status = 'active' OR closed_at IS NULL)";
         let status = OperationStatus::Closed(Outcome::Interrupted).as_str();
@@ -48,56 +48,56 @@ impl Apply<'_> {
             return Ok(());
         }
         self.end(id)?;
-        self.mend_steps(id)?;
-        self.mend_operation(id)
+        self.repair_steps(id)?;
+        self.repair_operation(id)
     }
 
-    fn mend_steps(&mut self, id: OperationId) -> Applied {
+    fn repair_steps(&mut self, id: OperationId) -> Applied {
         let sql = format!("SELECT {} FROM step WHERE operation = ?1", StepRow::COLUMNS);
-        let mended = |row: &Row<'_>| -> rusqlite::Result<Option<MendedStep>> {
+        let repaired = |row: &Row<'_>| -> rusqlite::Result<Option<RepairedStep>> {
             let read = StepRow::read(row);
-            let whole = read.as_ref().is_ok_and(|step| step.checkpoint.is_ok());
-            if whole { Ok(None) } else { MendedStep::of(row).map(Some) }
+            let is_intact = read.as_ref().is_ok_and(|step| step.checkpoint.is_ok());
+            if is_intact { Ok(None) } else { RepairedStep::of(row).map(Some) }
         };
-        let found: Vec<Option<MendedStep>> =
-            self.prepare(&sql)?.query_map([num(id.get())], mended)?.collect::<Result<_, _>>()?;
+        let found: Vec<Option<RepairedStep>> =
+            self.prepare(&sql)?.query_map([num(id.get())], repaired)?.collect::<Result<_, _>>()?;
         for step in found.into_iter().flatten() {
             let sql = "UPDATE step SET checkpoint = coalesce(?2, checkpoint), direction = ?3, \
                        inverse = ?4, result = coalesce(?5, result) WHERE id = ?1";
-            let MendedStep { id, checkpoint, direction, inverse, result } = step;
-            let checkpoint = checkpoint.map(|stands| stands.to_string());
+            let RepairedStep { id, checkpoint, direction, inverse, result } = step;
+            let checkpoint = checkpoint.map(|progress| progress.to_string());
             let inverse = inverse.map(CommandKind::as_str);
             self.run(sql, params![id, checkpoint, direction.as_str(), inverse, result])?;
         }
         Ok(())
     }
 
-    fn mend_operation(&mut self, id: OperationId) -> Applied {
+    fn repair_operation(&mut self, id: OperationId) -> Applied {
         let sql = format!("SELECT {} FROM operation WHERE id = ?1", OperationRow::COLUMNS);
         let read = |row: &Row<'_>| {
             let read = OperationRow::read(row);
-            let whole = read.as_ref().is_ok_and(|operation| operation.checkpoint.is_ok());
-            let back = compensation(row).is_ok();
-            let turned = parsed_if_any::<reconciler_core::id::PlanHash>(row, "rollback_plan");
-            let stands: Result<OperationCheckpoint, _> =
+            let is_intact = read.as_ref().is_ok_and(|operation| operation.checkpoint.is_ok());
+            let target_ok = compensation(row).is_ok();
+            let plan_ok = parsed_if_any::<reconciler_core::id::PlanHash>(row, "rollback_plan");
+            let progress: Result<OperationCheckpoint, _> =
                 row.get_ref("checkpoint")?.as_str().unwrap_or_default().parse();
-            Ok((whole, direction(row).unwrap_or_default(), back, turned.is_ok(), stands.is_ok()))
+            Ok((is_intact, direction(row).unwrap_or_default(), target_ok, plan_ok.is_ok(), progress.is_ok()))
         };
-        let (whole, direction, back, turned, stands) =
+        let (is_intact, direction, target_ok, plan_ok, progress) =
             self.prepare(&sql)?.query_row([num(id.get())], read)?;
-        if whole {
+        if is_intact {
             return Ok(());
         }
-        let stands = (!stands).then(|| self.derived(id)).transpose()?;
+        let progress = (!progress).then(|| self.derived(id)).transpose()?;
         let sql = "UPDATE operation SET direction = ?2, checkpoint = coalesce(?3, checkpoint), \
                    compensation = CASE WHEN ?4 THEN compensation END, \
                    sum = CASE WHEN ?4 THEN sum END, \
                    rollback_plan = CASE WHEN ?5 THEN rollback_plan END WHERE id = ?1";
-        let values = params![num(id.get()), Direction::as_str(direction), stands, back, turned];
+        let values = params![num(id.get()), Direction::as_str(direction), progress, target_ok, plan_ok];
         self.run(sql, values).map(drop)
     }
 
-    /// What the steps of an operation come to, of those that can be read.
+    /// Derives an operation's checkpoint from its readable steps.
     fn derived(&self, id: OperationId) -> Result<String, Fault> {
         let steps = steps_of(self.conn, id, &mut Vec::new())?.into_iter();
         let steps = steps.filter_map(|step| Some((step.command, step.checkpoint.ok()?)));
@@ -105,27 +105,27 @@ impl Apply<'_> {
     }
 }
 
-/// What of a step that could not be read can be said all the same.
-struct MendedStep {
+/// Replacement values for an unreadable step.
+struct RepairedStep {
     id: i64,
-    /// Nothing where it can be read, or where its slot cannot.
+    /// `None` if the checkpoint is readable, or if the slot is not.
     checkpoint: Option<StepCheckpoint>,
     direction: Direction,
     inverse: Option<CommandKind>,
-    /// An empty text in the place of one that is none.
+    /// An empty string, if the stored result is not valid text.
     result: Option<&'static str>,
 }
 
-impl MendedStep {
+impl RepairedStep {
     fn of(row: &Row<'_>) -> rusqlite::Result<Self> {
         let text = |column| row.get_ref(column).map(|value| value.as_str().unwrap_or_default());
         let slot: Option<LogicalNodeId> = text("slot")?.parse().ok();
         let unknown = text("checkpoint")?.parse::<StepCheckpoint>().is_err();
-        // Nobody can say any more what became of it, and that is what the mark says.
-        let doubt = |slot| StepCheckpoint::new(slot, StepMark::AmbiguousEffect);
+        // The step's outcome can no longer be known, so mark it as ambiguous.
+        let ambiguous = |slot| StepCheckpoint::new(slot, StepMark::AmbiguousEffect);
         Ok(Self {
             id: row.get("id")?,
-            checkpoint: slot.filter(|_| unknown).map(doubt),
+            checkpoint: slot.filter(|_| unknown).map(ambiguous),
             direction: Direction::from_name(text("direction")?).unwrap_or_default(),
             inverse: CommandKind::from_name(text("inverse")?),
             result: row.get_ref("result")?.as_str().is_err().then_some(""),

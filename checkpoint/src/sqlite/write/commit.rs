@@ -1,6 +1,7 @@
-//! One commit as SQL, inside a transaction that the writer holds.
+//! Applies one commit inside the writer's transaction.
 //!
-//! A refusal leaves it half applied, for the writer to undo; a failure of the database ends the store.
+//! A rejected commit may be partly applied, and the writer must roll it back. A database error
+//! stops the store.
 
 use reconciler_core::{
     checkpoint::Direction,
@@ -12,8 +13,8 @@ use rusqlite::{CachedStatement, Connection, params};
 use serde::Serialize;
 
 use super::{
-    event_dedup::{Gist, Repeats},
-    latest_steps::Current,
+    event_dedup::{EventKey, EventDedup},
+    latest_steps::LatestSteps,
 };
 use crate::{
     model::{
@@ -28,12 +29,12 @@ use crate::{
     store::{Commit, StoreError, rules, rules::ownership::OwnershipRows},
 };
 
-/// Room for most records, so that their text is not moved while it is written.
+/// The initial buffer size, enough to serialise most records without reallocating.
 const JSON_LEN: usize = 2_048;
 
 /// Why a commit was not applied.
 pub(crate) enum Fault {
-    /// Only this commit is refused.
+    /// Only this commit is rejected.
     Refused(StoreError),
     /// The database failed.
     Sql(rusqlite::Error),
@@ -57,29 +58,28 @@ pub(crate) type Applied = Result<(), Fault>;
 pub(crate) struct Apply<'a> {
     pub(crate) conn: &'a Connection,
     pub(crate) holder: &'a Holder,
-    pub(crate) current: &'a mut Current,
-    repeats: &'a mut Repeats,
+    pub(crate) current: &'a mut LatestSteps,
+    event_dedup: &'a mut EventDedup,
     pub(crate) rows: u64,
-    /// Which way the operation goes that got an intent last.
-    pub(crate) way: Option<(OperationId, Direction)>,
-    /// What is taken of the provider that was asked about last.
+    /// Caches the direction of the operation that last received an intent.
+    pub(crate) last_direction: Option<(OperationId, Direction)>,
+    /// Caches the resources held at the provider that was last queried.
     pub(crate) taken: Option<(ProviderName, Demand)>,
-    /// The operations that it closed or broke off.
+    /// The operations that were closed or aborted.
     pub(crate) ended: Vec<OperationId>,
 }
 
 impl<'a> Apply<'a> {
-    /// Nothing is applied yet.
     pub(crate) const fn new(
         conn: &'a Connection,
         holder: &'a Holder,
-        current: &'a mut Current,
-        repeats: &'a mut Repeats,
+        current: &'a mut LatestSteps,
+        event_dedup: &'a mut EventDedup,
     ) -> Self {
-        Self { conn, holder, current, repeats, rows: 0, way: None, taken: None, ended: Vec::new() }
+        Self { conn, holder, current, event_dedup, rows: 0, last_direction: None, taken: None, ended: Vec::new() }
     }
 
-    /// Applies one commit, but for the rows of its records: see [`record`](Self::record).
+    /// Applies one commit, except for its record rows; see [`record`](Self::record).
     pub(crate) fn commit(&mut self, commit: &Commit) -> Applied {
         let at = commit.at;
         commit.pass.iter().try_for_each(|pass| self.pass(pass))?;
@@ -88,7 +88,7 @@ impl<'a> Apply<'a> {
         let mut touched = Vec::new();
         for write in &commit.operations {
             self.open(write, at)?;
-            touched.extend(self.turn(write)?);
+            touched.extend(self.apply_direction(write)?);
         }
         for step in &commit.steps {
             touched.push(self.step(step)?);
@@ -102,7 +102,7 @@ impl<'a> Apply<'a> {
         touched.iter().try_for_each(|operation| self.derive(*operation, at))?;
         commit.operations.iter().try_for_each(|write| self.close(write, at))?;
         commit.records.iter().try_for_each(|write| rules::ownership::record(self, write))?;
-        // After the records: they say what is gone, and so free, and whether a lease may be given back.
+        // After the records, which free capacity and determine whether a lease may be destroyed.
         commit.intents.iter().try_for_each(|intent| self.own(intent, at))?;
         commit.groups.iter().try_for_each(|group| self.group(group))?;
         commit.rollouts.iter().try_for_each(|write| self.rollout(write))?;
@@ -117,7 +117,7 @@ impl<'a> Apply<'a> {
         };
         let json = encode("a record", record)?;
         let values = params![slot, json, sum(&[slot.as_bytes(), &json])];
-        // Mostly it is there; one statement for both cases would build the new row before it finds that out.
+        // The row usually exists, and an upsert would build the new row before finding that out.
         if self.run("UPDATE record SET record = ?2, sum = ?3 WHERE slot = ?1", values)? == 0 {
             self.run("INSERT INTO record VALUES (?1, ?2, ?3)", values)?;
         }
@@ -150,8 +150,9 @@ impl<'a> Apply<'a> {
     }
 
     fn shape(&mut self, row: &ShapeRow) -> Applied {
-        // Never an older shape over a newer one, nor other content under one generation (C15, R20 to R22).
-        if let Some(present) = recovered::present_shape(self.conn)? {
+        // Never replace a shape with an older one, or with different content under the same
+        // generation.
+        if let Some(present) = recovered::current_shape(self.conn)? {
             let follows = present.shape.may_become(&row.shape);
             follows.map_err(|error| Fault::Refused(StoreError::Shape(error)))?;
         }
@@ -214,10 +215,10 @@ impl<'a> Apply<'a> {
         let (kind, text) = (event.kind.as_ref(), event.text.as_str());
         let (at, pass) = (time(event.at), num(event.pass.get()));
         let values = params![subject, kind, text, at, pass];
-        let gist = Gist::of([&subject, kind, text].map(str::as_bytes));
+        let key = EventKey::of([&subject, kind, text].map(str::as_bytes));
         let again = "UPDATE event SET count = count + 1, at = ?4, pass = ?5 \
                      WHERE seq = ?6 AND subject = ?1 AND kind = ?2 AND text = ?3";
-        if let Some(seq) = self.repeats.of(gist)
+        if let Some(seq) = self.event_dedup.of(key)
             && self.run(again, params![subject, kind, text, at, pass, seq])? > 0
         {
             return Ok(());
@@ -225,7 +226,7 @@ impl<'a> Apply<'a> {
         let sql = "INSERT INTO event (first_at, at, pass, subject, kind, text, count) \
                    VALUES (?4, ?4, ?5, ?1, ?2, ?3, 1)";
         self.run(sql, values)?;
-        self.repeats.note(gist, self.conn.last_insert_rowid());
+        self.event_dedup.note(key, self.conn.last_insert_rowid());
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
-//! The newest event of each subject, so that a repeat is counted where it stands (R202).
+//! Remembers the latest event of each subject, so that a repeat can be counted in the existing row.
 //!
-//! Subjects and texts are known by their sums alone: whoever is told of a repeat compares it with the row.
+//! Only checksums are kept, so the caller must confirm a match against the row.
 
 use std::collections::BTreeMap;
 
@@ -8,51 +8,50 @@ use rusqlite::{Connection, Row};
 
 use crate::sqlite::checksum::sum;
 
-/// What is told, and of whom.
+/// The checksums of an event's subject and content.
 #[derive(Clone, Copy)]
-pub(crate) struct Gist {
+pub(crate) struct EventKey {
     subject: i64,
-    told: i64,
+    content: i64,
 }
 
-impl Gist {
-    /// That of subject, kind and text.
+impl EventKey {
     pub(crate) fn of([subject, kind, text]: [&[u8]; 3]) -> Self {
-        Self { subject: sum(&[subject]), told: sum(&[kind, text]) }
+        Self { subject: sum(&[subject]), content: sum(&[kind, text]) }
     }
 }
 
-/// By subject: what was told last, and under which number.
+/// By subject: the content checksum and sequence number of its latest event.
 #[derive(Debug, Default)]
-pub(crate) struct Repeats(BTreeMap<i64, (i64, i64)>);
+pub(crate) struct EventDedup(BTreeMap<i64, (i64, i64)>);
 
-impl Repeats {
-    /// Reads them from the journal.
+impl EventDedup {
+    /// Loads the latest events from the journal.
     pub(crate) fn read(conn: &Connection) -> rusqlite::Result<Self> {
         let read = |row: &Row<'_>| {
             let bytes = |column| row.get_ref(column).map(|is| is.as_bytes().unwrap_or_default());
-            Ok((Gist::of([bytes(0)?, bytes(1)?, bytes(2)?]), row.get(3)?))
+            Ok((EventKey::of([bytes(0)?, bytes(1)?, bytes(2)?]), row.get(3)?))
         };
-        let mut repeats = Self::default();
+        let mut event_dedup = Self::default();
         let sql = "SELECT subject, kind, text, seq FROM event ORDER BY seq";
         for row in conn.prepare_cached(sql)?.query_map([], read)? {
-            let (gist, seq) = row?;
-            repeats.note(gist, seq);
+            let (key, seq) = row?;
+            event_dedup.note(key, seq);
         }
-        Ok(repeats)
+        Ok(event_dedup)
     }
 
-    /// The number of the event that `gist` seems to repeat.
-    pub(crate) fn of(&self, gist: Gist) -> Option<i64> {
-        self.0.get(&gist.subject).filter(|(told, _)| *told == gist.told).map(|(_, seq)| *seq)
+    /// The sequence number of the event that `key` probably repeats.
+    pub(crate) fn of(&self, key: EventKey) -> Option<i64> {
+        self.0.get(&key.subject).filter(|(content, _)| *content == key.content).map(|(_, seq)| *seq)
     }
 
     /// Notes a new event.
-    pub(crate) fn note(&mut self, gist: Gist, seq: i64) {
-        self.0.insert(gist.subject, (gist.told, seq));
+    pub(crate) fn note(&mut self, key: EventKey, seq: i64) {
+        self.0.insert(key.subject, (key.content, seq));
     }
 
-    /// Forgets the subjects of which the journal has nothing any more.
+    /// Forgets the subjects whose events have all been pruned.
     pub(crate) fn forget_pruned(&mut self, conn: &Connection) -> rusqlite::Result<()> {
         let mut first = conn.prepare_cached("SELECT coalesce(min(seq), 0) FROM event")?;
         let first: i64 = first.query_row([], |row| row.get(0))?;

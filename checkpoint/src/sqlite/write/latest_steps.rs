@@ -1,7 +1,7 @@
-//! The step that speaks for each slot of each open operation, and which of those speaks for the operation.
+//! Caches the latest step of each slot in each open operation. Those determine the operation's
+//! checkpoint.
 //!
-//! It follows from the rows and is kept nowhere: a writer begins with what the recovery scan found, and does so again
-//! after a commit was refused.
+//! The cache is built from the recovery scan, and rebuilt after a rejected commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,37 +15,37 @@ use crate::model::operation::OpenOperation;
 
 /// The newest step of a slot.
 #[derive(Debug)]
-pub(crate) struct Speaker {
+pub(crate) struct LatestStep {
     pub(crate) operation: OperationId,
     pub(crate) kind: ActionKind,
     pub(crate) direction: Direction,
     pub(crate) checkpoint: StepCheckpoint,
 }
 
-impl Speaker {
+impl LatestStep {
     fn class(&self) -> CheckpointClass {
         self.checkpoint.clone().of_operation(self.kind).precedence()
     }
 }
 
-/// The speakers of one operation.
+/// The latest steps of one operation.
 #[derive(Debug, Default)]
-struct Speakers {
+struct OperationSteps {
     of: BTreeMap<LogicalNodeId, StepId>,
     by_precedence: BTreeSet<(CheckpointClass, StepId)>,
     /// The steps that a hold has marked.
     held: BTreeMap<StepId, StepCheckpoint>,
 }
 
-/// The speakers of all open operations.
+/// The latest steps of all open operations.
 #[derive(Debug, Default)]
-pub(crate) struct Current {
-    operations: BTreeMap<OperationId, Speakers>,
-    steps: BTreeMap<StepId, Speaker>,
+pub(crate) struct LatestSteps {
+    operations: BTreeMap<OperationId, OperationSteps>,
+    steps: BTreeMap<StepId, LatestStep>,
 }
 
-impl Current {
-    /// Those of `open`. A step that nobody can read speaks for nobody: recovery holds its operation (R120).
+impl LatestSteps {
+    /// Builds the cache from `open`. Unreadable steps are skipped; recovery holds their operation.
     pub(crate) fn of(open: &[OpenOperation]) -> Self {
         let mut current = Self::default();
         for row in open.iter().flat_map(|operation| &operation.steps) {
@@ -53,52 +53,53 @@ impl Current {
             let (operation, kind, direction) = (row.operation, row.command, row.direction);
             current.begin(
                 row.step,
-                Speaker { operation, kind, direction, checkpoint: checkpoint.clone() },
+                LatestStep { operation, kind, direction, checkpoint: checkpoint.clone() },
             );
             current.note_hold(operation, row.step, &checkpoint);
         }
         current
     }
 
-    /// Notes that `step` speaks for its slot from now on.
-    pub(crate) fn begin(&mut self, step: StepId, speaker: Speaker) {
-        let speakers = self.operations.entry(speaker.operation).or_default();
-        let before = speakers.of.insert(speaker.checkpoint.slot.clone(), step);
+    /// Makes `step` the latest of its slot.
+    pub(crate) fn begin(&mut self, step: StepId, latest: LatestStep) {
+        let entry = self.operations.entry(latest.operation).or_default();
+        let before = entry.of.insert(latest.checkpoint.slot.clone(), step);
         if let Some((id, before)) = before.and_then(|id| self.steps.remove_entry(&id)) {
-            speakers.by_precedence.remove(&(before.class(), id));
+            entry.by_precedence.remove(&(before.class(), id));
         }
-        speakers.by_precedence.insert((speaker.class(), step));
-        self.steps.insert(step, speaker);
+        entry.by_precedence.insert((latest.class(), step));
+        self.steps.insert(step, latest);
     }
 
-    /// Notes what became of `step`, and gives it as it stands then; nothing if it speaks for nobody.
-    pub(crate) fn settle(&mut self, step: StepId, mark: StepMark) -> Option<&Speaker> {
-        let speaker = self.steps.get_mut(&step)?;
-        let order = &mut self.operations.get_mut(&speaker.operation)?.by_precedence;
-        order.remove(&(speaker.class(), step));
-        speaker.checkpoint.mark = mark.settled(Some(speaker.checkpoint.mark), speaker.direction);
-        order.insert((speaker.class(), step));
-        Some(speaker)
+    /// Applies the result of `step`, and returns its new state. `None` if it is not its slot's
+    /// latest step.
+    pub(crate) fn settle(&mut self, step: StepId, mark: StepMark) -> Option<&LatestStep> {
+        let latest = self.steps.get_mut(&step)?;
+        let order = &mut self.operations.get_mut(&latest.operation)?.by_precedence;
+        order.remove(&(latest.class(), step));
+        latest.checkpoint.mark = mark.settled(Some(latest.checkpoint.mark), latest.direction);
+        order.insert((latest.class(), step));
+        Some(latest)
     }
 
     /// Notes whether a hold marks `step`, which is at `checkpoint` now.
     pub(crate) fn note_hold(&mut self, of: OperationId, step: StepId, checkpoint: &StepCheckpoint) {
-        let Some(speakers) = self.operations.get_mut(&of) else { return };
+        let Some(entry) = self.operations.get_mut(&of) else { return };
         if checkpoint.mark.is_of_hold() {
-            speakers.held.insert(step, checkpoint.clone());
+            entry.held.insert(step, checkpoint.clone());
         } else {
-            speakers.held.remove(&step);
+            entry.held.remove(&step);
         }
     }
 
-    /// The steps that decide the checkpoint of an operation, in order: the newest speaker of the class of highest
-    /// precedence, and every step that a hold has marked.
+    /// The steps that determine an operation's checkpoint, in order: the newest step of the highest
+    /// precedence class, and every step that a hold has marked.
     pub(crate) fn deciding(&self, operation: OperationId) -> Vec<(ActionKind, StepCheckpoint)> {
-        let Some(speakers) = self.operations.get(&operation) else { return Vec::new() };
+        let Some(entry) = self.operations.get(&operation) else { return Vec::new() };
         // The action matters only for finalizer marks, which no hold sets.
         let any = ActionKind::Command(CommandKind::CreateLease);
-        let held = speakers.held.iter().map(|(id, checkpoint)| (*id, (any, checkpoint.clone())));
-        let foremost = speakers.by_precedence.last().and_then(|(_, id)| {
+        let held = entry.held.iter().map(|(id, checkpoint)| (*id, (any, checkpoint.clone())));
+        let foremost = entry.by_precedence.last().and_then(|(_, id)| {
             self.steps.get(id).map(|step| (*id, (step.kind, step.checkpoint.clone())))
         });
         held.chain(foremost).collect::<BTreeMap<_, _>>().into_values().collect()

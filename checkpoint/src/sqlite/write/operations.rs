@@ -1,4 +1,4 @@
-//! The rows of operations: opened, closed, turned back, their steps, and what they come to together.
+//! Applies operation and step writes to the database.
 
 use reconciler_core::{
     checkpoint::{
@@ -14,7 +14,7 @@ use rusqlite::{OptionalExtension, params};
 
 use super::{
     commit::{Applied, Apply, Fault, encode},
-    latest_steps::Speaker,
+    latest_steps::LatestStep,
 };
 use crate::{
     model::{
@@ -34,8 +34,8 @@ impl Apply<'_> {
         let OperationWrite::Open { id, group, plan, goals, compensation } = write else {
             return Ok(());
         };
-        let back = compensation.as_ref().map(|back| encode("a way back", back)).transpose()?;
-        let sum = back.as_ref().map(|json| sum(&[&num(id.get()).to_le_bytes(), json]));
+        let rollback = compensation.as_ref().map(|rollback| encode("a rollback target", rollback)).transpose()?;
+        let sum = rollback.as_ref().map(|json| sum(&[&num(id.get()).to_le_bytes(), json]));
         let sql = "INSERT INTO operation (id, node_group, plan, fence, status, checkpoint, goals, \
                    opened_at, updated_at, compensation, sum) \
                    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?8, ?9, ?10) ON CONFLICT DO NOTHING";
@@ -48,7 +48,7 @@ impl Apply<'_> {
             OperationCheckpoint::IntentPersisted.to_string(),
             goals,
             time(at),
-            back,
+            rollback,
             sum
         ];
         match self.run(sql, values)? {
@@ -67,7 +67,7 @@ impl Apply<'_> {
     pub(crate) fn close(&mut self, write: &OperationWrite, at: Timestamp) -> Applied {
         match write {
             OperationWrite::Abandon { group } => return self.abandon(group, at),
-            OperationWrite::Break { id } => return self.break_off(*id, at),
+            OperationWrite::Break { id } => return self.abort(*id, at),
             OperationWrite::Open { .. }
             | OperationWrite::TurnBack { .. }
             | OperationWrite::Restored { .. }
@@ -75,7 +75,7 @@ impl Apply<'_> {
             | OperationWrite::Close { .. } => {}
         }
         let OperationWrite::Close { id, outcome, superseded_by } = write else { return Ok(()) };
-        // What its steps came to is kept as it stands, also where nobody can read it.
+        // Without a new checkpoint the stored one is kept, even if it is unreadable.
         let sql = "UPDATE operation SET status = ?2, checkpoint = coalesce(?3, checkpoint), \
                    superseded_by = ?4, updated_at = ?5, closed_at = ?5 \
                    WHERE id = ?1 AND status = 'active'";
@@ -92,21 +92,22 @@ impl Apply<'_> {
         }
     }
 
-    /// Nobody answers for an operation that is closed.
+    /// Deletes the lease of a closed operation.
     pub(crate) fn end(&mut self, id: OperationId) -> Applied {
         self.ended.push(id);
         self.run("DELETE FROM operation_lease WHERE operation = ?1", [num(id.get())]).map(drop)
     }
 
-    /// Notes which way an open operation goes, and how what served before fares; gives it back to be derived.
-    pub(crate) fn turn(&mut self, write: &OperationWrite) -> Result<Option<OperationId>, Fault> {
+    /// Applies a change of direction or a rollback result. Returns the operation, whose checkpoint
+    /// must then be derived again.
+    pub(crate) fn apply_direction(&mut self, write: &OperationWrite) -> Result<Option<OperationId>, Fault> {
         let (id, changed) = match write {
             OperationWrite::TurnBack { id, plan } => {
                 let sql = "UPDATE operation SET direction = ?2, rollback_plan = ?3, restored = NULL \
                            WHERE id = ?1 AND status = 'active'";
                 let values = params![num(id.get()), Direction::Rollback.as_str(), plan.to_string()];
                 let turned = self.run(sql, values)?;
-                // What it may have been handed over for is done with this.
+                // Starting the rollback fulfils any handoff target.
                 self.forget_target(*id)?;
                 (id, turned)
             }
@@ -136,14 +137,15 @@ impl Apply<'_> {
         self.run(sql, [num(id.get())]).map(drop)
     }
 
-    /// Notes what became of a step. A late result of a closed operation is kept as well: it happened.
+    /// Stores a step's result, even if its operation has already closed.
     pub(crate) fn step(&mut self, write: &StepWrite) -> Result<OperationId, Fault> {
         let (operation, checkpoint) = match self.current.settle(write.step, write.mark) {
-            Some(speaker) => (speaker.operation, speaker.checkpoint.clone()),
+            Some(latest) => (latest.operation, latest.checkpoint.clone()),
             None => self.settled_late(write)?,
         };
         self.current.note_hold(operation, write.step, &checkpoint);
-        // What was sent in full is for those who look into a doubt; once it ended, its kind is enough.
+        // The full command helps to investigate an unknown outcome. A finished step needs only its
+        // kind.
         let sql = "UPDATE step SET checkpoint = ?2, result = ?3, finished_at = ?4, \
                    command = CASE WHEN ?4 IS NULL THEN command ELSE x'' END, \
                    failure = CASE WHEN ?5 THEN NULL ELSE coalesce(?6, failure) END WHERE id = ?1";
@@ -159,11 +161,11 @@ impl Apply<'_> {
         Ok(operation)
     }
 
-    /// The operation and the new checkpoint of a step that speaks for its slot no more.
+    /// The operation and the new checkpoint of a step that is no longer its slot's latest.
     fn settled_late(&self, write: &StepWrite) -> Result<(OperationId, StepCheckpoint), Fault> {
         self.prepare("SELECT operation, slot, checkpoint, direction FROM step WHERE id = ?1")?
             .query_row([num(write.step.get())], |row| {
-                // What nobody can read is no reason to refuse what came after it.
+                // An unreadable checkpoint must not block a newer result.
                 let before = row.get_ref("checkpoint")?.as_str()?.parse::<StepCheckpoint>().ok();
                 let mark = write.mark.settled(before.map(|before| before.mark), direction(row)?);
                 let checkpoint = StepCheckpoint::new(parsed(row, "slot")?, mark);
@@ -173,18 +175,19 @@ impl Apply<'_> {
             .ok_or(Fault::Refused(StoreError::StepUnknown(write.step)))
     }
 
-    /// Which way an open operation goes; none is turned or closed between the intents of one commit.
-    fn way(&mut self, operation: OperationId) -> Result<Direction, Fault> {
-        if let Some((_, way)) = self.way.filter(|(of, _)| *of == operation) {
-            return Ok(way);
+    /// The direction of an open operation. It cannot change between the intents of one commit, so
+    /// it is cached.
+    fn direction_of(&mut self, operation: OperationId) -> Result<Direction, Fault> {
+        if let Some((_, found)) = self.last_direction.filter(|(of, _)| *of == operation) {
+            return Ok(found);
         }
-        let way = self
+        let found = self
             .prepare("SELECT direction FROM operation WHERE id = ?1 AND status = 'active'")?
             .query_row([num(operation.get())], direction)
             .optional()?
             .ok_or(Fault::Refused(StoreError::OperationNotOpen(operation)))?;
-        self.way = Some((operation, way));
-        Ok(way)
+        self.last_direction = Some((operation, found));
+        Ok(found)
     }
 
     pub(crate) fn intent(&mut self, intent: &Intent, at: Timestamp) -> Applied {
@@ -193,7 +196,7 @@ impl Apply<'_> {
             let (found, mine) = (intent.fence, self.holder.fence);
             return Err(Fault::Refused(StoreError::IntentFence { step, found, mine }));
         }
-        let (direction, kind) = (self.way(operation)?, intent.action.kind());
+        let (direction, kind) = (self.direction_of(operation)?, intent.action.kind());
         let checkpoint = StepCheckpoint::new(intent.slot.clone(), direction.pending());
         let sql = "INSERT INTO step VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, \
                    '', ?13, NULL, ?14, ?15, NULL) ON CONFLICT DO NOTHING";
@@ -217,13 +220,13 @@ impl Apply<'_> {
         match self.run(sql, values)? {
             0 => Err(Fault::Refused(StoreError::StepUsed(step))),
             _inserted => {
-                self.current.begin(step, Speaker { operation, kind, direction, checkpoint });
+                self.current.begin(step, LatestStep { operation, kind, direction, checkpoint });
                 Ok(())
             }
         }
     }
 
-    /// Brings an open operation's checkpoint to what its steps say.
+    /// Derives an open operation's checkpoint from its steps.
     pub(crate) fn derive(&mut self, operation: OperationId, at: Timestamp) -> Applied {
         let restored: Option<Option<bool>> = self
             .prepare("SELECT restored FROM operation WHERE id = ?1 AND status = 'active'")?
@@ -231,16 +234,16 @@ impl Apply<'_> {
             .optional()?;
         let Some(restored) = restored else { return Ok(()) };
         let deciding = self.current.deciding(operation).into_iter();
-        let stands = derive_operation(deciding, OperationMarks { restored }).to_string();
+        let progress = derive_operation(deciding, OperationMarks { restored }).to_string();
         let sql = "UPDATE operation SET updated_at = ?2, checkpoint = ?3 WHERE id = ?1";
-        self.run(sql, params![num(operation.get()), time(at), stands])?;
-        // Each write to an operation renews the lease on it, in the same transaction (R143).
+        self.run(sql, params![num(operation.get()), time(at), progress])?;
+        // Every write to an operation renews its lease in the same transaction.
         let renewed = operation_lease::renew(self.conn, operation, at)?;
         self.rows = self.rows.saturating_add(renewed as u64);
         Ok(())
     }
 
-    /// Notes what an intent means for what its attempt owns.
+    /// Updates the ownership row of an intent's attempt.
     pub(crate) fn own(&mut self, intent: &Intent, at: Timestamp) -> Applied {
         ownership::intend(self, intent, &self.holder.controller, at)
     }

@@ -1,7 +1,7 @@
-//! Bounds the history by count and by age (C15); the bounds stand in `retention`.
+//! Prunes history by count and age, within the limits of [`crate::model::retention`].
 //!
-//! Rows of open operations and steps whose outcome is not known are never touched, and the newest row of each table
-//! stays, so that no number is ever given twice.
+//! Open operations and steps with an unknown outcome are never pruned. Neither is the newest row of
+//! a table, so that no id is reused.
 
 use reconciler_core::time::{Millis, Timestamp};
 use rusqlite::{Connection, OptionalExtension, params};
@@ -11,34 +11,35 @@ use crate::{
     sqlite::codec::time,
 };
 
-/// Rows written between two turns, or one for every two records if that is more: often enough to keep the file
-/// small, too rare to be felt.
+/// Rows written between pruning turns, or half the number of records if that is more. This keeps
+/// the file small without slowing commits.
 const PRUNE_ROWS: u64 = 48;
 
-/// How often a kind is asked for its age, which reads all of its rows; ages are counted in days.
+/// How often to prune by age, which scans the whole table. The age limits are in days.
 const AGE_PERIOD: Millis = Millis::from_secs(3_600);
 
-/// Prunes beside the commits, one kind of history at a time, so that no commit waits for all of them.
+/// Prunes during commits, one kind of history at a time, so that no commit pays for all of them.
 #[derive(Debug)]
 pub(crate) struct Pruner {
-    /// Rows that may still be written before the next kind has its turn.
+    /// Rows left until the next turn.
     left: u64,
-    /// The next one first.
+    /// The kinds, with the next one first.
     turns: [Turn; 6],
 }
 
-/// A kind of history, and what has happened since its last turn.
+/// The pruning state of one kind of history.
 #[derive(Debug)]
 struct Turn {
     kind: History,
-    /// When it was last asked for its age.
+    /// When it was last pruned by age.
     aged: Option<Timestamp>,
-    /// True if an operation has ended: only that makes history of it and of its steps.
+    /// True if an operation has closed since the last turn. Only then can operations or steps be
+    /// pruned.
     ended: bool,
 }
 
 impl Turn {
-    /// The bound to hold it to at `now`; none where nothing can be beyond it.
+    /// The limits to apply at `now`. `None` if there can be nothing to prune.
     fn take(&mut self, now: Timestamp) -> Option<Bound> {
         let ended = std::mem::take(&mut self.ended);
         if self.aged.is_none_or(|at| now < at || now.since(at) >= AGE_PERIOD) {
@@ -51,7 +52,6 @@ impl Turn {
 }
 
 impl Pruner {
-    /// Nothing was written yet.
     pub(crate) fn new() -> Self {
         let turns = History::ALL.map(|kind| Turn { kind, aged: None, ended: false });
         Self { left: PRUNE_ROWS, turns }
@@ -62,7 +62,8 @@ impl Pruner {
         self.turns.iter_mut().for_each(|turn| turn.ended = true);
     }
 
-    /// Notes that `rows` were written, and prunes the kinds whose turn that brings; true if events went.
+    /// Counts `rows` as written, and prunes the kinds that are due. Returns true if events were
+    /// deleted.
     pub(crate) fn after(
         &mut self,
         conn: &Connection,
@@ -73,39 +74,39 @@ impl Pruner {
             self.left = self.left.saturating_sub(rows);
             return Ok(false);
         };
-        let (nodes, mut events_went) = (nodes(conn)?, false);
+        let (nodes, mut events_deleted) = (nodes(conn)?, false);
         self.left = (nodes / 2).max(PRUNE_ROWS);
         for _ in (0..=over.checked_div(self.left).unwrap_or(0)).take(History::ALL.len()) {
             let [turn, ..] = &mut self.turns;
             if let Some(bound) = turn.take(now) {
-                let gone = prune_kind(conn, turn.kind, bound, nodes, now)?;
-                events_went |= turn.kind == History::Events && gone > 0;
+                let deleted = prune_kind(conn, turn.kind, bound, nodes, now)?;
+                events_deleted |= turn.kind == History::Events && deleted > 0;
             }
             self.turns.rotate_left(1);
         }
-        Ok(events_went)
+        Ok(events_deleted)
     }
 }
 
-/// How many records there are.
+/// The number of records.
 pub(crate) fn nodes(conn: &Connection) -> rusqlite::Result<u64> {
     let count: i64 =
         conn.prepare_cached("SELECT count(*) FROM record")?.query_row([], |row| row.get(0))?;
     Ok(count.cast_unsigned())
 }
 
-/// Deletes what is beyond the bounds, inside the caller's transaction; says how many rows of each kind.
+/// Prunes every kind in the caller's transaction. Returns the number of deleted rows per kind.
 pub(crate) fn prune(
     conn: &Connection,
     now: Timestamp,
     bound: impl Fn(History) -> Bound,
 ) -> rusqlite::Result<[u64; 6]> {
     let nodes = nodes(conn)?;
-    let mut gone = [0; 6];
-    for (kind, gone) in History::ALL.into_iter().zip(&mut gone) {
-        *gone = prune_kind(conn, kind, bound(kind), nodes, now)?;
+    let mut deleted = [0; 6];
+    for (kind, deleted) in History::ALL.into_iter().zip(&mut deleted) {
+        *deleted = prune_kind(conn, kind, bound(kind), nodes, now)?;
     }
-    Ok(gone)
+    Ok(deleted)
 }
 
 fn prune_kind(
@@ -122,7 +123,7 @@ fn prune_kind(
     delete(conn, kind, (too_many.unwrap_or(i64::MIN), last, time(Timestamp::from_millis(before))))
 }
 
-/// The number of the newest row that is not among the `kept` newest of its kind.
+/// The id of the newest row that is not among the `kept` newest of its kind.
 fn cut(conn: &Connection, kind: History, kept: u64) -> rusqlite::Result<Option<i64>> {
     let sql = match kind {
         History::Events => "SELECT seq FROM event ORDER BY seq DESC LIMIT 1 OFFSET ?1",
@@ -140,7 +141,8 @@ fn cut(conn: &Connection, kind: History, kept: u64) -> rusqlite::Result<Option<i
     conn.prepare_cached(sql)?.query_row([kept], |row| row.get(0)).optional()
 }
 
-/// Deletes rows up to the first number, and those up to the second that are older than `before`.
+/// Deletes the rows up to the id `too_many`, and those up to `too_old` that are older than
+/// `before`.
 fn delete(conn: &Connection, kind: History, cuts: (i64, i64, i64)) -> rusqlite::Result<u64> {
     let (too_many, too_old, before) = cuts;
     let run = |sql: &str| -> rusqlite::Result<u64> {
@@ -169,7 +171,8 @@ fn delete(conn: &Connection, kind: History, cuts: (i64, i64, i64)) -> rusqlite::
     }
 }
 
-/// Closed operations beyond the bounds that no doubt hangs on and that do not hold the newest number of a step.
+/// Selects the closed operations beyond the limits, except the newest, the one with the newest
+/// step, and any with an unfinished step.
 const CLOSED: &str = "status <> 'active' AND (id <= ?2 AND (id <= ?1 OR closed_at < ?3)) \
     AND id < (SELECT max(id) FROM operation) \
     AND id <> coalesce((SELECT operation FROM step ORDER BY id DESC LIMIT 1), 0) \

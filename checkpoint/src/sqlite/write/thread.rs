@@ -1,7 +1,7 @@
-//! The writer thread: applies commits as they come, keeps them in one transaction with one sync, then answers.
+//! The writer thread. It batches commits into one transaction with one sync, then sends their
+//! results.
 //!
-//! Upholds: nothing is answered as kept before its sync (P2); after a failure nothing more is written (C15). The
-//! transaction itself stands in `tables`.
+//! No commit is reported as written before its sync, and nothing more is written after a failure.
 
 use std::{
     collections::BTreeSet,
@@ -17,78 +17,80 @@ use std::{
 use reconciler_core::id::{OperationId, PlanHash};
 use rusqlite::ErrorCode;
 
-use super::transaction::{Tables, Written};
+use super::transaction::{Database, Written};
 use crate::{
     local::operation_lock::OperationLocks,
     store::{Commit, Committed, StoreError, Ticket, seal::seal},
 };
 
-/// From so many commits on a transaction takes no more, so that the first of them does not wait for ever.
+/// Maximum commits per transaction, so that the first one does not wait indefinitely.
 const BATCH_MAX: usize = 256;
-/// Pages in the write-ahead log that are worth moving when nothing else is to be done.
+/// The log size, in pages, from which an idle writer checkpoints.
 const IDLE_PAGES: u32 = 256;
-/// Pages in the write-ahead log at which they are moved at once: 2 MiB, which bounds the log, a restart, and how long a
-/// commit waits for the move. A log that goes back to its start is written faster than one that grows.
+/// The log size, in pages, from which even a busy writer checkpoints.
+///
+/// These 2 MiB bound the log, the restart time and the delay that a checkpoint causes. Reusing the
+/// log is also faster than growing it.
 const BUSY_PAGES: u32 = 512;
 /// How long the queue must be empty to count as idle.
 const IDLE_AFTER: Duration = Duration::from_millis(250);
-/// How long to wait for the lock of an operation: who takes one over holds it for one transaction.
-const LOCK_PATIENCE: Duration = Duration::from_secs(5);
+/// How long to wait for an operation's lock. A handoff holds it for one transaction.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A commit on its way to the writer.
+/// A submitted commit.
 pub(crate) type Job = (Ticket, Commit);
 
-/// What the writer is told.
-pub(crate) enum Order {
-    /// Write the rows of a commit, so that little is left to do when it is to be kept.
+/// A message to the writer.
+pub(crate) enum Request {
+    /// Writes a commit's rows now, so that little work remains at the sync.
     Apply(Box<Job>),
-    /// Keep what came before, and answer it.
+    /// Makes the earlier commits durable, and sends their results.
     Sync,
 }
 
-/// Commits of one transaction.
+/// The commits of one transaction.
 struct Batch {
     done: Vec<(Job, Result<(), StoreError>)>,
-    /// The one to be applied; nothing once the transaction is to be synced.
+    /// The next commit to apply. `None` once the batch is complete.
     next: Option<Job>,
-    is_due: bool,
+    sync_requested: bool,
 }
 
 impl Batch {
     fn new(first: Job) -> Self {
-        Self { done: Vec::new(), next: Some(first), is_due: false }
+        Self { done: Vec::new(), next: Some(first), sync_requested: false }
     }
 
-    /// The commits that were not refused.
+    /// The commits that were not rejected.
     fn applied(&self) -> impl Iterator<Item = &Commit> {
         self.done.iter().filter(|(_, result)| result.is_ok()).map(|((_, commit), _)| commit)
     }
 
-    /// Notes what came of the present commit and takes the next one: all up to the next sync, and behind that what is
-    /// waiting already.
-    fn step(&mut self, result: Result<(), StoreError>, orders: &Receiver<Order>) {
+    /// Records the current commit's result and fetches the next commit. Blocks until a sync is
+    /// requested; after that it takes only commits that are already queued.
+    fn step(&mut self, result: Result<(), StoreError>, requests: &Receiver<Request>) {
         self.done.extend(self.next.take().map(|job| (job, result)));
         while self.next.is_none() && self.done.len() < BATCH_MAX {
-            let order = if self.is_due { orders.try_recv().ok() } else { orders.recv().ok() };
-            match order {
-                Some(Order::Apply(job)) => self.next = Some(*job),
-                Some(Order::Sync) => self.is_due = true,
+            let request = if self.sync_requested { requests.try_recv().ok() } else { requests.recv().ok() };
+            match request {
+                Some(Request::Apply(job)) => self.next = Some(*job),
+                Some(Request::Sync) => self.sync_requested = true,
                 None => return,
             }
         }
     }
 }
 
-/// What the writer and its handle both see.
+/// State shared between the writer and the journal handle.
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
-    /// The fence that the journal was last seen to have.
+    /// The latest fence seen in the journal.
     pub(crate) fence: AtomicU64,
     /// Syncs of the log and of the file.
     pub(crate) syncs: AtomicU64,
-    /// Commits that were kept.
+    /// Successful commits.
     pub(crate) commits: AtomicU64,
-    /// Rows that they touched.
+    /// Rows that those commits changed.
     pub(crate) rows: AtomicU64,
     /// Pages in the write-ahead log.
     pub(crate) log_pages: AtomicU32,
@@ -109,7 +111,8 @@ impl Shared {
     }
 }
 
-/// Calls the wake function once more when the thread ends, so that nobody waits for a writer that is gone.
+/// Calls the wake function when the thread exits, so that the driver does not wait for a dead
+/// writer.
 pub(crate) struct Wake(pub(crate) Box<dyn Fn() + Send>);
 
 impl Drop for Wake {
@@ -118,11 +121,12 @@ impl Drop for Wake {
     }
 }
 
-/// The state of the writer thread. The answers stand before `wake`, so that they are closed when it is called.
+/// The state of the writer thread. `answers` is declared before `wake`, so that the channel is
+/// closed before the final wake-up.
 pub(crate) struct Writer {
-    pub(crate) tables: Tables,
+    pub(crate) database: Database,
     pub(crate) locks: OperationLocks,
-    pub(crate) jobs: Receiver<Order>,
+    pub(crate) jobs: Receiver<Request>,
     pub(crate) answers: Sender<Committed>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) failed: Option<StoreError>,
@@ -133,7 +137,7 @@ impl Writer {
     /// Runs until the handle is dropped and the queue is empty.
     pub(crate) fn run(mut self) {
         while let Some(first) = self.next_job() {
-            let mut batch = self.gather(first);
+            let mut batch = self.write_batch(first);
             for ((ticket, commit), result) in &mut batch {
                 let result = result.clone().map(|()| seal(std::mem::take(&mut commit.intents)));
                 if self.answers.send(Committed { ticket: *ticket, result }).is_err() {
@@ -141,41 +145,41 @@ impl Writer {
                 }
             }
             (self.wake.0)();
-            // Only now: no effect waits while what was written is freed.
+            // Free the batch after waking the driver, so that no effect waits for it.
             drop(batch);
-            self.move_log(BUSY_PAGES);
+            self.checkpoint_log(BUSY_PAGES);
         }
         if self.failed.is_none() {
-            // Leases that are not given back run out, and the next writer prunes.
-            self.tables.leave(self.shared.rows.load(Ordering::Relaxed) > 0).unwrap_or_default();
+            // Errors are harmless here: the leases expire anyway, and the next writer prunes.
+            self.database.close(self.shared.rows.load(Ordering::Relaxed) > 0).unwrap_or_default();
         }
     }
 
-    /// Waits for a commit; moves the log while none comes.
+    /// Waits for a commit, and checkpoints the log while idle.
     fn next_job(&mut self) -> Option<Job> {
         loop {
-            let order = if self.shared.log_pages.load(Ordering::Relaxed) < IDLE_PAGES {
+            let request = if self.shared.log_pages.load(Ordering::Relaxed) < IDLE_PAGES {
                 self.jobs.recv().ok()?
             } else {
                 match self.jobs.recv_timeout(IDLE_AFTER) {
-                    Ok(order) => order,
+                    Ok(request) => request,
                     Err(RecvTimeoutError::Timeout) => {
-                        self.move_log(IDLE_PAGES);
+                        self.checkpoint_log(IDLE_PAGES);
                         self.jobs.recv().ok()?
                     }
                     Err(RecvTimeoutError::Disconnected) => return None,
                 }
             };
-            // What was to be synced may have been, together with what came before.
-            if let Order::Apply(job) = order {
+            // Ignore a sync request here: its commits were part of an earlier batch.
+            if let Request::Apply(job) = request {
                 return Some(*job);
             }
         }
     }
 
-    /// Writes `first` and what follows it up to the next sync; on a failure all of it fails, and so does everything
-    /// after it.
-    fn gather(&mut self, first: Job) -> Vec<(Job, Result<(), StoreError>)> {
+    /// Writes a batch that starts with `first`. A failure fails the whole batch and every later
+    /// commit.
+    fn write_batch(&mut self, first: Job) -> Vec<(Job, Result<(), StoreError>)> {
         let mut batch = Batch::new(first);
         let written = match self.failed.clone() {
             Some(error) => Err(error),
@@ -202,19 +206,20 @@ impl Writer {
             if let StoreError::Fenced { present, .. } = error {
                 self.shared.fence.store(present.get(), Ordering::SeqCst);
             }
-            // The first error is the one to tell; a transaction that cannot be undone is void with its connection.
-            self.tables.undo().unwrap_or_default();
+            // Report the first error. If the rollback fails too, closing the connection discards
+            // the transaction.
+            self.database.roll_back().unwrap_or_default();
         })?;
         self.shared.syncs.fetch_add(u64::from(rows > 0), Ordering::Relaxed);
         self.shared.rows.fetch_add(rows, Ordering::Relaxed);
-        // What is on disk is answered as kept, whatever becomes of the locks; with those in doubt nothing follows it.
+        // The batch is on disk, so it succeeds even if unlocking fails. Later commits then fail.
         if let Err(error) = self.unlock(&batch.done, &ended) {
             self.failed = Some(error);
         }
         Ok(())
     }
 
-    /// Lets go what is on disk now, what was refused and so never goes out, and what has `ended`.
+    /// Releases the operation locks of stored results, rejected intents and `ended` operations.
     fn unlock(
         &mut self,
         done: &[(Job, Result<(), StoreError>)],
@@ -223,46 +228,47 @@ impl Writer {
         for ((_, commit), result) in done {
             if result.is_err() {
                 for intent in &commit.intents {
-                    self.locks.let_go(intent.step).map_err(lock_failure)?;
+                    self.locks.release(intent.step).map_err(lock_failure)?;
                 }
                 continue;
             }
-            self.locks.evident(&commit.steps).map_err(lock_failure)?;
+            self.locks.release_steps(&commit.steps).map_err(lock_failure)?;
         }
         ended.iter().try_for_each(|id| self.locks.close(*id).map_err(lock_failure))
     }
 
-    /// One transaction: rows are applied as they come, while whoever submits them still decides, and synced once.
+    /// Runs one transaction. Commits are applied as they arrive, while the driver is still working,
+    /// and synced once.
     fn transact(&mut self, batch: &mut Batch) -> Result<Written, StoreError> {
         self.begin()?;
         while let Some((_, commit)) = &batch.next {
             lock(&mut self.locks, commit)?;
-            let result = self.tables.apply(commit);
+            let result = self.database.apply(commit);
             match &result {
                 Ok(()) => {}
                 Err(error) if error.is_refusal() => {
-                    self.tables.undo()?;
+                    self.database.roll_back()?;
                     self.begin()?;
-                    self.tables.redo(batch.applied())?;
+                    self.database.redo(batch.applied())?;
                 }
                 Err(error) => return Err(error.clone()),
             }
             batch.step(result, &self.jobs);
         }
-        self.tables.keep(batch.applied())
+        self.database.commit(batch.applied())
     }
 
-    /// Begins a transaction. Another program may hold the write lock, such as an `sqlite3` shell: that pauses the
-    /// driver for as long as it lasts, and does not end it.
+    /// Begins a transaction. If another program holds the write lock, such as an `sqlite3` shell,
+    /// the driver pauses until it is released.
     fn begin(&self) -> Result<(), StoreError> {
         loop {
-            match self.tables.begin() {
+            match self.database.begin() {
                 Err(StoreError::Database(error))
                     if error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy)
                         && !self.shared.closing.load(Ordering::Relaxed) =>
                 {
                     tracing::warn!(
-                        "another program has locked the journal; no step is taken until it lets go"
+                        "another program has locked the journal; the driver is paused until the lock is released"
                     );
                 }
                 result => return result,
@@ -270,12 +276,12 @@ impl Writer {
         }
     }
 
-    /// Moves the write-ahead log into the file if it has at least `pages`.
-    fn move_log(&mut self, pages: u32) {
+    /// Checkpoints the write-ahead log if it has at least `pages` pages.
+    fn checkpoint_log(&mut self, pages: u32) {
         if self.failed.is_some() || self.shared.log_pages.load(Ordering::Relaxed) < pages {
             return;
         }
-        match self.tables.move_log() {
+        match self.database.checkpoint_log() {
             Ok(left) => {
                 self.shared.syncs.fetch_add(2, Ordering::Relaxed);
                 self.shared.log_pages.store(left, Ordering::Relaxed);
@@ -292,7 +298,7 @@ fn lock_failure(error: io::Error) -> StoreError {
 /// Locks the operations of all effects in `commit` before any of it is written.
 fn lock(locks: &mut OperationLocks, commit: &Commit) -> Result<(), StoreError> {
     for intent in &commit.intents {
-        let held = locks.hold(intent.operation, intent.step, LOCK_PATIENCE);
+        let held = locks.hold(intent.operation, intent.step, LOCK_TIMEOUT);
         if !held.map_err(lock_failure)? {
             return Err(StoreError::OperationLocked(intent.operation));
         }

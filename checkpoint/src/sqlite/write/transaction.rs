@@ -1,7 +1,8 @@
-//! The tables under their writer: one transaction at a time, and what is known of them without asking.
+//! The writer's database connection, its transactions and its caches.
 //!
-//! Upholds: the fence is compared in the same transaction as every write (C16). A commit has no savepoint, which would
-//! copy each page that it touches: where one is refused, which is rare, the transaction is begun anew without it.
+//! The fence is checked in the same transaction as every write. Commits do not use savepoints,
+//! which would copy every page they touch. Instead, in the rare case that a commit is rejected, the
+//! transaction is rolled back and replayed without it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,8 +11,8 @@ use rusqlite::{Connection, ErrorCode};
 
 use super::{
     commit::{Applied, Apply, Fault},
-    event_dedup::Repeats,
-    latest_steps::Current,
+    event_dedup::EventDedup,
+    latest_steps::LatestSteps,
     prune,
     prune::Pruner,
 };
@@ -24,53 +25,54 @@ use crate::{
     store::{Commit, StoreError},
 };
 
-/// What the commits of one transaction came to.
+/// A summary of one transaction.
 #[derive(Debug, Default)]
 pub(crate) struct Written {
-    /// Rows that they touched.
+    /// The number of rows changed.
     pub(crate) rows: u64,
-    /// Operations that they closed or broke off.
+    /// The operations that were closed or aborted.
     pub(crate) ended: Vec<OperationId>,
 }
 
-/// The database of a run, owned.
-pub(crate) struct Tables {
+/// The database of a run, opened for writing.
+pub(crate) struct Database {
     conn: Connection,
     holder: Holder,
-    current: Current,
-    repeats: Repeats,
+    current: LatestSteps,
+    event_dedup: EventDedup,
     pruner: Pruner,
     /// The time of the newest commit.
     at: Timestamp,
     written: Written,
 }
 
-impl Tables {
-    /// The tables behind `conn`, in which `open` was found at `at`.
+impl Database {
+    /// Wraps `conn`. `open` are the open operations that the recovery scan found at `at`.
     pub(crate) fn new(
         conn: Connection,
         holder: Holder,
-        (open, repeats): (&[OpenOperation], Repeats),
+        (open, event_dedup): (&[OpenOperation], EventDedup),
         at: Timestamp,
     ) -> Self {
-        let (current, pruner, written) = (Current::of(open), Pruner::new(), Written::default());
-        Self { conn, holder, current, repeats, pruner, at, written }
+        let (current, pruner, written) = (LatestSteps::of(open), Pruner::new(), Written::default());
+        Self { conn, holder, current, event_dedup, pruner, at, written }
     }
 
-    /// Begins a transaction, unless another driver took the run.
+    /// Begins a transaction. Fails if another driver has taken over the run.
     pub(crate) fn begin(&self) -> Result<(), StoreError> {
         self.run("BEGIN IMMEDIATE")?;
         let (mine, present) = (self.holder.fence, owner::fence(&self.conn).map_err(failure)?);
         if present == mine { Ok(()) } else { Err(StoreError::Fenced { mine, present }) }
     }
 
-    /// Writes the rows of a commit. After a refusal some of them may stand, until [`redo`](Self::redo).
+    /// Writes the rows of a commit. A rejected commit may be partly applied, so roll back and
+    /// [`redo`](Self::redo).
     pub(crate) fn apply(&mut self, commit: &Commit) -> Result<(), StoreError> {
         self.write(|apply| apply.commit(commit))
     }
 
     fn write(&mut self, rows: impl FnOnce(&mut Apply<'_>) -> Applied) -> Result<(), StoreError> {
-        let mut apply = Apply::new(&self.conn, &self.holder, &mut self.current, &mut self.repeats);
+        let mut apply = Apply::new(&self.conn, &self.holder, &mut self.current, &mut self.event_dedup);
         rows(&mut apply).map_err(|fault| match fault {
             Fault::Refused(refusal) => refusal,
             Fault::Sql(error) => failure(error),
@@ -90,14 +92,16 @@ impl Tables {
         &mut self,
         mut commits: impl Iterator<Item = &'a Commit>,
     ) -> Result<(), StoreError> {
-        self.current = Current::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
-        self.repeats = Repeats::read(&self.conn).map_err(failure)?;
+        self.current = LatestSteps::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
+        self.event_dedup = EventDedup::read(&self.conn).map_err(failure)?;
         commits.try_for_each(|commit| self.apply(commit))
     }
 
-    /// Ends the transaction of `commits` with its sync. Their records are written only now, each as the last of them left
-    /// it: a slot goes through several passes between two effects.
-    pub(crate) fn keep<'a>(
+    /// Commits and syncs the transaction of `commits`.
+    ///
+    /// Records are written only here, in their final state, because a slot can change several times
+    /// in one batch.
+    pub(crate) fn commit<'a>(
         &mut self,
         commits: impl Iterator<Item = &'a Commit>,
     ) -> Result<Written, StoreError> {
@@ -109,31 +113,33 @@ impl Tables {
         self.at = self.at.max(now);
         self.write(|apply| records.values().try_for_each(|write| apply.record(write)))?;
         if self.pruner.after(&self.conn, self.written.rows, now).map_err(failure)? {
-            self.repeats.forget_pruned(&self.conn).map_err(failure)?;
+            self.event_dedup.forget_pruned(&self.conn).map_err(failure)?;
         }
         self.run("COMMIT")?;
         Ok(std::mem::take(&mut self.written))
     }
 
-    /// Ends the transaction without its rows, if the database has not done so itself.
-    pub(crate) fn undo(&mut self) -> Result<(), StoreError> {
+    /// Rolls the transaction back, unless the database has already done so.
+    pub(crate) fn roll_back(&mut self) -> Result<(), StoreError> {
         self.written = Written::default();
         if self.conn.is_autocommit() { Ok(()) } else { self.run("ROLLBACK") }
     }
 
-    /// Gives the leases back, so that nobody has to wait for their end. A writer that `has_written` bounds the history
-    /// as well: it may not have lived until each kind had its turn.
-    pub(crate) fn leave(&self, has_written: bool) -> Result<(), StoreError> {
+    /// Releases the operation leases on shutdown, so that the next owner need not wait.
+    ///
+    /// If `has_written`, also prunes the history, since the writer may exit before each kind had
+    /// its turn.
+    pub(crate) fn close(&self, has_written: bool) -> Result<(), StoreError> {
         self.begin()?;
-        operation_lease::give_back(&self.conn, self.holder.fence, self.at).map_err(failure)?;
+        operation_lease::release_all(&self.conn, self.holder.fence, self.at).map_err(failure)?;
         if has_written {
             prune::prune(&self.conn, self.at, History::bound).map_err(failure)?;
         }
         self.run("COMMIT")
     }
 
-    /// Moves the write-ahead log into the file; gives how many of its pages a reader kept from it.
-    pub(crate) fn move_log(&self) -> Result<u32, StoreError> {
+    /// Checkpoints the write-ahead log. Returns the number of pages left in it because of a reader.
+    pub(crate) fn checkpoint_log(&self) -> Result<u32, StoreError> {
         let left = self.conn.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |row| {
             Ok(row.get::<_, i64>(1)?.saturating_sub(row.get(2)?).max(0))
         });
@@ -145,7 +151,7 @@ impl Tables {
     }
 }
 
-/// Names a failure of the database.
+/// Converts a database error.
 fn failure(error: rusqlite::Error) -> StoreError {
     match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => StoreError::Full(Arc::new(error)),

@@ -1,7 +1,7 @@
 //! How a commit changes the ownership rows.
 //!
-//! A row is written together with the intent to create a lease, before the provider is called. It is
-//! deleted once the lease is confirmed gone. `reconciler-core` defines the transitions.
+//! A row is written together with the intent to create a lease, before the provider is called. It
+//! is deleted once the lease is confirmed gone. `reconciler-core` defines the transitions.
 
 use reconciler_core::{
     effect::{CommandKind, Intent},
@@ -16,25 +16,24 @@ use crate::{
     store::{Shortfall, StoreError},
 };
 
-/// Rows of attempts, as a law asks for them.
+/// A store's access to its ownership rows.
 pub(crate) trait OwnershipRows {
-    /// Why a row could not be read or written.
     type Fault: From<StoreError>;
 
-    /// The rows of a slot.
     fn of_slot(&mut self, slot: &LogicalNodeId) -> Result<Vec<Ownership>, Self::Fault>;
 
-    /// What all attempts take of a provider.
+    /// The total resources held at `provider`.
     fn taken(&mut self, provider: &ProviderName) -> Result<Demand, Self::Fault>;
 
-    /// Writes a row; `is_new` if there was none of its attempt.
+    /// Writes a row. `is_new` is true if the attempt had none.
     fn put(&mut self, row: &Ownership, is_new: bool) -> Result<(), Self::Fault>;
 
-    /// Drops a row.
+    /// Deletes a row.
     fn drop(&mut self, identity: &Identity) -> Result<(), Self::Fault>;
 }
 
-/// Applies what an intent means for what its attempt owns; `at` is when it is written.
+/// Updates the ownership row of an intent's attempt, and checks its admission. `at` is the time of
+/// the commit.
 pub(crate) fn intend<P: OwnershipRows>(
     rows: &mut P,
     intent: &Intent,
@@ -58,7 +57,7 @@ pub(crate) fn intend<P: OwnershipRows>(
         if at > admission.until {
             return Err(StoreError::AdmissionOver(intent.slot.clone()).into());
         }
-        // A repeat for an attempt that has its room already takes nothing twice.
+        // A retry must not count the attempt's own capacity twice.
         let taken = rows.taken(&intent.provider)?.less(before.unwrap_or_default());
         if let Some(resource) = admission.capacity.lacks(&taken, &row.demand) {
             return Err(StoreError::NoCapacity(Box::new(Shortfall {
@@ -75,10 +74,10 @@ pub(crate) fn intend<P: OwnershipRows>(
     rows.put(&row, before.is_none())
 }
 
-/// Applies what a written record means for what its attempts own.
+/// Updates the ownership rows of a slot after its record was written.
 pub(crate) fn record<P: OwnershipRows>(rows: &mut P, write: &RecordWrite) -> Result<(), P::Fault> {
     let (slot, record): (_, Option<&NodeRecord>) = match write {
-        // A node on its way up and one that serves change nothing here, and are most of what is written.
+        // Fast path for the common case: a starting or serving node changes no ownership.
         RecordWrite::Put(record) if is_unremarkable(record) => return Ok(()),
         RecordWrite::Put(record) => (&record.slot, Some(record)),
         RecordWrite::Remove(slot) => (slot, None),
