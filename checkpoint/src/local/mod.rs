@@ -5,7 +5,7 @@ pub(crate) mod filesystem;
 pub(crate) mod operation_lock;
 pub mod paths;
 pub(crate) mod permissions;
-pub mod run_lock;
+pub(crate) mod run_lock;
 
 pub use filesystem::network_filesystem;
 pub use permissions::{check_modes, make_dir};

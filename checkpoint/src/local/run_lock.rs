@@ -20,8 +20,6 @@ use rustix::{
     io::Errno,
 };
 
-pub use crate::model::owner::{OwnerClaim, OwnerRecord};
-
 /// Attempts to take the lock. More than one is needed, because a status check holds it briefly.
 const LOCK_TRIES: u32 = 6;
 /// The delay between attempts.

@@ -245,7 +245,7 @@ fn a_journal_is_whole_again_once_a_bad_operation_is_closed() {
             let reader = Reader::open(&dir).unwrap();
             let bad = reader.unreadable(id).unwrap();
             assert!(bad.iter().all(|bad| bad.operation == Some(id)), "{spoil}: {bad:?}");
-            let stands = reader.operation_as_it_stands(id).unwrap();
+            let stands = reader.raw_operation(id).unwrap();
             assert!(stands.contains(&("node_group", "web".into())), "{spoil}: {stands:?}");
             drop(reader);
             let (mut journal, _) = open(&dir);

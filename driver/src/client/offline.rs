@@ -170,7 +170,7 @@ impl Offline {
             let recovered = Self::open(paths)?.recovered;
             return Ok(ShownOperationView::Read(operation_view(&found, &bad, &recovered).into()));
         }
-        let stands = reader.operation_as_it_stands(id)?;
+        let stands = reader.raw_operation(id)?;
         if stands.is_empty() {
             return Err(missing());
         }

@@ -88,6 +88,6 @@ pub(crate) async fn inspect(
 ) -> Fact {
     let (slot, attempt, idle) = (record.slot.clone(), record.attempt, record.idle_before());
     let look = provider.inspect(options.uuid, &slot, attempt, record.stage.lease()).await;
-    let look = options.secrets.look(&slot.group, look);
+    let look = options.secrets.redact_inspection(&slot.group, look);
     Fact::Looked { slot, attempt, look, visibility, idle }
 }

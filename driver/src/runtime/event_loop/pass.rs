@@ -19,7 +19,7 @@ impl EventLoop {
     /// Runs a full pass: applies the queued facts, decides, and submits the commit.
     pub(super) fn run_pass(&mut self) {
         let mut pass = self.begin_pass();
-        self.cx.controller.decide(&mut pass, self.cx.dispatcher.room());
+        self.cx.controller.decide(&mut pass, self.cx.dispatcher.available_permits());
         self.end_pass(pass);
     }
 

@@ -69,7 +69,7 @@ impl ExecPlugin {
     /// Resolves a node's secrets. They have been read before, so this does not wait for a file.
     pub(super) fn secrets(&self, boot: &BootSpec) -> Result<SecretVars, EffectFailure> {
         let missing = |missing: Vec<Missing>| {
-            failed(Certainty::Definite, FailureClass::Auth, &Missing::told(&missing))
+            failed(Certainty::Definite, FailureClass::Auth, &Missing::summary(&missing))
         };
         self.program.secrets().resolve(boot).map(SecretVars).map_err(missing)
     }

@@ -80,7 +80,7 @@ impl Program {
     /// The number of stderr bytes to keep. It exceeds the number shown, so that a secret at the cut
     /// is recognised.
     fn errors_kept(&self) -> usize {
-        let reach = self.passed.reach().max(self.secrets.needles().reach());
+        let reach = self.passed.max_span().max(self.secrets.needles().max_span());
         ERRORS_SHOWN_MAX.saturating_add(reach)
     }
 

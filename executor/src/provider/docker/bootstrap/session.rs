@@ -124,7 +124,7 @@ fn same_secrets(
     node: &Container,
 ) -> Result<(), Problem> {
     let secrets = provider.env.secrets.resolve(&start.request.spec.boot);
-    let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::told(&missing)))?;
+    let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
     for (name, value) in &secrets {
         let line = format!("{name}={}", value.expose());
         if !node.env.contains(&line) {

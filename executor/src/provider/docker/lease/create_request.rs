@@ -204,7 +204,7 @@ impl ContainerSpec<'_> {
             env.insert(name.clone(), values.fill(value)?);
         }
         let secrets = self.provider.env.secrets.resolve(boot);
-        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::told(&missing)))?;
+        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
         env.extend(secrets.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())));
         let identity = [
             ("LEVELHEAD_RUN", request.run.to_string()),

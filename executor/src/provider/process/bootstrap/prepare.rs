@@ -117,7 +117,7 @@ impl<'a> Preparation<'a> {
             env.insert(name.clone(), values.fill(value)?.into_bytes());
         }
         let secrets = provider_env.secrets.resolve(boot);
-        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::told(&missing)))?;
+        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
         env.extend(secrets.iter().map(|(name, value)| (name.clone(), value.expose().into())));
         let identity = [
             ("LEVELHEAD_RUN", owner.run.to_string()),

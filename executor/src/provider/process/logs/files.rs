@@ -81,7 +81,7 @@ pub(crate) fn tail_of(path: &Path, secrets: &Secrets) -> Redacted {
 ///
 /// Reads extra bytes, so that a secret that starts before the returned part is still recognised.
 fn last_part(path: &Path, needles: &Needles) -> io::Result<(String, bool)> {
-    let most = TAIL_READ.saturating_add(u64::try_from(needles.reach()).unwrap_or(u64::MAX));
+    let most = TAIL_READ.saturating_add(u64::try_from(needles.max_span()).unwrap_or(u64::MAX));
     let mut file: File = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW).open(path)?;
     let len = file.metadata()?.len();
     let start = len.saturating_sub(most);
@@ -93,7 +93,7 @@ fn last_part(path: &Path, needles: &Needles) -> io::Result<(String, bool)> {
     // A rotated part may itself begin within a line.
     let is_part = start == 0 && path.extension().is_some_and(|extension| extension == "1");
     if rotated.is_some() || is_part {
-        needles.hide_rest(&mut text);
+        needles.redact_remainder(&mut text);
     }
     let mut text = needles.cleaned(&text);
     let surplus = u64::try_from(text.len()).unwrap_or(u64::MAX).saturating_sub(TAIL_READ);
