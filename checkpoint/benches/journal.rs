@@ -79,7 +79,10 @@ fn main() {
     scale::after_many(&home.path().join("many"), raw_sync, empty);
     scale::bytes_per_step(&home.path().join("bytes"));
     recovery(&home.path().join("large"));
-    println!("raw sync: append 256 B + fdatasync   {:>9.1?} at the end", self::raw_sync(home.path()));
+    println!(
+        "raw sync: append 256 B + fdatasync   {:>9.1?} at the end",
+        self::raw_sync(home.path())
+    );
 }
 
 /// Prints the results next to their targets.

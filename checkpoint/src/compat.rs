@@ -9,7 +9,10 @@ use crate::{sqlite::reader::Reader, store::OpenError};
 
 impl Reader {
     #[doc(hidden)]
-    pub fn operation_as_it_stands(&self, id: OperationId) -> Result<Vec<(&'static str, Redacted)>, OpenError> {
+    pub fn operation_as_it_stands(
+        &self,
+        id: OperationId,
+    ) -> Result<Vec<(&'static str, Redacted)>, OpenError> {
         self.raw_operation(id)
     }
 }

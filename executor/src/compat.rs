@@ -5,7 +5,10 @@
 
 use reconciler_core::{effect::Inspection, id::GroupId};
 
-use crate::{dispatch::{AvailablePermits, Dispatcher}, secret::{Missing, Secrets}};
+use crate::{
+    dispatch::{AvailablePermits, Dispatcher},
+    secret::{Missing, Secrets},
+};
 
 impl Dispatcher {
     #[doc(hidden)]

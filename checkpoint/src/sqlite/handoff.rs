@@ -46,9 +46,7 @@ pub enum HandoffError {
     #[error("operation {0} is locked: it has effects in flight, or another handoff is in progress")]
     Busy(OperationId),
     /// A rollback was requested, but the operation has no rollback target.
-    #[error(
-        "operation {0} is a repair and cannot be rolled back"
-    )]
+    #[error("operation {0} is a repair and cannot be rolled back")]
     NoWayBack(OperationId),
     /// The operation does not match the request, or its lease has not expired.
     #[error("cannot hand off operation {operation}: {refusal}")]

@@ -111,7 +111,8 @@ impl Journal {
         let sidecars = Sidecars::note(&paths.journal());
         let opened = open::open_writing(&paths).and_then(|mut conn| {
             let taken = take(&mut conn, &paths, claim)?;
-            configure(&mut conn, limits, &shared).map_err(|e| OpenError::sql(&paths.journal(), e))?;
+            configure(&mut conn, limits, &shared)
+                .map_err(|e| OpenError::sql(&paths.journal(), e))?;
             Ok((conn, taken))
         });
         let (conn, taken) = opened.map_err(|error| sidecars.clean_up(error))?;

@@ -75,7 +75,11 @@ pub(crate) fn open_writing(paths: &StatePaths) -> Result<Connection, OpenError> 
 
 /// Opens an existing journal for writing.
 pub(crate) fn open_existing(paths: &StatePaths) -> Result<Connection, OpenError> {
-    if paths.journal().exists() { open_writing(paths) } else { Err(NoJournal::Gone.to_error(paths)) }
+    if paths.journal().exists() {
+        open_writing(paths)
+    } else {
+        Err(NoJournal::Gone.to_error(paths))
+    }
 }
 
 /// Tracks the sidecar files that opening a journal creates, so that they can be removed if it is

@@ -67,14 +67,14 @@ fn a_broken_page_is_damage() {
 #[test]
 fn a_journal_that_was_lost_is_told_alike_by_all_who_need_one() {
     for (why, lose) in [
-        ("it is gone", (|path| fs::remove_file(path).unwrap()) as fn(&Path)),
+        ("it is missing", (|path| fs::remove_file(path).unwrap()) as fn(&Path)),
         ("it is empty", |path| fs::write(path, b"").unwrap()),
     ] {
         let home = home();
         let dir = home.path().join("run");
         some_run(&dir);
         lose(&dir.join("journal.db"));
-        let told = format!("{why}, although a journal was kept here");
+        let told = format!("{why}, although this directory had a journal");
         let left = || fs::read(dir.join("journal.db")).ok();
         let before = left();
         for asked in 0..2 {

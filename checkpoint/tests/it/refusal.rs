@@ -83,7 +83,7 @@ fn an_older_shape_never_replaces_a_newer_one() {
     };
     keep(&mut journal, with(5, 3)).unwrap();
     for wrong in [with(4, 0), with(5, 0)] {
-        check(&mut journal, wrong, "the shape may not follow the present one");
+        check(&mut journal, wrong, "the new shape cannot replace the current one");
     }
     keep(&mut journal, with(6, 0)).unwrap();
     // The same content may get a new file digest.
@@ -106,11 +106,11 @@ fn closed_operations_and_taken_numbers_are_refused() {
     keep(&mut journal, step_commit(1, 1, 0, fence)).unwrap();
     let intents = |intent| Commit { intents: vec![intent], ..Commit::default() };
     let operations = |write| Commit { operations: vec![write], ..Commit::default() };
-    check(&mut journal, intents(intent(1, 1, 2, fence)), "step 1 exists already");
+    check(&mut journal, intents(intent(1, 1, 2, fence)), "step 1 already exists");
     check(&mut journal, intents(intent(2, 8, 2, fence)), "operation 8 is not open");
-    check(&mut journal, operations(opened(1)), "operation 1 exists already");
+    check(&mut journal, operations(opened(1)), "operation 1 already exists");
     let stale = intents(intent(2, 1, 2, Fence::new(9)));
-    check(&mut journal, stale, "the intent of step 2 carries fence 9, this store has 1");
+    check(&mut journal, stale, "the intent of step 2 has fence 9, but the store has fence 1");
     keep(&mut journal, operations(close(1))).unwrap();
     check(&mut journal, operations(close(1)), "operation 1 is not open");
     check(&mut journal, intents(intent(2, 1, 2, fence)), "operation 1 is not open");
@@ -138,7 +138,7 @@ fn one_step_speaks_for_a_slot() {
     // The first of its steps is taken back with the second, which has a number that was given already.
     let half = vec![intent(6, 1, 0, recovered.fence), intent(5, 1, 1, recovered.fence)];
     let half = Commit { intents: half, ..Commit::default() };
-    check(&mut journal, half, "step 5 exists already");
+    check(&mut journal, half, "step 5 already exists");
     keep(&mut journal, verified(5)).unwrap();
     assert_eq!(stand(), ["web-1:effect-pending", "web-0:effect-pending"]);
     drop(journal);

@@ -125,7 +125,8 @@ impl Connection {
         let stream = stream.await.map_err(|_late| ConnectionError::TimedOut)??;
         stream.set_nodelay(true)?;
         let connector = TlsConnector::from(std::sync::Arc::clone(&self.settings.tls));
-        let stream = timeout(CONNECT_TIMEOUT, connector.connect(self.settings.name.clone(), stream));
+        let stream =
+            timeout(CONNECT_TIMEOUT, connector.connect(self.settings.name.clone(), stream));
         let stream = stream.await.map_err(|_late| ConnectionError::TimedOut)??;
         let (read, mut write) = tokio::io::split(stream);
         let mut frames = Frames::new(read);

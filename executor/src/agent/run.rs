@@ -328,7 +328,9 @@ impl Agent {
             Event::Probe(request) => self.probes.start(&mut self.children, &self.node, request),
             Event::Down => self.driver = None,
             // Only the provider stops a running workload. A rejected agent leaves it running.
-            Event::Refused(why) => tracing::warn!(why, "the driver rejected the agent; the workload keeps running"),
+            Event::Refused(why) => {
+                tracing::warn!(why, "the driver rejected the agent; the workload keeps running")
+            }
             Event::Frame(
                 ToAgent::Welcome(_) | ToAgent::Refused { .. } | ToAgent::Beat | ToAgent::Taken,
             ) => {}

@@ -121,7 +121,12 @@ pub(super) struct Probes(JoinSet<(u64, Answer)>);
 
 impl Probes {
     /// Starts a probe. Its result comes from [`Self::next`].
-    pub(super) fn start(&mut self, children: &mut Children, node: &LocalNode, request: ProbeRequest) {
+    pub(super) fn start(
+        &mut self,
+        children: &mut Children,
+        node: &LocalNode,
+        request: ProbeRequest,
+    ) {
         let ProbeRequest { id, check, options, timeout_ms } = request;
         let time = Duration::from_millis(timeout_ms);
         let ProbeCheck::Exec { argv } = &check else {
@@ -154,7 +159,9 @@ impl Probes {
         self.0.spawn(async move {
             let started = match started {
                 Ok(started) => started,
-                Err(error) => return (id, Answer::Failed(format!("cannot start the command: {error}"))),
+                Err(error) => {
+                    return (id, Answer::Failed(format!("cannot start the command: {error}")));
+                }
             };
             let ended = pause::timeout(time, started.end).await;
             // Also kill any processes that it left in the background.

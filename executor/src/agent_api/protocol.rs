@@ -281,8 +281,7 @@ mod tests {
     #[tokio::test]
     async fn an_unterminated_frame_is_rejected() {
         let (mut to, from) = tokio::io::duplex(1_024);
-        let sender =
-            tokio::spawn(async move { while to.write_all(&[b' '; 512]).await.is_ok() {} });
+        let sender = tokio::spawn(async move { while to.write_all(&[b' '; 512]).await.is_ok() {} });
         let error = Frames::new(from).next::<ToAgent>().await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
         sender.await.unwrap();

@@ -14,7 +14,7 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Harness, Node, must, describe},
+    harness::{Harness, Node, describe, must},
     observed::Observed,
     report::{Verdict, failed, skipped},
 };
@@ -90,7 +90,11 @@ impl Harness {
 
     /// A hook that fails or times out is a definite workload failure, and an inspection shows that
     /// it ended.
-    pub(super) async fn a_failed_hook_is_reported(&self, node: &Node, observed: &Observed) -> Verdict {
+    pub(super) async fn a_failed_hook_is_reported(
+        &self,
+        node: &Node,
+        observed: &Observed,
+    ) -> Verdict {
         self.runs_hooks()?;
         let (fails, stays) = (self.options.fails.as_slice(), self.options.stays.as_slice());
         for (session, hook) in [(3, (fails, self.options.bound)), (4, (stays, SHORT))] {
@@ -107,7 +111,11 @@ impl Harness {
     }
 
     /// A driver with a stale fence cannot run a hook.
-    pub(super) async fn a_stale_fence_runs_no_hook(&self, node: &Node, observed: &Observed) -> Verdict {
+    pub(super) async fn a_stale_fence_runs_no_hook(
+        &self,
+        node: &Node,
+        observed: &Observed,
+    ) -> Verdict {
         self.runs_hooks()?;
         if self.provider.capabilities().fencing == Fencing::Advisory {
             return skipped("the provider does not enforce fencing");

@@ -7,7 +7,7 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Harness, Node, count, must, describe},
+    harness::{Harness, Node, count, describe, must},
     observed::Observed,
     report::{Verdict, failed, skipped},
 };
@@ -15,7 +15,11 @@ use crate::plugin::Fencing;
 
 impl Harness {
     /// `create_lease` returns a lease, and an inspection finds it.
-    pub(super) async fn create_gives_a_lease(&self, node: &Node, observed: &mut Observed) -> Verdict {
+    pub(super) async fn create_gives_a_lease(
+        &self,
+        node: &Node,
+        observed: &mut Observed,
+    ) -> Verdict {
         let leased = must("create_lease", self.create(node, self.options.fence).await?)?;
         observed.lease = Some(leased.lease.clone());
         observed.endpoint = leased.endpoint;
@@ -66,7 +70,11 @@ impl Harness {
     }
 
     /// The endpoint becomes known.
-    pub(super) async fn endpoint_becomes_known(&self, node: &Node, observed: &mut Observed) -> Verdict {
+    pub(super) async fn endpoint_becomes_known(
+        &self,
+        node: &Node,
+        observed: &mut Observed,
+    ) -> Verdict {
         let lease = observed.lease()?.clone();
         let end = std::time::Instant::now() + self.options.bound;
         loop {
@@ -107,9 +115,11 @@ impl Harness {
         self.wait_until_running(node, lease).await?;
         match self.inspect(other, None).await? {
             Inspection::Absent => Ok(()),
-            inspection @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => failed(format!(
-                "the refused create_lease should have created nothing; inspect showed {inspection:?}"
-            )),
+            inspection @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => {
+                failed(format!(
+                    "the refused create_lease should have created nothing; inspect showed {inspection:?}"
+                ))
+            }
         }
     }
 

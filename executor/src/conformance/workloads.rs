@@ -54,22 +54,35 @@ impl Harness {
     }
 
     /// `cancel_bootstrap` stops the workload, and cancelling again succeeds.
-    pub(super) async fn cancel_ends_the_workload(&self, node: &Node, observed: &Observed) -> Verdict {
+    pub(super) async fn cancel_ends_the_workload(
+        &self,
+        node: &Node,
+        observed: &Observed,
+    ) -> Verdict {
         let (lease, workload) = (observed.lease()?, observed.workload()?);
         let fence = self.options.fence;
         must("cancel_bootstrap", self.cancel(node, lease, workload, fence).await?)?;
-        self.inspect_until(node, Some(lease), "no running workload", |inspection| !may_run(inspection)).await?;
+        self.inspect_until(node, Some(lease), "no running workload", |inspection| {
+            !may_run(inspection)
+        })
+        .await?;
         must("a second cancel_bootstrap", self.cancel(node, lease, workload, fence).await?)
     }
 
     /// After a cancel, a new session restarts the workload on the same lease.
-    pub(super) async fn start_after_cancel_runs(&self, node: &Node, observed: &Observed) -> Verdict {
+    pub(super) async fn start_after_cancel_runs(
+        &self,
+        node: &Node,
+        observed: &Observed,
+    ) -> Verdict {
         let (lease, first) = (observed.lease()?, observed.workload()?);
         let endpoint = observed.endpoint()?;
         let restarted = self.start_session(node, lease, endpoint, SessionId::new(2)).await?;
         let running = self.wait_until_running(node, lease).await?;
         if running != restarted {
-            return failed(format!("inspect shows {running:?}; start_bootstrap returned {restarted:?}"));
+            return failed(format!(
+                "inspect shows {running:?}; start_bootstrap returned {restarted:?}"
+            ));
         }
         if restarted == *first {
             return failed(format!(
@@ -101,8 +114,10 @@ impl Harness {
 
     async fn wait_for_exit(&self, node: &Node, lease: &LeaseFacts) -> Verdict<ExitStatus> {
         let ended = |inspection: &Inspection| exit_of(inspection).is_some();
-        let inspection = self.inspect_until(node, Some(lease), "that the workload ended", ended).await?;
-        exit_of(&inspection).map_or_else(|| failed("inspect no longer shows the workload's exit"), Ok)
+        let inspection =
+            self.inspect_until(node, Some(lease), "that the workload ended", ended).await?;
+        exit_of(&inspection)
+            .map_or_else(|| failed("inspect no longer shows the workload's exit"), Ok)
     }
 
     /// Inspects until the workload is running.
@@ -113,7 +128,8 @@ impl Harness {
     ) -> Verdict<ProviderMetadata> {
         let runs = |inspection: &Inspection| running(inspection).is_some();
         let inspection = self.inspect_until(node, Some(lease), "a running workload", runs).await?;
-        running(&inspection).map_or_else(|| failed("inspect no longer shows the running workload"), Ok)
+        running(&inspection)
+            .map_or_else(|| failed("inspect no longer shows the running workload"), Ok)
     }
 }
 

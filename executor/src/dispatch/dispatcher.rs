@@ -231,7 +231,9 @@ impl Shared {
                 (Some(self.permits.acquire(throttled.index).await), None)
             }
             // The semaphore is never closed.
-            QueueKind::Inspect => (None, Arc::clone(&throttled.inspections).acquire_owned().await.ok()),
+            QueueKind::Inspect => {
+                (None, Arc::clone(&throttled.inspections).acquire_owned().await.ok())
+            }
         }
     }
 
@@ -265,8 +267,10 @@ impl Shared {
         });
         for job in jobs {
             if let Job::Effect(intent) = job {
-                let failure =
-                    definite(FailureClass::Withdrawn, "not started because the driver is shutting down");
+                let failure = definite(
+                    FailureClass::Withdrawn,
+                    "not started because the driver is shutting down",
+                );
                 self.reject(Identity::of(&intent), failure);
             }
         }

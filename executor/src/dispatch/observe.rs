@@ -17,7 +17,7 @@ use super::{
     dispatcher::Dispatcher,
     job::Job,
     report::Report,
-    shared::{WatchKey, Shared},
+    shared::{Shared, WatchKey},
 };
 
 impl Dispatcher {

@@ -56,7 +56,11 @@ pub(super) async fn perform(
 }
 
 /// Inspects the attempt of `intent`. A timeout or a panic gives an unknown result.
-async fn inspect(shared: &Shared, throttled: &ThrottledProvider, intent: Arc<Intent>) -> Inspection {
+async fn inspect(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    intent: Arc<Intent>,
+) -> Inspection {
     let (run, provider) = (shared.run, Arc::clone(&throttled.provider));
     let work = async move {
         provider.inspect(run, &intent.slot, intent.attempt, intent.action.lease()).await
@@ -68,7 +72,8 @@ async fn inspect(shared: &Shared, throttled: &ThrottledProvider, intent: Arc<Int
 fn fenced(shared: &Shared, intent: &Intent) -> Option<EffectFailure> {
     let (now, expected) = ((shared.fence)(), intent.fence);
     (now != expected).then(|| {
-        let text = format!("the step was written under fence {expected}, but the fence is now {now}");
+        let text =
+            format!("the step was written under fence {expected}, but the fence is now {now}");
         definite(FailureClass::Fenced, &text)
     })
 }
@@ -88,7 +93,11 @@ async fn preflight(
     None
 }
 
-async fn effect(shared: &Shared, throttled: &ThrottledProvider, intent: Arc<Intent>) -> EffectResult {
+async fn effect(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    intent: Arc<Intent>,
+) -> EffectResult {
     let timeout = Duration::from_millis(intent.timeout.get()).min(TIMEOUT_MAX);
     let report = Arc::clone(&shared.report);
     let ctx = EffectContext {

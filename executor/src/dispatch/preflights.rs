@@ -144,7 +144,9 @@ impl Preflight for Admitted {
         }
         let refusal = match &intent.admission {
             None => Some("the provider has a declared capacity, but the lease was not admitted"),
-            Some(evidence) if (self.now)() > evidence.until => Some("the lease's capacity admission has expired"),
+            Some(evidence) if (self.now)() > evidence.until => {
+                Some("the lease's capacity admission has expired")
+            }
             Some(_counts) => None,
         };
         let refusal = refusal.map(|why| definite(FailureClass::Capacity, why));
@@ -182,7 +184,11 @@ mod tests {
                 tokio::task::yield_now().await;
             }
             assert!(!reading.is_finished());
-            assert_eq!(secrets.cleaned("kept-to-itself"), "kept-to-itself", "it has not been read yet");
+            assert_eq!(
+                secrets.cleaned("kept-to-itself"),
+                "kept-to-itself",
+                "it has not been read yet"
+            );
             end.send(()).unwrap();
             hangs.await.unwrap().unwrap();
             assert_eq!(reading.await.unwrap(), Ok(()));

@@ -173,7 +173,9 @@ fn finished<T>(finish: Finish<T>) -> Option<Result<T, Redacted>> {
     match finish {
         Finish::Done(answer) => Some(Ok(answer)),
         Finish::TimedOut(_) => None,
-        Finish::Crashed(message) => Some(Err(Redacted::new(&format!("the probe crashed: {message}")))),
+        Finish::Crashed(message) => {
+            Some(Err(Redacted::new(&format!("the probe crashed: {message}"))))
+        }
     }
 }
 

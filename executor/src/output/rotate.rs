@@ -76,7 +76,8 @@ pub(crate) fn rotate(path: &Path, cap: u64) -> io::Result<()> {
 /// or, within a long line, after two words.
 pub(super) fn line_from(file: &File, cut: u64, len: u64) -> io::Result<u64> {
     let Some(before) = cut.checked_sub(1) else { return Ok(0) };
-    let bytes = read_range(file, before, len.saturating_sub(1).min(cut.saturating_add(LINE_REACH)))?;
+    let bytes =
+        read_range(file, before, len.saturating_sub(1).min(cut.saturating_add(LINE_REACH)))?;
     let after = |separator: u8| (cut..).zip(&bytes).filter(move |(_, byte)| **byte == separator);
     Ok(after(b'\n').next().or_else(|| after(b' ').nth(1)).map_or(cut, |(at, _)| at))
 }

@@ -20,7 +20,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{
     redirect,
-    target::{Target, authority, failed, answer_for_error, unbracketed},
+    target::{Target, answer_for_error, authority, failed, unbracketed},
     tls,
 };
 

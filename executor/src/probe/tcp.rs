@@ -5,7 +5,7 @@ use std::time::Duration;
 use reconciler_core::observed::ProbeAnswer;
 use tokio::time::timeout;
 
-use super::target::{Target, failed, answer_for_error};
+use super::target::{Target, answer_for_error, failed};
 
 /// Connects. Behind a `relay`, the connection must also stay open that long or deliver a byte.
 ///
@@ -19,7 +19,9 @@ pub(super) async fn run(target: &Target, relay: Option<Duration>) -> ProbeAnswer
     };
     let Some(min_open) = relay else { return ProbeAnswer::Passed };
     match timeout(min_open, stream.peek(&mut [0])).await {
-        Ok(Ok(0)) => failed(&format!("{target} closed the connection immediately: nothing is listening behind it")),
+        Ok(Ok(0)) => failed(&format!(
+            "{target} closed the connection immediately: nothing is listening behind it"
+        )),
         Ok(Err(error)) => broken(error),
         Ok(Ok(_)) | Err(_) => ProbeAnswer::Passed,
     }

@@ -159,7 +159,8 @@ async fn a_changed_fence_refuses_the_effect() {
 async fn a_place_is_free_when_its_report_is_heard() {
     let (own, (free, mut places)) = (Arc::new(OnceLock::<Rig>::new()), mpsc::unbounded_channel());
     let rig = Arc::clone(&own);
-    let hears = move || free.send(rig.wait().dispatcher.available_permits().left(&name("fake"))).unwrap();
+    let hears =
+        move || free.send(rig.wait().dispatcher.available_permits().left(&name("fake"))).unwrap();
     let fake: Arc<dyn Provider> = Fake::new(Behaviour::Succeed, None);
     let rig = own.get_or_init(|| Rig::hearing(BTreeMap::from([(name("fake"), fake)]), 1, hears));
     rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));

@@ -127,10 +127,10 @@ async fn a_request_passes_by_its_status() {
     let rows = [
         ("/ill", "status 503"),
         ("/ring", "more than 3 times"),
-        ("/away", "sends elsewhere"),
+        ("/away", "points to another server"),
         ("/odd", "no HTTP"),
-        ("/torn", "breaks off"),
-        ("/late", "no answer within 2000 ms"),
+        ("/torn", "closed before the response was complete"),
+        ("/late", "timed out after 2000 ms"),
     ];
     for (path, words) in rows {
         says(&asked(port, http(path)).await, words);
@@ -149,7 +149,7 @@ async fn a_connection_passes_once_it_stands() {
     says(&asked(closed, tcp("http")).await, "refused");
     says(&asked(closed, http("/")).await, "refused");
     let ProbeAnswer::Unknown(why) = asked(port, tcp("sql")).await else { panic!("nobody's fault") };
-    assert_eq!(why.as_str(), "it is reached at no port called `sql`");
+    assert_eq!(why.as_str(), "the node has no port named `sql`");
 }
 
 /// A provider that asks by no command says so, and nobody failed.

@@ -37,7 +37,7 @@ fn an_agent_asks_over_the_network_of_its_node() {
     let (agent, workload) = pairs(&world, &["web-0"])["web-0"];
     let tell = |pid, signal| kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
     tell(workload, Signal::STOP);
-    let waits = "its readiness probe fails: no answer within 1000 ms";
+    let waits = "its readiness probe fails: timed out after 1000 ms";
     until_true("it does not serve", || reason(&world, "web-0").contains(waits));
     tell(workload, Signal::CONT);
     world.until_state("converged");
@@ -122,7 +122,7 @@ fn an_agent_leaves_an_older_driver_alone() {
     rename("state", "new");
     rename("old", "state");
     world.drive();
-    let older = "has fence 2, and 3 was seen: it is an old one";
+    let older = "is stale: its fence 2 is lower than 3";
     until_true("it is left alone", || agent_log(&world, "new").contains(older));
     assert_eq!(pairs(&world, &["web-0"]), before);
     world.end_driver(Signal::KILL);
@@ -147,7 +147,7 @@ fn an_agent_that_never_joins_is_quoted() {
     until_true("its failure is told", || {
         let why = world.status()["holds"].to_string();
         why.contains("it did not join in time; last output: ")
-            && why.contains("the driver cannot be reached: Connection refused")
+            && why.contains("cannot reach the driver: Connection refused")
     });
 }
 

@@ -34,7 +34,7 @@ fn spoil(world: &World, sql: &str) {
 #[test]
 fn an_unreadable_operation_is_led_out_of_by_what_is_printed() {
     for (damage, why) in [
-        ("direction = 'sideways'", "`sideways` is no direction"),
+        ("direction = 'sideways'", "`sideways` is not a direction"),
         ("checkpoint = 'half-done'", "checkpoint `half-done` is not known"),
     ] {
         let world = broken_off();

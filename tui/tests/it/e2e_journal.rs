@@ -79,7 +79,7 @@ fn born_later() -> World {
 fn a_lost_journal_is_told_alike_by_every_verb() {
     type Lose = fn(&Path);
     let lose: [(&str, Lose); 2] = [
-        ("it is gone", |path| fs::remove_file(path).unwrap()),
+        ("it is missing", |path| fs::remove_file(path).unwrap()),
         ("it is empty", |path| fs::write(path, b"").unwrap()),
     ];
     for (why, lose) in lose {
@@ -110,7 +110,10 @@ fn a_lost_journal_is_told_alike_by_every_verb() {
         ] {
             let told = world.expect(66, words);
             let all = format!("{}{}", told.out, told.err);
-            assert!(all.contains(&format!("{why}, although a journal was kept here")), "{told:?}");
+            assert!(
+                all.contains(&format!("{why}, although this directory had a journal")),
+                "{told:?}"
+            );
             let leads_on = told.err.contains("journal restore BACKUP");
             let asks_first = words[0] == "journal" && told.err.contains("journal verify");
             assert!(leads_on || asks_first, "{words:?}: {told:?}");

@@ -27,7 +27,7 @@ fn two_drivers_race_and_one_wins_every_round() {
         assert_eq!(refused, 71, "round {round}: the loser is refused by policy, not by accident");
         let said = std::fs::read_to_string(world.dir().join(format!("rival-{}.err", loser + 1)));
         let said = said.unwrap();
-        assert!(said.contains("another process"), "round {round}");
+        assert!(said.contains("in use by another driver"), "round {round}");
         let winner = &mut rivals[1 - loser];
         // Whoever is named has the run: the owner of the round before has ended.
         let named = said.split("(pid ").nth(1).and_then(|rest| rest.split(' ').next());

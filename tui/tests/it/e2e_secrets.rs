@@ -237,7 +237,7 @@ fn a_secret_that_went_holds_the_node_that_is_lost() {
     crate::world::kill(lost);
     until_true("it is held", || node(&case.world.status(), "web-1")["hold"] == "effect.refused");
     let why = case.world.expect(0, &["explain", "web-1", "--file", "FILE"]).out;
-    assert!(why.contains("file:key for API_TOKEN cannot be had"), "{why}");
+    assert!(why.contains("file:key for API_TOKEN cannot be read"), "{why}");
     assert!(!case.world.alive().contains_key("web-1"));
     write_key(&case.key, CANARY);
     case.world.expect(0, &["status", "FILE"]);

@@ -8,7 +8,7 @@ use rusqlite::{Connection, OpenFlags, backup::Backup, ffi};
 use super::{
     finding::Integrity,
     manifest::Manifest,
-    temp_file::{TempFile, PartError},
+    temp_file::{PartError, TempFile},
     verify,
     verify::Report,
 };

@@ -212,7 +212,10 @@ impl Compaction<'_> {
     }
 
     fn log_event(&self, conn: &Connection, backup: &Path) -> rusqlite::Result<()> {
-        let text = format!("the journal was compacted; the deleted history is in the backup {}", backup.display());
+        let text = format!(
+            "the journal was compacted; the deleted history is in the backup {}",
+            backup.display()
+        );
         event::append(conn, &Subject::Run, "compacted", &text, self.now)
     }
 }

@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 use super::{
     backup::BackupError,
     digest::TABLES,
-    temp_file::{TempFile, PartError},
+    temp_file::{PartError, TempFile},
 };
 use crate::{
     local::paths::StatePaths,

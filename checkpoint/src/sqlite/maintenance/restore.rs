@@ -20,7 +20,7 @@ use super::{
     finding::Integrity,
     manifest::Manifest,
     manifest_check, swap,
-    temp_file::{TempFile, PartError},
+    temp_file::{PartError, TempFile},
     verify,
 };
 use crate::{

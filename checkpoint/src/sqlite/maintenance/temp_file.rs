@@ -126,7 +126,7 @@ pub(crate) fn sync_dir_of(path: &Path) -> io::Result<()> {
 mod tests {
     use std::fs;
 
-    use super::{TempFile, PartError};
+    use super::{PartError, TempFile};
 
     /// A file that was swapped during writing is neither renamed nor deleted.
     #[test]

@@ -13,7 +13,7 @@ use crate::{
         step::StepRow,
     },
     sqlite::{
-        codec::{is_row_error, decode_error, why},
+        codec::{decode_error, is_row_error, why},
         rows::{operation_lease, ownership, recovered, unreadable},
     },
 };

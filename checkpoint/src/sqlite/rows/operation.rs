@@ -11,7 +11,7 @@ use crate::{
     model::operation::{OperationRow, OperationStatus},
     sqlite::{
         checksum,
-        codec::{direction, decode_error, number, parsed, parsed_if_any, time_if_any},
+        codec::{decode_error, direction, number, parsed, parsed_if_any, time_if_any},
     },
 };
 

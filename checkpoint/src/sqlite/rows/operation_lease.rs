@@ -14,7 +14,7 @@ use rusqlite::{Connection, Row, params, types::Type};
 
 use crate::{
     model::operation_lease::LeaseRow,
-    sqlite::codec::{is_row_error, decode_error, num, number, parsed, time},
+    sqlite::codec::{decode_error, is_row_error, num, number, parsed, time},
 };
 
 /// The identity under which a journal writes.

@@ -24,7 +24,7 @@ use crate::{
     },
     sqlite::{
         checksum,
-        codec::{is_row_error, decode_error, num, number, parsed, time, time_if_any, uuid},
+        codec::{decode_error, is_row_error, num, number, parsed, time, time_if_any, uuid},
     },
 };
 
@@ -110,8 +110,9 @@ pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ownership> {
             begun: Fence::new(number(row, 10)?),
             handoffs: row.get(11)?,
             deleting_at: time_if_any(row, 12)?,
-            finalizers: finalizers
-                .ok_or_else(|| decode_error(Type::Text, "invalid combination of finalizer states"))?,
+            finalizers: finalizers.ok_or_else(|| {
+                decode_error(Type::Text, "invalid combination of finalizer states")
+            })?,
             admission: admitted.map_err(|error| decode_error(Type::Blob, error))?,
         },
     };

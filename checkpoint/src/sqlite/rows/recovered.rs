@@ -77,7 +77,11 @@ pub(crate) fn scan(conn: &Connection) -> rusqlite::Result<Recovered> {
 fn check_structure(conn: &Connection, table: &str) -> rusqlite::Result<()> {
     let sql = format!("PRAGMA integrity_check('{table}')");
     let result: String = conn.query_row(&sql, [], |row| row.get(0))?;
-    if result == "ok" { Ok(()) } else { Err(decode_error(Type::Null, format!("{table}: {result}"))) }
+    if result == "ok" {
+        Ok(())
+    } else {
+        Err(decode_error(Type::Null, format!("{table}: {result}")))
+    }
 }
 
 /// The current shape. An unreadable one is an error, because nothing can be decided without it.
@@ -88,7 +92,10 @@ pub(crate) fn current_shape(conn: &Connection) -> rusqlite::Result<Option<ShapeR
 }
 
 /// Reads a JSON column, and verifies the checksum over the key and the value.
-fn checked_json<T: DeserializeOwned>(row: &Row<'_>, (key, value): (&str, &str)) -> rusqlite::Result<T> {
+fn checked_json<T: DeserializeOwned>(
+    row: &Row<'_>,
+    (key, value): (&str, &str),
+) -> rusqlite::Result<T> {
     let json = row.get_ref(value)?.as_blob()?;
     checksum::check(row, &[row.get_ref(key)?.as_bytes()?, json])?;
     serde_json::from_slice(json).map_err(|error| decode_error(Type::Blob, error))

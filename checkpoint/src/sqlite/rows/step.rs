@@ -10,7 +10,7 @@ use rusqlite::{Row, types::Type};
 
 use crate::{
     model::step::StepRow,
-    sqlite::codec::{direction, decode_error, number, parsed, time_if_any, uuid},
+    sqlite::codec::{decode_error, direction, number, parsed, time_if_any, uuid},
 };
 
 impl StepRow {

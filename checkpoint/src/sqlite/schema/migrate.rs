@@ -151,9 +151,7 @@ fn version(conn: &Connection, expected: i32) -> Result<u32, SchemaError> {
             })
             .optional()?;
         if stored != Some(digest(sql)) {
-            return Err(SchemaError::Foreign(
-                "its migrations differ from this version's",
-            ));
+            return Err(SchemaError::Foreign("its migrations differ from this version's"));
         }
     }
     Ok(version)

@@ -3,6 +3,6 @@
 mod migrate;
 
 pub(crate) use migrate::{
-    APPLICATION_ID, BACKUP_ID, SchemaError, migrate, check, check_backup, known, objects,
+    APPLICATION_ID, BACKUP_ID, SchemaError, check, check_backup, known, migrate, objects,
     objects_expected,
 };

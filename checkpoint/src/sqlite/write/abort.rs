@@ -65,7 +65,7 @@ impl Apply<'_> {
             let sql = "UPDATE step SET checkpoint = coalesce(?2, checkpoint), direction = ?3, \
                        inverse = ?4, result = coalesce(?5, result) WHERE id = ?1";
             let RepairedStep { id, checkpoint, direction, inverse, result } = step;
-            let checkpoint = checkpoint.map(|progress| progress.to_string());
+            let checkpoint = checkpoint.map(|checkpoint| checkpoint.to_string());
             let inverse = inverse.map(CommandKind::as_str);
             self.run(sql, params![id, checkpoint, direction.as_str(), inverse, result])?;
         }
@@ -79,21 +79,28 @@ impl Apply<'_> {
             let is_intact = read.as_ref().is_ok_and(|operation| operation.checkpoint.is_ok());
             let target_ok = compensation(row).is_ok();
             let plan_ok = parsed_if_any::<reconciler_core::id::PlanHash>(row, "rollback_plan");
-            let progress: Result<OperationCheckpoint, _> =
+            let checkpoint: Result<OperationCheckpoint, _> =
                 row.get_ref("checkpoint")?.as_str().unwrap_or_default().parse();
-            Ok((is_intact, direction(row).unwrap_or_default(), target_ok, plan_ok.is_ok(), progress.is_ok()))
+            Ok((
+                is_intact,
+                direction(row).unwrap_or_default(),
+                target_ok,
+                plan_ok.is_ok(),
+                checkpoint.is_ok(),
+            ))
         };
-        let (is_intact, direction, target_ok, plan_ok, progress) =
+        let (is_intact, direction, target_ok, plan_ok, checkpoint_ok) =
             self.prepare(&sql)?.query_row([num(id.get())], read)?;
         if is_intact {
             return Ok(());
         }
-        let progress = (!progress).then(|| self.derived(id)).transpose()?;
+        let checkpoint = (!checkpoint_ok).then(|| self.derived(id)).transpose()?;
         let sql = "UPDATE operation SET direction = ?2, checkpoint = coalesce(?3, checkpoint), \
                    compensation = CASE WHEN ?4 THEN compensation END, \
                    sum = CASE WHEN ?4 THEN sum END, \
                    rollback_plan = CASE WHEN ?5 THEN rollback_plan END WHERE id = ?1";
-        let values = params![num(id.get()), Direction::as_str(direction), progress, target_ok, plan_ok];
+        let values =
+            params![num(id.get()), Direction::as_str(direction), checkpoint, target_ok, plan_ok];
         self.run(sql, values).map(drop)
     }
 

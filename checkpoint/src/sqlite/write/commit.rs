@@ -13,7 +13,7 @@ use rusqlite::{CachedStatement, Connection, params};
 use serde::Serialize;
 
 use super::{
-    event_dedup::{EventKey, EventDedup},
+    event_dedup::{EventDedup, EventKey},
     latest_steps::LatestSteps,
 };
 use crate::{
@@ -76,7 +76,16 @@ impl<'a> Apply<'a> {
         current: &'a mut LatestSteps,
         event_dedup: &'a mut EventDedup,
     ) -> Self {
-        Self { conn, holder, current, event_dedup, rows: 0, last_direction: None, taken: None, ended: Vec::new() }
+        Self {
+            conn,
+            holder,
+            current,
+            event_dedup,
+            rows: 0,
+            last_direction: None,
+            taken: None,
+            ended: Vec::new(),
+        }
     }
 
     /// Applies one commit, except for its record rows; see [`record`](Self::record).

@@ -34,7 +34,10 @@ impl Apply<'_> {
         let OperationWrite::Open { id, group, plan, goals, compensation } = write else {
             return Ok(());
         };
-        let rollback = compensation.as_ref().map(|rollback| encode("a rollback target", rollback)).transpose()?;
+        let rollback = compensation
+            .as_ref()
+            .map(|rollback| encode("a rollback target", rollback))
+            .transpose()?;
         let sum = rollback.as_ref().map(|json| sum(&[&num(id.get()).to_le_bytes(), json]));
         let sql = "INSERT INTO operation (id, node_group, plan, fence, status, checkpoint, goals, \
                    opened_at, updated_at, compensation, sum) \
@@ -100,7 +103,10 @@ impl Apply<'_> {
 
     /// Applies a change of direction or a rollback result. Returns the operation, whose checkpoint
     /// must then be derived again.
-    pub(crate) fn apply_direction(&mut self, write: &OperationWrite) -> Result<Option<OperationId>, Fault> {
+    pub(crate) fn apply_direction(
+        &mut self,
+        write: &OperationWrite,
+    ) -> Result<Option<OperationId>, Fault> {
         let (id, changed) = match write {
             OperationWrite::TurnBack { id, plan } => {
                 let sql = "UPDATE operation SET direction = ?2, rollback_plan = ?3, restored = NULL \
@@ -234,9 +240,9 @@ impl Apply<'_> {
             .optional()?;
         let Some(restored) = restored else { return Ok(()) };
         let deciding = self.current.deciding(operation).into_iter();
-        let progress = derive_operation(deciding, OperationMarks { restored }).to_string();
+        let checkpoint = derive_operation(deciding, OperationMarks { restored }).to_string();
         let sql = "UPDATE operation SET updated_at = ?2, checkpoint = ?3 WHERE id = ?1";
-        self.run(sql, params![num(operation.get()), time(at), progress])?;
+        self.run(sql, params![num(operation.get()), time(at), checkpoint])?;
         // Every write to an operation renews its lease in the same transaction.
         let renewed = operation_lease::renew(self.conn, operation, at)?;
         self.rows = self.rows.saturating_add(renewed as u64);

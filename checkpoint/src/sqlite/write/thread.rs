@@ -71,7 +71,8 @@ impl Batch {
     fn step(&mut self, result: Result<(), StoreError>, requests: &Receiver<Request>) {
         self.done.extend(self.next.take().map(|job| (job, result)));
         while self.next.is_none() && self.done.len() < BATCH_MAX {
-            let request = if self.sync_requested { requests.try_recv().ok() } else { requests.recv().ok() };
+            let request =
+                if self.sync_requested { requests.try_recv().ok() } else { requests.recv().ok() };
             match request {
                 Some(Request::Apply(job)) => self.next = Some(*job),
                 Some(Request::Sync) => self.sync_requested = true,

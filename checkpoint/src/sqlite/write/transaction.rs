@@ -72,7 +72,8 @@ impl Database {
     }
 
     fn write(&mut self, rows: impl FnOnce(&mut Apply<'_>) -> Applied) -> Result<(), StoreError> {
-        let mut apply = Apply::new(&self.conn, &self.holder, &mut self.current, &mut self.event_dedup);
+        let mut apply =
+            Apply::new(&self.conn, &self.holder, &mut self.current, &mut self.event_dedup);
         rows(&mut apply).map_err(|fault| match fault {
             Fault::Refused(refusal) => refusal,
             Fault::Sql(error) => failure(error),
@@ -92,7 +93,8 @@ impl Database {
         &mut self,
         mut commits: impl Iterator<Item = &'a Commit>,
     ) -> Result<(), StoreError> {
-        self.current = LatestSteps::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
+        self.current =
+            LatestSteps::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
         self.event_dedup = EventDedup::read(&self.conn).map_err(failure)?;
         commits.try_for_each(|commit| self.apply(commit))
     }

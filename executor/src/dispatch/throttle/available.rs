@@ -88,7 +88,8 @@ mod tests {
     fn only_a_repair_at_an_idle_provider_exceeds_the_parallelism() {
         let mut permits = idle(2, &["a", "b", "local"]);
         assert_eq!(["a", "b", "local"].map(|name| take_all(&mut permits, name)), [1, 1, 0]);
-        let repairs = ["a", "local", "local"].map(|at| permits.take_for_repair(&at.parse().unwrap()));
+        let repairs =
+            ["a", "local", "local"].map(|at| permits.take_for_repair(&at.parse().unwrap()));
         assert_eq!(repairs, [false, true, false]);
     }
 }

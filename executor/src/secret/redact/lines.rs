@@ -64,7 +64,8 @@ mod tests {
         let text = b"\ta  password=one b\r\nAuthorization: Bearer two";
         for boundary in 0..text.len() {
             let mut lines = Secrets::default().cleaner();
-            let out = lines.push(&text[..boundary]) + &lines.push(&text[boundary..]) + &lines.finish();
+            let out =
+                lines.push(&text[..boundary]) + &lines.push(&text[boundary..]) + &lines.finish();
             assert_eq!(out, "\ta  password=[redacted] b\nAuthorization: Bearer [redacted]");
         }
     }

@@ -56,7 +56,9 @@ impl Secrets {
 
     pub(crate) fn redactor(&self, group: &GroupId) -> GroupRedactor {
         let withheld = self.withheld(group).map(|why| {
-            Redacted::new(&format!("withheld because it may contain a secret that cannot be redacted: {why}"))
+            Redacted::new(&format!(
+                "withheld because it may contain a secret that cannot be redacted: {why}"
+            ))
         });
         GroupRedactor { needles: self.needles(), withheld }
     }

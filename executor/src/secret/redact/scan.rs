@@ -71,8 +71,7 @@ pub(crate) fn search(text: &str, forms: &Forms) -> Found {
             found.cut = found.cut.or(Some((at, count)));
         }
         let before = text.get(..at).and_then(|before| before.chars().next_back());
-        let shared =
-            before.filter(|ch| shares_before && is_base64(*ch)).map_or(0, char::len_utf8);
+        let shared = before.filter(|ch| shares_before && is_base64(*ch)).map_or(0, char::len_utf8);
         let at = at - shared;
         // Merge overlapping matches.
         match (end, found.whole.last_mut()) {
@@ -111,9 +110,14 @@ pub(crate) fn rest(text: &str, forms: &Forms, least: usize) -> Option<usize> {
     let mut end = None;
     for form in forms.values().flatten() {
         for from in 1..=form.chars.len().saturating_sub(least) {
-            let schemes = [(Escapes::None, 0), (Escapes::Url, PARTIAL_ESCAPE_MAX), (Escapes::Json, PARTIAL_ESCAPE_MAX)];
-            for (escapes, at) in
-                schemes.into_iter().flat_map(|(scheme, most)| (0..=most).map(move |at| (scheme, at)))
+            let schemes = [
+                (Escapes::None, 0),
+                (Escapes::Url, PARTIAL_ESCAPE_MAX),
+                (Escapes::Json, PARTIAL_ESCAPE_MAX),
+            ];
+            for (escapes, at) in schemes
+                .into_iter()
+                .flat_map(|(scheme, most)| (0..=most).map(move |at| (scheme, at)))
             {
                 end = end.max(match match_form(text, at, form, from, escapes) {
                     Match::Whole(to, _) => Some(to),
@@ -144,7 +148,11 @@ fn match_form(text: &str, at: usize, form: &Form, from: usize, escapes: Escapes)
             }
         }
     }
-    if form.shares_after { with_padding(text, offset, escapes) } else { Match::Whole(offset, false) }
+    if form.shares_after {
+        with_padding(text, offset, escapes)
+    } else {
+        Match::Whole(offset, false)
+    }
 }
 
 /// Extends a base64 match that ends at `end` over the shared character and the padding.

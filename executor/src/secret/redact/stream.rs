@@ -43,7 +43,8 @@ impl Cleaner {
     fn split_at(&mut self, boundary: usize) -> String {
         if boundary > 0 {
             let found = self.needles.search(&self.text);
-            let crosses = found.whole.iter().any(|span| span.start < boundary && boundary < span.end);
+            let crosses =
+                found.whole.iter().any(|span| span.start < boundary && boundary < span.end);
             if crosses || found.cut.is_some_and(|(from, _)| from < boundary) {
                 return String::new();
             }

@@ -46,10 +46,10 @@ fn an_agent_that_cannot_reach_its_driver_is_quoted() {
     let Some(mut fleet) = Fleet::new(&file) else { return };
     let why = held(&mut fleet);
     assert!(why.contains("it did not join in time; last output: "), "{why}");
-    assert!(why.contains("the driver cannot be reached: Connection refused"), "{why}");
+    assert!(why.contains("cannot reach the driver: Connection refused"), "{why}");
     assert!(why.len() <= 1_100, "it is bounded: {why}");
     let told = fleet.world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
-    assert!(told.contains("the driver cannot be reached"), "{told}");
+    assert!(told.contains("cannot reach the driver"), "{told}");
     ends(&fleet);
 }
 
