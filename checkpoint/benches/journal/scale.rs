@@ -79,20 +79,23 @@ pub(crate) fn after_many(dir: &Path, raw_sync: Duration, empty: Duration) {
     let restart = median((0..5).map(|_| restart()).collect());
     let times = |a: Duration, b: Duration| a.as_secs_f64() / b.as_secs_f64();
     println!(
-        "restart after {done} finished steps        {restart:>9.1?}, {:.1} x reading as many records back ({read:.1?}); target 10",
+        "restart after {done} finished steps        {restart:>9.1?}, {:.1} x reading as many \
+         records back ({read:.1?}); target 10",
         times(restart, read)
     );
     // The step ids must not collide with those of the earlier steps.
     let measured = chain(&dir.with_extension("again"));
     let grown = super::chains_after(dir, done + 2_000_000);
     println!(
-        "a chain after those steps                        {grown:>9.1?} per step, {:.2} x on an empty journal ({empty:.1?}, again {:.1?}); target 1.1",
+        "a chain after those steps                        {grown:>9.1?} per step, {:.2} x on an \
+         empty journal ({empty:.1?}, again {:.1?}); target 1.1",
         times(grown, empty),
         measured.time / u32::try_from(measured.steps).unwrap()
     );
     let (waits, syncs) = stalls(dir, done + 4_000_000);
     println!(
-        "longest latency of {} more steps      {:>9.1?}, {:.1} raw syncs; {:.1} for plain appends; target 5",
+        "longest latency of {} more steps      {:>9.1?}, {:.1} raw syncs; {:.1} for plain \
+         appends; target 5",
         waits.len(),
         longest(&waits),
         times(longest(&waits), raw_sync),
@@ -187,6 +190,7 @@ pub(crate) fn bytes_per_step(dir: &Path) {
     let each = (size(dir) - before) / written;
     let payload = u64::try_from(payload).unwrap() / written;
     println!(
-        "a step takes {each} bytes in the file, of which {payload} are payload; target 256 + payload"
+        "a step takes {each} bytes in the file, of which {payload} are payload; target 256 + \
+         payload"
     );
 }

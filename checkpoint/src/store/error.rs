@@ -10,7 +10,10 @@ use reconciler_core::{
 
 /// A lease that would exceed its provider's capacity.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{slot} needs {} {} from {provider}, but {used} of {capacity} are in use", .asked, .resource.as_str())]
+#[error(
+    "{slot} needs {} {} from {provider}, but {used} of {capacity} are in use",
+    .asked, .resource.as_str()
+)]
 pub struct Shortfall {
     /// The slot.
     pub slot: LogicalNodeId,

@@ -28,7 +28,10 @@ pub enum OpenError {
         owner: Option<Box<OwnerRecord>>,
     },
     /// A controller on another machine holds an unexpired lease on an open operation.
-    #[error("operation {} in {} is held by {} until its lease expires", .lease.operation, dir.display(), .lease.lease.owner)]
+    #[error(
+        "operation {} in {} is held by {} until its lease expires",
+        .lease.operation, dir.display(), .lease.lease.owner
+    )]
     Leased {
         /// The state directory.
         dir: PathBuf,
@@ -46,7 +49,10 @@ pub enum OpenError {
         found: Uuid,
     },
     /// A newer version of Levelhead wrote the journal.
-    #[error("{} has schema {found}, but this version of levelhead supports only up to {known}", path.display())]
+    #[error(
+        "{} has schema {found}, but this version of levelhead supports only up to {known}",
+        path.display()
+    )]
     NewerSchema {
         /// The file.
         path: PathBuf,
@@ -56,7 +62,10 @@ pub enum OpenError {
         known: u32,
     },
     /// An older version wrote the journal, and readers do not migrate it.
-    #[error("{} has schema {found}; the next driver to start will migrate it to {known}", path.display())]
+    #[error(
+        "{} has schema {found}; the next driver to start will migrate it to {known}",
+        path.display()
+    )]
     OlderSchema {
         /// The file.
         path: PathBuf,

@@ -107,7 +107,10 @@ impl Connection {
             let Err(error) = self.connect(&mut pause).await else { return };
             let why = Some(discriminant(&error));
             if std::mem::replace(&mut self.last_logged, why) != why {
-                tracing::warn!(error = chain(&error), driver = %self.settings.driver, "waiting for the driver");
+                tracing::warn!(
+                    error = chain(&error), driver = %self.settings.driver,
+                    "waiting for the driver"
+                );
             }
             if let ConnectionError::Refused(why) = error {
                 drop(self.events.send(Event::Refused(why)));

@@ -1,6 +1,6 @@
 //! The agent, which runs a workload on its node and reports to the driver.
 //!
-//! [`run`] is the agent's main loop, configured by [`Settings`] from the environment. [`protocol`]
+//! [`run()`] is the agent's main loop, configured by [`Settings`] from the environment. [`protocol`]
 //! defines the messages and those environment variables, and [`Grants`] issues join tokens on the
 //! driver's side. `reconciler-core` decides whether an agent may join; the listener is in `driver`.
 

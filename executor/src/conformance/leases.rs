@@ -117,7 +117,8 @@ impl Harness {
             Inspection::Absent => Ok(()),
             inspection @ (Inspection::Present { .. } | Inspection::Unknown { .. }) => {
                 failed(format!(
-                    "the refused create_lease should have created nothing; inspect showed {inspection:?}"
+                    "the refused create_lease should have created nothing; inspect showed \
+                     {inspection:?}"
                 ))
             }
         }

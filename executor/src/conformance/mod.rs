@@ -1,6 +1,6 @@
 //! The conformance suite, which every provider must pass, including third-party ones.
 //!
-//! [`run`] creates a few real nodes, exercises each provider method, and cleans up.
+//! [`run()`] creates a few real nodes, exercises each provider method, and cleans up.
 
 mod harness;
 mod hooks;

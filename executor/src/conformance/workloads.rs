@@ -32,7 +32,8 @@ impl Harness {
         let again = self.start(node, lease, observed.endpoint()?).await?;
         if again != *first {
             return failed(format!(
-                "the same key started two workloads, {first:?} and {again:?}; the second call must return the first"
+                "the same key started two workloads, {first:?} and {again:?}; the second call \
+                 must return the first"
             ));
         }
         let running = self.wait_until_running(node, lease).await?;

@@ -84,7 +84,10 @@ impl Dispatcher {
     pub fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
         let present = (self.shared.fence)();
         if present != fence {
-            tracing::warn!(%slot, %fence, %present, "a newer driver owns the run; keeping the slot's files");
+            tracing::warn!(
+                %slot, %fence, %present,
+                "a newer driver owns the run; keeping the slot's files"
+            );
             return;
         }
         for throttled in self.shared.providers.values() {

@@ -86,7 +86,10 @@ async fn preflight(
 ) -> Option<EffectFailure> {
     for check in &shared.preflights {
         if let Err(refusal) = check.check(intent, throttled.provider.as_ref()).await {
-            tracing::debug!(slot = %intent.slot, check = check.name(), "a preflight check rejected an effect");
+            tracing::debug!(
+                slot = %intent.slot, check = check.name(),
+                "a preflight check rejected an effect"
+            );
             return Some(refusal);
         }
     }

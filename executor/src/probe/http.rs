@@ -62,7 +62,8 @@ impl Probe<'_> {
                 |scheme: Option<&str>, host: &str, port| self.is_same_server(scheme, host, port);
             let Some(next) = redirect::resolve(&path, to, same) else {
                 return failed(&format!(
-                    "{}: redirect {status} points to another server; to accept it, set statuses = [\"200-399\"]",
+                    "{}: redirect {status} points to another server; to accept it, set statuses \
+                     = [\"200-399\"]",
                     what(&path)
                 ));
             };

@@ -49,7 +49,10 @@ pub enum CompactError {
     #[error("{} is {}", .0.file.display(), .0.integrity.as_str())]
     Unsound(Box<Report>),
     /// The confirmed hash no longer matches the preview.
-    #[error("hash {confirmed} does not match the current preview {now}", now = .now.short(), confirmed = .confirmed.short())]
+    #[error(
+        "hash {confirmed} does not match the current preview {now}",
+        now = .now.short(), confirmed = .confirmed.short()
+    )]
     Stale {
         /// The hash that was confirmed.
         confirmed: PlanHash,

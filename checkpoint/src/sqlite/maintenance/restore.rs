@@ -51,7 +51,10 @@ pub enum ReplaceError {
     #[error(transparent)]
     File(#[from] PartError),
     /// The confirmed hash no longer matches the preview.
-    #[error("hash {confirmed} does not match the current preview {now}", now = .now.short(), confirmed = .confirmed.short())]
+    #[error(
+        "hash {confirmed} does not match the current preview {now}",
+        now = .now.short(), confirmed = .confirmed.short()
+    )]
     Stale {
         /// The hash that was confirmed.
         confirmed: PlanHash,
@@ -275,7 +278,8 @@ impl Replacement<'_> {
             (Source::Backup(file), Some(manifest)) => (
                 "restored",
                 format!(
-                    "the journal was restored to generation {} and fence {} from {}; later changes are not recorded",
+                    "the journal was restored to generation {} and fence {} from {}; later \
+                     changes are not recorded",
                     manifest.generation,
                     manifest.fence,
                     file.display()

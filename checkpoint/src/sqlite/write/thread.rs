@@ -269,7 +269,8 @@ impl Writer {
                         && !self.shared.closing.load(Ordering::Relaxed) =>
                 {
                     tracing::warn!(
-                        "another program has locked the journal; the driver is paused until the lock is released"
+                        "another program has locked the journal; the driver is paused until the \
+                         lock is released"
                     );
                 }
                 result => return result,
