@@ -204,7 +204,7 @@ impl Reader {
     /// # Errors
     /// Fails if the file is damaged or cannot be read.
     pub fn used_plans(&self) -> Result<Vec<PlanHash>, OpenError> {
-        recovered::used_plans(&self.conn).map_err(|error| self.named(error))
+        recovered::used_plans(&self.conn).map_err(|error| self.to_error(error))
     }
 
     /// True if the history has at least one operation of `plan`, and all of them succeeded.
