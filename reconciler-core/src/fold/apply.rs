@@ -158,7 +158,7 @@ fn release(f: &mut NodeUpdate<'_>) -> Verdict {
     f.record.retry = None;
     f.record.revived.clear();
     if hold.code == HoldCode::CrashLoop {
-        probe::vouched(f);
+        probe::allow_restart(f);
     }
     if hold.code == HoldCode::ExitUnknown {
         exit::run_again(f);
@@ -167,7 +167,7 @@ fn release(f: &mut NodeUpdate<'_>) -> Verdict {
         (open.looks, open.look_at) = (0, f.now);
     }
     if hold.code == HoldCode::HookUnknown {
-        hooks::vouched(f);
+        hooks::count_as_completed(f);
     }
     f.emit(EventKind::Released(hold.code));
     Verdict::Applied

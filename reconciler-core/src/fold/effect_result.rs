@@ -85,7 +85,7 @@ fn fold_outcome(
         return Verdict::Stale;
     }
     let requested = f.record.pending.as_ref().map(|pending| pending.command);
-    let unseen = matches!(inspection, Some(Inspection::Unknown { .. }));
+    let inspection_failed = matches!(inspection, Some(Inspection::Unknown { .. }));
     match result {
         Ok(outcome) if requested == Some(outcome.answers()) => fold_success(f, outcome, inspection),
         Ok(_) => {
@@ -95,7 +95,7 @@ fn fold_outcome(
         // If the provider crashed and inspection failed too, the effect may have happened.
         Err(error)
             if error.certainty == Certainty::Ambiguous
-                || (unseen && error.class == FailureClass::Crashed) =>
+                || (inspection_failed && error.class == FailureClass::Crashed) =>
         {
             fold_ambiguous(f, error.class, error.message, inspection.take());
         }

@@ -49,7 +49,7 @@ pub(super) fn ended(
     let job = f.record.policy.kind == GroupKind::Job;
     match status {
         ExitStatus::Code(0) if job => complete(f),
-        ExitStatus::Unknown if job => hold_unseen(f, &message),
+        ExitStatus::Unknown if job => hold_unknown_exit(f, &message),
         ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => {
             let facts = FailureFacts { at: f.now, class: FailureClass::Workload, message };
             if *status == ExitStatus::Code(0) && crash_loop::forgives_clean_exit(f) {
@@ -81,7 +81,7 @@ pub(super) fn awaits_end(f: &mut NodeUpdate<'_>, message: &Redacted) -> bool {
         return false;
     }
     if classify::is_last_try(f) {
-        hold_unseen(f, message);
+        hold_unknown_exit(f, message);
     } else {
         classify::retry_later(f, message);
     }
@@ -123,7 +123,7 @@ fn complete(f: &mut NodeUpdate<'_>) {
 
 /// Holds a job whose exit status is unknown. It may have done its work, so only an operator may
 /// rerun it.
-fn hold_unseen(f: &mut NodeUpdate<'_>, message: &Redacted) {
+fn hold_unknown_exit(f: &mut NodeUpdate<'_>, message: &Redacted) {
     let stage = f.record.stage.clone();
     f.record.retry = None;
     f.record.missing_since = None;

@@ -59,7 +59,7 @@ pub(super) fn skip(f: &mut NodeUpdate<'_>, point: HookPoint) {
 }
 
 /// Handles a hook whose outcome cannot be determined.
-fn unseen(f: &mut NodeUpdate<'_>, mark: HookMark, why: &str) {
+fn outcome_unknown(f: &mut NodeUpdate<'_>, mark: HookMark, why: &str) {
     f.record.ambiguity = None;
     f.record.retry = None;
     f.hooked = Some(mark.point);
@@ -86,7 +86,7 @@ fn unseen(f: &mut NodeUpdate<'_>, mark: HookMark, why: &str) {
 }
 
 /// Counts the hook with the unknown outcome as completed, after an operator released the slot.
-pub(super) fn vouched(f: &mut NodeUpdate<'_>) {
+pub(super) fn count_as_completed(f: &mut NodeUpdate<'_>) {
     if let Some(mark) = f.record.hooks.doubt.take() {
         f.record.hooks.pass(mark);
         f.record.hooks.completed = f.record.hooks.completed.max(Some(mark));
@@ -108,8 +108,10 @@ pub(super) fn resolve(
     let own = session_key(f.record.attempt.uuid, ActionKind::Hook(point), session);
     match hook {
         HookSight::Begun { key, state } if key == own => ended(f, open, mark, state),
-        HookSight::Begun { .. } | HookSight::Nothing => not_begun(f, point),
-        HookSight::Untold => unseen(f, mark, "may have run, but the provider cannot confirm it"),
+        HookSight::Begun { .. } | HookSight::Nothing => not_started(f, point),
+        HookSight::Untold => {
+            outcome_unknown(f, mark, "may have run, but the provider cannot confirm it")
+        }
     }
     // The exit of a workload that is being stopped is not a failure.
     if !f.record.is_open() && !f.record.is_stopping() {
@@ -123,9 +125,9 @@ fn ended(f: &mut NodeUpdate<'_>, open: &Ambiguity, mark: HookMark, state: HookSt
         HookState::Running if f.now < open.since.after(open.command.timeout(&f.record.policy)) => {
             let _again = inspect_again(f, open.clone());
         }
-        HookState::Running => unseen(f, mark, "is still running after its timeout"),
+        HookState::Running => outcome_unknown(f, mark, "is still running after its timeout"),
         HookState::Ended { status: ExitStatus::Unknown, .. } => {
-            unseen(f, mark, "was started, but its exit status is unknown");
+            outcome_unknown(f, mark, "was started, but its exit status is unknown");
         }
         HookState::Ended { status: ExitStatus::Code(0), .. } => {
             f.settle(StepEnd::Verified, Redacted::default());
@@ -144,7 +146,7 @@ fn ended(f: &mut NodeUpdate<'_>, open: &Ambiguity, mark: HookMark, state: HookSt
 }
 
 /// The hook definitely did not start, so it is retried until its tries are used up.
-fn not_begun(f: &mut NodeUpdate<'_>, point: HookPoint) {
+fn not_started(f: &mut NodeUpdate<'_>, point: HookPoint) {
     f.settle(StepEnd::NoEffect, Redacted::new("the hook was not started"));
     f.record.ambiguity = None;
     if classify::tried_enough(f) {

@@ -45,7 +45,7 @@ pub(super) fn answered(
     let mut health = present.unwrap_or_else(|| Box::new(Health { session, ..Health::default() }));
     let trial = health.of_mut(kind);
     let before = trial.verdict;
-    let news = trial.count(answer, probe, f.now);
+    let changed_status = trial.count(answer, probe, f.now);
     let (after, said) = (trial.verdict, trial.said.clone());
     if kind == ProbeKind::Liveness && after != before {
         health.never_passed = (before, after) == (ProbeVerdict::Unproven, ProbeVerdict::Failing);
@@ -54,7 +54,7 @@ pub(super) fn answered(
     if after != before {
         verdict_changed(f, kind, after, said);
     }
-    if news { Verdict::Applied } else { Verdict::Unchanged }
+    if changed_status { Verdict::Applied } else { Verdict::Unchanged }
 }
 
 fn verdict_changed(f: &mut NodeUpdate<'_>, kind: ProbeKind, verdict: ProbeVerdict, said: Redacted) {
@@ -88,11 +88,11 @@ pub(super) fn retuned(f: &mut NodeUpdate<'_>, probes: &Probes, side: AttemptSide
             ProbeKind::Readiness => serves,
             ProbeKind::Liveness => false,
         };
-        let vouched = passing && side == AttemptSide::Present && probes.of(kind).is_some();
+        let keeps_status = passing && side == AttemptSide::Present && probes.of(kind).is_some();
         let health =
             health.get_or_insert_with(|| Box::new(Health { session, ..Health::default() }));
         *health.of_mut(kind) =
-            if vouched { ProbeStatus::vouched(f.now) } else { ProbeStatus::default() };
+            if keeps_status { ProbeStatus::vouched(f.now) } else { ProbeStatus::default() };
     }
     f.record.health = health;
 }
@@ -139,7 +139,7 @@ impl ClusterState {
             return;
         };
         for (slot, attempt) in failing {
-            let _believed = self.with(&slot, attempt, now, confirm_failure);
+            let _verdict = self.with(&slot, attempt, now, confirm_failure);
         }
     }
 }
@@ -152,7 +152,7 @@ fn confirm_failure(f: &mut NodeUpdate<'_>) -> Verdict {
 
 /// After an operator released the slot, lets a node with a failing liveness probe be replaced
 /// regardless of its budget.
-pub(super) fn vouched(f: &mut NodeUpdate<'_>) {
+pub(super) fn allow_restart(f: &mut NodeUpdate<'_>) {
     if f.record.gives_up() == Some(ProbeKind::Liveness) {
         let _known = confirm_failure(f);
     }

@@ -30,9 +30,9 @@ pub(crate) fn present(
     if f.record.stage.lease().is_none() {
         return found(f, lease, endpoint, workload);
     }
-    let mut was_doubted = f.record.missing_since.take().is_some();
+    let mut was_suspected = f.record.missing_since.take().is_some();
     if !matches!(workload, WorkloadState::Unknown) {
-        was_doubted |= f.record.suspect_since.take().is_some();
+        was_suspected |= f.record.suspect_since.take().is_some();
     }
     if let (NodeStage::LeaseCreated { endpoint: known @ None, .. }, Some(_)) =
         (&mut f.record.stage, &endpoint)
@@ -54,7 +54,7 @@ pub(crate) fn present(
     };
     let lease = f.record.stage.lease().cloned();
     let Some(((status, message), lease)) = end.filter(|_| runs).zip(lease) else {
-        return if was_doubted { Verdict::Applied } else { Verdict::Unchanged };
+        return if was_suspected { Verdict::Applied } else { Verdict::Unchanged };
     };
     exit::ended(f, lease, &status, message);
     Verdict::Applied

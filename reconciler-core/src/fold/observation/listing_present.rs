@@ -36,15 +36,15 @@ impl ClusterState {
         complete: bool,
         now: Timestamp,
     ) {
-        let doubtful = self.groups_with_mass_exit(round, &owned, now);
+        let needs_check = self.groups_with_mass_exit(round, &owned, now);
         let mut orphans: BTreeMap<GroupId, Vec<OwnedLease>> = BTreeMap::new();
         for lease in owned {
             let record = self.record(&lease.slot).cloned();
             let attempts = || record.iter().flat_map(|record| record.attempts());
             match attempts().find(|one| accounts_for(one, &lease)) {
                 Some(one) => {
-                    let doubted = doubtful.contains(&lease.slot.group);
-                    self.seen(one, lease, round, doubted, now);
+                    let suspected = needs_check.contains(&lease.slot.group);
+                    self.seen(one, lease, round, suspected, now);
                 }
                 // A listing that predates a record change cannot reveal a new orphan. Known orphans
                 // stay.
@@ -122,14 +122,14 @@ impl ClusterState {
         ended.into_iter().filter(is_rejected).map(|(group, _)| group).collect()
     }
 
-    /// Folds a listed lease of a recorded attempt. `doubted` is true if a listed exit needs
+    /// Folds a listed lease of a recorded attempt. `suspected` is true if a listed exit needs
     /// confirmation.
     fn seen(
         &mut self,
         record: &NodeRecord,
         lease: OwnedLease,
         round: &ListingContext,
-        doubted: bool,
+        suspected: bool,
         now: Timestamp,
     ) {
         let newer = lease.fence > round.fence;
@@ -140,7 +140,7 @@ impl ClusterState {
         let adopts = record.stage.lease().is_none() && record.pending.is_none() && late;
         let ended = matches!(lease.workload, WorkloadState::Exited { .. } | WorkloadState::Absent);
         let ended = ended && fresh;
-        let doubted = doubted && shows_exit(record, &lease, round.asked_at);
+        let suspected = suspected && shows_exit(record, &lease, round.asked_at);
         let cleared = record.missing_since.or(record.suspect_since).is_some();
         let runs = matches!(lease.workload, WorkloadState::Running { .. });
         let cleared_by_run = runs && fresh && record.suspect_since.is_some() && !record.is_open();
@@ -156,7 +156,7 @@ impl ClusterState {
                 classify::hold(f, HoldCode::NewerFence, &Redacted::new(&text));
                 return Verdict::Applied;
             }
-            let workload = if !doubted && (ended || cleared_by_run || adopts) {
+            let workload = if !suspected && (ended || cleared_by_run || adopts) {
                 lease.workload
             } else {
                 WorkloadState::Unknown
@@ -168,7 +168,7 @@ impl ClusterState {
             let (hook, endpoint) = (HookSight::Untold, lease.endpoint);
             let inspection = Inspection::Present { lease: lease.lease, endpoint, workload, hook };
             let seen = fold_inspection(f, inspection, Millis::ZERO);
-            if doubted && suspect(f) == Verdict::Applied { Verdict::Applied } else { seen }
+            if suspected && suspect(f) == Verdict::Applied { Verdict::Applied } else { seen }
         });
     }
 
@@ -193,37 +193,37 @@ impl ClusterState {
         let known = self.groups().map(|(group, _)| group);
         let groups: BTreeSet<GroupId> = known.chain(found.keys()).cloned().collect();
         for group in groups {
-            let mut now_there = found.remove(&group).unwrap_or_default();
+            let mut listed = found.remove(&group).unwrap_or_default();
             let before = self.group(&group).and_then(|g| g.orphans.get(provider)).cloned();
             if !complete {
                 // An orphan that a partial listing omits may still exist.
-                let hidden = before.iter().flatten().filter(|b| !now_there.contains(b));
-                now_there.extend(hidden.cloned().collect::<Vec<_>>());
+                let hidden = before.iter().flatten().filter(|b| !listed.contains(b));
+                listed.extend(hidden.cloned().collect::<Vec<_>>());
             }
             let gone = complete && before.as_ref().is_some_and(|b| !b.is_empty());
-            if now_there.is_empty() && !gone {
+            if listed.is_empty() && !gone {
                 continue;
             }
-            if before.as_ref() == Some(&now_there) {
+            if before.as_ref() == Some(&listed) {
                 continue;
             }
-            for orphan in &now_there {
+            for orphan in &listed {
                 if !before.iter().flatten().any(|known| is_same(known, orphan)) {
                     let event = EventKind::Orphan(provider.clone(), orphan.told());
                     self.tell(&orphan.slot, event);
                 }
             }
             for gone in before.into_iter().flatten() {
-                if !now_there.iter().any(|one| is_same(one, &gone)) {
+                if !listed.iter().any(|one| is_same(one, &gone)) {
                     let lease = identifier(gone.lease.id.as_str());
                     self.tell(&gone.slot, EventKind::OrphanGone(provider.clone(), lease));
                 }
             }
             let Some(state) = self.group_mut(&group) else { continue };
-            if now_there.is_empty() {
+            if listed.is_empty() {
                 state.orphans.remove(provider);
             } else {
-                state.orphans.insert(provider.clone(), now_there);
+                state.orphans.insert(provider.clone(), listed);
             }
             self.mark_group(&group, 0);
         }
@@ -247,8 +247,8 @@ impl ClusterState {
 
     /// The attempts to hold as duplicates, and those to release.
     fn duplicates(&self, provider: &ProviderName) -> Vec<Duplicate> {
-        let doubtful = |group: &GroupState| group.held() > 0 || group.orphans().next().is_some();
-        let groups = self.groups().map(|(_, group)| group).filter(|group| doubtful(group));
+        let needs_check = |group: &GroupState| group.held() > 0 || group.orphans().next().is_some();
+        let groups = self.groups().map(|(_, group)| group).filter(|group| needs_check(group));
         let mut found = Vec::new();
         for group in groups {
             let attempts = group.records().flat_map(|record| record.attempts());

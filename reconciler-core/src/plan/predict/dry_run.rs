@@ -265,9 +265,9 @@ impl<'a> DryRun<'a> {
         };
         let workload = WorkloadState::Running { workload: ProviderMetadata::default() };
         let hook = HookSight::Untold;
-        let look = Inspection::Present { lease, endpoint: None, workload, hook };
+        let inspection = Inspection::Present { lease, endpoint: None, workload, hook };
         let (slot, visibility) = (slot.clone(), Millis::ZERO);
-        let fact = Fact::Looked { slot, attempt, look, visibility, idle: None };
+        let fact = Fact::Looked { slot, attempt, look: inspection, visibility, idle: None };
         let _seen = self.state.fold(fact, now);
     }
 
@@ -361,8 +361,10 @@ impl<'a> DryRun<'a> {
                 let (command, step) = (pending.command, pending.step);
                 let (slot, attempt) = (record.slot.clone(), record.attempt);
                 let result = Ok(self.predicted.outcome(command));
-                let look = (command == CommandKind::DestroyLease).then_some(Inspection::Absent);
-                let report = EffectReport { step, slot, attempt, command, result, look };
+                let inspection =
+                    (command == CommandKind::DestroyLease).then_some(Inspection::Absent);
+                let report =
+                    EffectReport { step, slot, attempt, command, result, look: inspection };
                 self.fold(Fact::Reported(report), now);
             }
         }

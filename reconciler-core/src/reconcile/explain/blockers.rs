@@ -137,8 +137,8 @@ impl ExplainInputs<'_> {
 
     /// The orphan that has the slot's name. An operator must remove it.
     fn name_conflicts(&self, provider: &ProviderName) -> Vec<Blocker> {
-        let squatter = self.state.zip(self.record).and_then(|(state, one)| state.squatter(one));
-        let named = squatter
+        let orphan = self.state.zip(self.record).and_then(|(state, one)| state.squatter(one));
+        let named = orphan
             .map(|owned| format!("the manual removal of {} at provider {provider}", owned.told()));
         named.into_iter().map(Blocker::only).collect()
     }

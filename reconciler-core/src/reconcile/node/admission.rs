@@ -58,8 +58,8 @@ fn take_room(side: AttemptSide, group: &mut GroupContext<'_>) -> Option<Rule> {
 /// Blocks a lease whose name an orphan has: the provider would refuse it, or create a duplicate.
 /// Other slots of the group are not affected.
 pub(crate) fn occupied(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
-    let squatter = group.observed.group(&group.name)?.squatter(record)?;
-    Some(Rule::Occupied(record.spec.provider.clone(), squatter.told()))
+    let orphan = group.observed.group(&group.name)?.squatter(record)?;
+    Some(Rule::Occupied(record.spec.provider.clone(), orphan.told()))
 }
 
 /// Blocks new leases at the revision of a stalled update. Existing ones continue.

@@ -180,10 +180,10 @@ pub(crate) fn forbidden(record: &NodeRecord) -> Option<Decision> {
     let lost_request = matches!(record.stage, NodeStage::LeaseRequested)
         && record.pending.is_none()
         && record.ambiguity.is_none();
-    let two_fates = record.pending.is_some() && record.ambiguity.is_some();
-    let dead_and_busy = matches!(record.stage, NodeStage::Destroyed { .. })
+    let pending_and_ambiguous = record.pending.is_some() && record.ambiguity.is_some();
+    let destroyed_but_busy = matches!(record.stage, NodeStage::Destroyed { .. })
         && (record.pending.is_some() || record.deletion.is_some());
-    (lost_request || two_fates || dead_and_busy).then(|| hold_inconsistent(record))
+    (lost_request || pending_and_ambiguous || destroyed_but_busy).then(|| hold_inconsistent(record))
 }
 
 #[cold]
