@@ -20,7 +20,10 @@ pub use diagnostics::{
     render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
 };
 pub use load::{Confirm, FORMAT_VERSION, Loaded, check, identify, load};
-pub use parse::source::{FILE_BYTES_MAX, ReadError, Source, read};
+pub use parse::{
+    duration::parse_duration,
+    source::{FILE_BYTES_MAX, ReadError, Source, read},
+};
 pub use registry::ProviderRegistry;
 pub use sections::provider::ProviderDecl;
 pub use starter::starter;

@@ -1,5 +1,6 @@
 //! Reads TOML values with their spans. It knows nothing about specific keys.
 
+pub(crate) mod duration;
 pub(crate) mod lines;
 pub(crate) mod quantity;
 pub(crate) mod reader;

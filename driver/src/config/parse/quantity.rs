@@ -4,6 +4,8 @@
 
 use reconciler_core::time::Millis;
 
+use super::duration::parse_duration;
+
 /// Why a text is not a quantity, and how to write one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BadQuantity {
@@ -33,30 +35,12 @@ fn leading_number(text: &str) -> Option<(u64, &str)> {
 
 /// Reads a length of time: one or more numbers with units, the largest unit first.
 pub(crate) fn duration(text: &str) -> Result<Millis, BadQuantity> {
-    let mut rest = text.trim();
-    let mut total: u64 = 0;
-    let mut smallest = u64::MAX;
-    if rest.is_empty() {
-        return Err(bad("a duration must not be empty", DURATION_HINT));
+    let malformed = || bad(format!("`{text}` is not a duration"), DURATION_HINT);
+    let duration = parse_duration(text).ok_or_else(malformed)?;
+    if duration.subsec_nanos() % 1_000_000 != 0 {
+        return Err(bad(format!("`{text}` is not a whole number of milliseconds"), DURATION_HINT));
     }
-    while !rest.is_empty() {
-        let malformed = || bad(format!("`{text}` is not a duration"), DURATION_HINT);
-        let (number, tail) = leading_number(rest).ok_or_else(malformed)?;
-        let tail = tail.trim_start();
-        let end = tail.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(end);
-        let scale = DURATION_UNITS.iter().find(|(name, _)| *name == unit).map(|(_, scale)| *scale);
-        let scale = scale.ok_or_else(malformed)?;
-        if scale >= smallest {
-            let message = format!("`{text}` names a unit twice or out of order");
-            return Err(bad(message, DURATION_HINT));
-        }
-        smallest = scale;
-        let part = number.checked_mul(scale).and_then(|part| total.checked_add(part));
-        total = part.ok_or_else(|| bad(format!("`{text}` is too long a time"), DURATION_HINT))?;
-        rest = tail.trim_start();
-    }
-    Ok(Millis::new(total))
+    duration.as_millis().try_into().map(Millis::new).map_err(|_overflow| malformed())
 }
 
 /// Writes a length of time in the form that `duration` reads.
@@ -124,8 +108,11 @@ mod tests {
         for (text, ms) in table {
             assert_eq!(duration(text).map(Millis::get), Ok(ms), "{text}");
         }
+        for (text, ms) in [(" 1 d 90m ", 91_800_000), ("1.5s", 1_500), ("2min", 120_000)] {
+            assert_eq!(duration(text).map(Millis::get), Ok(ms), "{text}");
+        }
         assert_eq!(duration("1h2m3s4ms").map(Millis::get), Ok(3_723_004));
-        for text in ["", "10", "s", "10 parsecs", "1s 1s", "1s 1m", "-1s", "1.5s", "9e9s"] {
+        for text in ["", "10", "s", "10 parsecs", "1s 1s", "1s 1m", "-1s", "1us", "1mo", "9e9s"] {
             assert!(duration(text).is_err(), "{text}");
         }
         assert!(duration("99999999999999999d").is_err());

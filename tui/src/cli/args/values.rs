@@ -178,9 +178,8 @@ pub(crate) enum LogFormat {
 
 /// Parses a duration such as `500ms` or `1m 30s`.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let span: jiff::SignedDuration =
-        text.parse().map_err(|error: jiff::Error| error.to_string())?;
-    span.try_into().map_err(|_negative| "it must not be negative".to_owned())
+    driver::config::parse_duration(text)
+        .ok_or_else(|| "expected a number and a unit, such as 500ms, 30s or 1m30s".to_owned())
 }
 
 /// Parses `GROUP=N`.
