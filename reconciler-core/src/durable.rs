@@ -1,12 +1,12 @@
-//! The proof that an intent stands on disk.
+//! A proof, in the type system, that an intent is on disk.
 //!
-//! Dispatch consumes a `Durable`, so an effect without its journaled intent cannot be written down (P2). It is
-//! neither `Clone` nor readable from bytes, and its constructor is called in one file of `checkpoint`, which
-//! tidy enforces.
+//! Dispatch consumes a `Durable`, so code that sends an effect without journaling it does not
+//! compile. The type is neither `Clone` nor deserialisable, and only the journal's commit
+//! constructs it.
 
 use crate::id::{Fence, OperationId, StepId};
 
-/// A value whose intent was synced under (operation, step, fence).
+/// A value whose intent was synced to disk under an operation, a step and a fence.
 #[derive(Debug)]
 pub struct Durable<T> {
     value: T,
@@ -16,7 +16,7 @@ pub struct Durable<T> {
 }
 
 impl<T> Durable<T> {
-    /// Vouches that `value` was synced. For the journal's commit alone.
+    /// Asserts that `value` was synced. Only the journal's commit may call this.
     #[doc(hidden)]
     pub const fn seal(value: T, operation: OperationId, step: StepId, fence: Fence) -> Self {
         Self { value, operation, step, fence }
@@ -27,7 +27,7 @@ impl<T> Durable<T> {
         self.operation
     }
 
-    /// The step that it is.
+    /// The step that it belongs to.
     pub const fn step(&self) -> StepId {
         self.step
     }
@@ -37,12 +37,12 @@ impl<T> Durable<T> {
         self.fence
     }
 
-    /// The value, to look at.
+    /// Borrows the value.
     pub const fn get(&self) -> &T {
         &self.value
     }
 
-    /// Gives up the proof and takes the value: the effect happens now.
+    /// Consumes the proof and returns the value, in order to perform the effect.
     pub fn redeem(self) -> T {
         self.value
     }

@@ -1,4 +1,4 @@
-//! Safe holds: a doubt that stops a slot or a group until someone or something resolves it (P6).
+//! Holds: a hold stops a slot or group until an operator or an observation resolves its cause.
 
 use alloc::{format, string::String};
 
@@ -6,59 +6,60 @@ use serde::{Deserialize, Serialize};
 
 use crate::{redact::Redacted, time::Timestamp};
 
-/// Why something is held; the text form is stable.
+/// The reason for a hold. The names are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum HoldCode {
-    /// A slot failed as often in a row as its policy allows.
+    /// A slot reached its limit of consecutive failures.
     #[serde(rename = "restart.crash-loop")]
     CrashLoop,
-    /// A provider refused a request in a way that a retry cannot mend (bad argument, bad credentials).
+    /// A provider refused a request, and a retry cannot help (bad argument, bad credentials).
     #[serde(rename = "effect.refused")]
     Refused,
-    /// On a group: more nodes vanished from a listing at once than is believable. On a slot: three inspections did
-    /// not settle an ambiguous effect.
+    /// On a group: too many nodes went missing from a listing at once to trust it.
+    ///
+    /// On a slot: three inspections did not resolve an ambiguous effect.
     #[serde(rename = "observation.implausible")]
     Implausible,
-    /// A stored record makes no sense to this version.
+    /// A stored record is inconsistent, or this version cannot read it.
     #[serde(rename = "record.unrecognised")]
     Unrecognised,
-    /// The provider shows a newer controller's mark on our resource.
+    /// A resource of this run carries the fence of a newer driver.
     #[serde(rename = "fence.newer")]
     NewerFence,
-    /// The identity of the slot's attempt was observed in two places.
+    /// Two leases have the id of the slot's attempt.
     #[serde(rename = "identity.duplicate")]
     DuplicateIdentity,
-    /// More of a group looks broken at once, by signs that prove nothing, than is believable.
+    /// Too many nodes of a group appear unhealthy at once, without proof, to replace them safely.
     #[serde(rename = "health.mass")]
     MassUnhealthy,
     /// A provider refuses to stop or destroy an attempt, or has failed to three times in a row.
     #[serde(rename = "cleanup.refused")]
     CleanupRefused,
-    /// The workload of a job is gone, and nobody saw how it ended.
+    /// The workload of a job is gone, and its exit status is unknown.
     #[serde(rename = "job.exit-unknown")]
     ExitUnknown,
-    /// An update made no progress in time, and nothing takes it back.
+    /// An update failed and is not being rolled back.
     #[serde(rename = "update.stalled")]
     UpdateStalled,
-    /// A hook was begun, and nobody saw how it ended.
+    /// A hook was started, and its outcome is unknown.
     #[serde(rename = "hook.unknown")]
     HookUnknown,
-    /// An update has failed, and a hook completed on its way: what it did cannot be taken back.
+    /// An update failed after a hook had completed, whose effects cannot be rolled back.
     #[serde(rename = "rollback.irreversible-hook")]
     IrreversibleHook,
-    /// What was taken back does not serve again.
+    /// The previous revision is not healthy after a rollback.
     #[serde(rename = "rollback.restored-health-failed")]
     RestoredHealthFailed,
-    /// An operation stands in the journal in a way that nobody can go by.
+    /// An operation in the journal is unreadable or inconsistent.
     #[serde(rename = "rollback.planning-incomplete")]
     PlanningIncomplete,
-    /// An operation was handed over to be taken back, and was not yet.
+    /// An operation was handed over for a rollback that has not happened yet.
     #[serde(rename = "rollback.handed-over")]
     HandedOver,
 }
 
 impl HoldCode {
-    /// Every code, for tables and documents.
+    /// Every code.
     pub const ALL: [Self; 15] = [
         Self::CrashLoop,
         Self::Refused,
@@ -77,7 +78,7 @@ impl HoldCode {
         Self::HandedOver,
     ];
 
-    /// The stable text of the code.
+    /// The stable name of the code.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::CrashLoop => "restart.crash-loop",
@@ -98,7 +99,7 @@ impl HoldCode {
         }
     }
 
-    /// True for what holds a slot because it is not known whose it is, or what has become of it.
+    /// Whether a slot is held because its owner or its history is uncertain.
     pub const fn is_doubt(self) -> bool {
         match self {
             Self::Unrecognised
@@ -119,31 +120,34 @@ impl HoldCode {
         }
     }
 
-    /// True for what holds a group because its update has failed: another update, or none, ends it.
+    /// Whether a group is held because its update failed. A new or cancelled update ends such a
+    /// hold.
     pub const fn is_of_update(self) -> bool {
         matches!(self, Self::UpdateStalled | Self::IrreversibleHook | Self::RestoredHealthFailed)
     }
 
-    /// True for what holds a group because its open operation cannot be read: nobody can tell how far that came.
+    /// Whether a group is held because its open operation cannot be read.
     pub const fn is_of_operation(self) -> bool {
         matches!(self, Self::PlanningIncomplete)
     }
 }
 
-/// A safe hold on one slot or group.
+/// A hold on one slot or group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
-    /// Why.
+    /// The reason for the hold.
     pub code: HoldCode,
-    /// What happened, for people.
+    /// An explanation for the user.
     pub text: Redacted,
-    /// Since when.
+    /// When the hold began.
     pub since: Timestamp,
 }
 
 impl Hold {
-    /// The command that leaves the hold on `subject` (a slot or group), without its confirmation hash: run as
-    /// it stands, it re-observes and prints the hash to confirm.
+    /// The command that releases the hold on `subject`, a slot or group.
+    ///
+    /// It has no confirmation hash, so it inspects the subject again and prints the hash to
+    /// confirm.
     pub fn way_out(subject: &str) -> String {
         format!("levelhead release {subject}")
     }

@@ -1,9 +1,10 @@
-//! The one gate that free text passes before it is kept or shown.
+//! Sanitises free text before it is stored or shown.
 //!
-//! `Redacted` can only be made here: control characters and direction marks go, values of keys that name a
-//! secret, credentials of headers and of addresses are replaced, and the length is bounded. Cleaning twice is
-//! cleaning once, so a stored text reads back as it was. Known secret values are taken out by the
-//! caller that resolved them, before the text comes here.
+//! A [`Redacted`] can only be created here. Control characters and direction marks are removed, the
+//! values of secret keys and the credentials in headers and URLs are replaced, and the length is
+//! bounded. Redaction is idempotent, so stored text reads back unchanged.
+//!
+//! Known secret values must be removed earlier, by the caller that resolved them.
 
 use alloc::{borrow::Cow, format, string::String, sync::Arc};
 use core::fmt;
@@ -13,16 +14,16 @@ use serde::{Deserialize, Serialize};
 use crate::limits;
 pub use crate::util::excerpt::excerpt;
 
-/// Stands where a secret stood.
+/// The text that replaces a secret.
 pub const MARK: &str = "[redacted]";
 
 /// Brackets around an identifier that looks like a credential; see [`identifier`].
 const VERBATIM: [char; 2] = ['\u{27ea}', '\u{27eb}'];
 
-/// Words longer than this are no words that announce anything.
+/// A longer word cannot introduce a secret, so it may be cut in the middle.
 const LONG_WORD: usize = 128;
 
-/// What may stand before a word without being a part of it.
+/// Punctuation that may precede a word.
 const OPENERS: [char; 5] = ['"', '\'', '(', '[', '{'];
 
 const SECRET_PARTS: [&str; 8] =
@@ -45,30 +46,31 @@ const SECRET_ENDS: [&str; 14] = [
     "secretkey",
 ];
 
-/// Free text that may be stored and shown. Cloning shares it.
+/// Sanitised text that is safe to store and show. Cloning shares it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-// The empty text, which every step that succeeds has, is none: it takes no count of references.
+// The empty text is `None`, so that successful steps need no reference counting.
 pub struct Redacted(Option<Arc<str>>);
 
-/// What the words to come are.
+/// What the scanner expects next.
 #[derive(Clone, Copy)]
 enum Next {
-    /// Words like any other.
+    /// Ordinary words.
     Free,
-    /// A sign that gives a value to the key before it, or words like any other.
+    /// An assignment sign for the preceding secret key, or ordinary words.
     Sign,
     /// The word after `Basic` or `Bearer`: credentials, unless the text only names the scheme.
     Credentials,
-    /// The value that a key announced.
+    /// The value of a secret key.
     Secret,
-    /// The rest of a quoted value, up to this mark; `escaped` if the text around it is quoted itself.
+    /// The rest of a quoted value, up to `mark`. `escaped` is set if the enclosing text is itself
+    /// quoted.
     Quoted { mark: char, escaped: bool },
 }
 
 impl Redacted {
-    /// Cleans `text`.
+    /// Sanitises `text`.
     pub fn new(text: &str) -> Self {
-        // Signs that nobody sees go first, so that none of them can hide a key.
+        // Invisible characters are removed first, so that they cannot disguise a key.
         let plain = if text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
             Cow::Borrowed(text)
         } else {
@@ -117,9 +119,9 @@ pub fn without_brackets(word: &str) -> &str {
     word.strip_prefix(open).and_then(|rest| rest.strip_suffix(close)).unwrap_or(word)
 }
 
-/// True if a key by its name holds a secret.
+/// Whether the name of a key suggests that its value is a secret.
 pub fn is_secret_key(key: &str) -> bool {
-    // Every word of every message is asked this: one look at a letter settles nearly all places of it.
+    // This runs for every word of every message. Checking one letter rules out most positions.
     let rests = (0..key.len()).filter_map(|at| key.as_bytes().get(at..));
     let mut begins = rests.filter(|rest| {
         rest.first().is_some_and(|c| matches!(c | 0x20, b't' | b'p' | b's' | b'c' | b'a'))
@@ -133,14 +135,17 @@ pub fn is_secret_key(key: &str) -> bool {
             .any(|part| ["key", "keys"].iter().any(|key| part.eq_ignore_ascii_case(key)))
 }
 
-/// True if a key names a secret itself (`api_token`), and not something about one (`token_ttl`, `max_tokens`).
+/// Whether a key names a secret itself (`api_token`), and not something about one (`token_ttl`,
+/// `max_tokens`).
 pub fn ends_as_secret(key: &str) -> bool {
     let key = key.to_ascii_lowercase().replace('-', "_");
     SECRET_ENDS.iter().any(|end| key.ends_with(end))
 }
 
-/// One line of a workload's output, which people read for its own sake: it is cleaned by the same rule if it names a
-/// secret outright. It is not kept, so its length and its tabs stay.
+/// Sanitises one line of a workload's output for display.
+///
+/// Values are redacted only if the line clearly names a secret or has credentials in a URL. The
+/// line is not stored, so its length and tabs are kept.
 pub fn output_line(text: &str) -> String {
     let seen: String =
         text.chars().filter_map(|c| if c == '\t' { Some(c) } else { plain(c) }).collect();
@@ -158,7 +163,7 @@ pub fn output_line(text: &str) -> String {
     out
 }
 
-/// The arguments of a command as they may be shown: one may announce that the next is a secret.
+/// Sanitises the arguments of a command for display, hiding the value after a secret option.
 pub fn arguments<'a>(all: impl IntoIterator<Item = &'a str>) -> impl Iterator<Item = String> {
     let mut announced = false;
     all.into_iter().map(move |one| {
@@ -167,17 +172,17 @@ pub fn arguments<'a>(all: impl IntoIterator<Item = &'a str>) -> impl Iterator<It
     })
 }
 
-/// True for an option of a command whose value, which comes next, is a secret.
+/// Whether a command-line option is followed by a secret value.
 pub(crate) fn is_secret_option(text: &str) -> bool {
     text.starts_with('-') && !text.contains(['=', ':', ' ']) && is_secret_key(text)
 }
 
-/// True for what is there to be read: neither white space nor a sign that nobody sees.
+/// Whether a character is visible: neither white space nor an invisible control.
 pub fn shows(c: char) -> bool {
     plain(c).is_some_and(|c| c != ' ')
 }
 
-/// A space for white space, nothing for what moves a cursor, colours a terminal or turns the reading direction.
+/// Maps white space to a space, and drops control characters, invisible ones and direction marks.
 fn plain(c: char) -> Option<char> {
     let unseen = matches!(
         c,
@@ -190,15 +195,15 @@ fn plain(c: char) -> Option<char> {
     (!c.is_control() && !unseen).then_some(c)
 }
 
-/// False for a word that neither holds a secret nor says that one follows, whatever stands before it; most texts have no
-/// other.
+/// A quick filter: `false` if the word can neither contain nor introduce a secret, as is true of
+/// most.
 fn may_announce(word: &str) -> bool {
     let bare = word.trim_start_matches(OPENERS);
     let gives = word.starts_with('>') || word.bytes().any(|byte| matches!(byte, b'=' | b':'));
     gives || bare.starts_with("--") || is_scheme(bare)
 }
 
-/// Writes one word without its secrets; says what the next one is.
+/// Writes one word with its secrets redacted, and returns what is expected next.
 fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
     let mut rest = word;
     while !rest.is_empty() {
@@ -216,7 +221,7 @@ fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
     next
 }
 
-/// Writes the part of a free word up to its first secret.
+/// Writes an ordinary word up to its first secret.
 fn push_free<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
     let bare = word.trim_start_matches(OPENERS);
     let whole = |next| ("", next);
@@ -260,7 +265,7 @@ fn push_free<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
     }
 }
 
-/// Writes a sign that stands by itself behind a key.
+/// Writes an assignment sign that is separated from its key.
 fn push_sign<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
     let value = word.trim_start_matches(['=', ':', '>']);
     let sign = word.len().saturating_sub(value.len());
@@ -271,14 +276,14 @@ fn push_sign<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
     (value, Next::Secret)
 }
 
-/// Writes the mark for a value that was announced, up to its end.
+/// Writes the mark in place of a secret value.
 fn push_announced<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
     if is_scheme(word) {
         out.push_str(word);
         return ("", Next::Secret);
     }
     if word.strip_suffix('~').is_some_and(|cut| MARK.starts_with(cut)) {
-        // A mark that the bound cut short stays as it is.
+        // A mark that truncation cut short is kept as it is.
         out.push_str(word);
         return ("", Next::Free);
     }
@@ -294,14 +299,14 @@ fn push_announced<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
     }
 }
 
-/// The place behind the mark that closes a quoted value.
+/// The offset after the quote that closes a value.
 fn closing(text: &str, mark: char, escaped: bool) -> Option<usize> {
     let closes =
         |at: usize| escaped || !text.get(..at).is_some_and(|before| before.ends_with('\\'));
     text.match_indices(mark).map(|(at, _)| at).find(|at| closes(*at)).map(|at| at.saturating_add(1))
 }
 
-/// True for the words that announce credentials in a header.
+/// Whether the word introduces credentials in an HTTP header.
 fn is_scheme(word: &str) -> bool {
     ["bearer", "basic"].iter().any(|scheme| word.eq_ignore_ascii_case(scheme))
 }
@@ -311,13 +316,13 @@ fn bounded(text: Cow<'_, str>) -> Arc<str> {
         return text.into();
     }
     let mut text = text.into_owned();
-    // The mark of the cut counts as well, so that a stored text is never cut again.
+    // The truncation mark counts too, so that stored text is never truncated again.
     let mut end = limits::TEXT_LEN_MAX.saturating_sub(2);
     while !text.is_char_boundary(end) {
         end = end.saturating_sub(1);
     }
     text.truncate(end);
-    // A word is cut only if it is long: half a word could announce what the whole one does not.
+    // Only long words are cut, because half a word could look like a secret key.
     if let Some(at) = text.rfind(' ').filter(|at| end.saturating_sub(*at) <= LONG_WORD) {
         text.truncate(at.saturating_add(1));
     }
@@ -327,7 +332,7 @@ fn bounded(text: Cow<'_, str>) -> Arc<str> {
 
 impl<'de> Deserialize<'de> for Redacted {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Stored text passed this gate once; passing it again keeps a hand-edited row harmless.
+        // Stored text was redacted before. Doing it again keeps a hand-edited row harmless.
         Ok(Self::new(&String::deserialize(deserializer)?))
     }
 }

@@ -1,6 +1,6 @@
-//! Time as a value: milliseconds since the Unix epoch, given by the caller.
+//! Time as a plain value that the caller supplies.
 //!
-//! All arithmetic saturates, so that a clock that jumps or a huge setting can neither panic nor wrap (D12).
+//! All arithmetic saturates, so that a clock jump or a huge setting can neither panic nor wrap.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct Timestamp(u64);
 
-/// A length of time in milliseconds.
+/// A duration in milliseconds.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -21,10 +21,10 @@ pub struct Millis(u64);
 impl Timestamp {
     /// The earliest time.
     pub const ZERO: Self = Self(0);
-    /// The latest time; as a due time it means never.
+    /// The latest time. As a due time, it means never.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// Makes a timestamp of milliseconds since the epoch.
+    /// Creates a timestamp from milliseconds since the epoch.
     pub const fn from_millis(ms: u64) -> Self {
         Self(ms)
     }
@@ -34,33 +34,33 @@ impl Timestamp {
         self.0
     }
 
-    /// This time and `length` later; the latest time if that does not fit.
+    /// This time plus `length`, saturating at [`Self::MAX`].
     #[must_use]
     pub const fn after(self, length: Millis) -> Self {
         Self(self.0.saturating_add(length.0))
     }
 
-    /// How long ago `earlier` was; zero if it lies ahead (a clock that went back).
+    /// The time elapsed since `earlier`, or zero if that is in the future.
     pub const fn since(self, earlier: Self) -> Millis {
         Millis(self.0.saturating_sub(earlier.0))
     }
 }
 
 impl Millis {
-    /// No time at all.
+    /// A duration of zero.
     pub const ZERO: Self = Self(0);
 
-    /// A length of `ms` milliseconds.
+    /// A duration of `ms` milliseconds.
     pub const fn new(ms: u64) -> Self {
         Self(ms)
     }
 
-    /// A length of `secs` seconds.
+    /// A duration of `secs` seconds.
     pub const fn from_secs(secs: u64) -> Self {
         Self(secs.saturating_mul(1_000))
     }
 
-    /// The length in milliseconds.
+    /// The duration in milliseconds.
     pub const fn get(self) -> u64 {
         self.0
     }

@@ -1,4 +1,5 @@
-//! The cost of change: it follows what changed, not what exists (SC1 to SC6).
+//! Benchmarks of incremental passes, whose cost should depend on what changed and not on the
+//! fleet's size.
 
 use std::hint::black_box;
 
@@ -11,14 +12,14 @@ use stats_alloc::Region;
 use crate::{
     COUNTING,
     fleet::{self, NOW},
-    floor,
+    baseline,
     report::{Report, median, middle, size, timed},
 };
 
-/// Changes that do not count: the allocator tidies up after the fleet was made.
+/// Warm-up changes, during which the allocator tidies up after the fleet was built.
 const WARM: usize = 100;
 
-/// One change after another: fold, decide what changed, publish a snapshot. Nanoseconds of each.
+/// The median nanoseconds to fold one change, decide it, and publish a snapshot.
 fn one_by_one(state: &mut ClusterState, shape: &ClusterShape, slots: Vec<LogicalNodeId>) -> f64 {
     let mut published = state.snapshot();
     let mut all = Vec::with_capacity(slots.len());
@@ -38,7 +39,7 @@ fn one_by_one(state: &mut ClusterState, shape: &ClusterShape, slots: Vec<Logical
     middle(all.split_off(all.len() / 10))
 }
 
-/// SC1: one changed node among N.
+/// One changed node in fleets of each size.
 pub(crate) fn one_of_many(report: &mut Report, sizes: &[u32]) {
     for (width, kind) in [(1_000, "groups of 1k"), (100_000, "groups of 100k")] {
         let mut least = None;
@@ -47,18 +48,18 @@ pub(crate) fn one_of_many(report: &mut Report, sizes: &[u32]) {
             let mut state = fleet::state(&shape, fleet::settled);
             let slots = fleet::scattered(&shape, 500);
             let cost = one_by_one(&mut state, &shape, slots);
-            let name = format!("SC1 one change of {}, {kind}", size(n));
-            report.against(&name, cost, floor::lookup(n), None);
+            let name = format!("one change of {}, {kind}", size(n));
+            report.against(&name, cost, baseline::lookup(n), None);
             let first = *least.get_or_insert(cost);
             if n == 1_000_000 {
-                let name = format!("SC1 growth 1k to 1M, {kind}");
+                let name = format!("growth 1k to 1M, {kind}");
                 report.plain(&name, cost / first, "x", Some(6.0));
             }
         }
     }
 }
 
-/// Folds the end of each workload, decides what changed, and publishes. Nanoseconds in all.
+/// The total nanoseconds to fold an exit for each slot, decide them, and publish a snapshot.
 fn at_once(state: &mut ClusterState, shape: &ClusterShape, slots: &[LogicalNodeId]) -> f64 {
     let published = state.snapshot();
     let facts: Vec<_> = slots.iter().map(|slot| fleet::exited(state, slot.clone())).collect();
@@ -73,11 +74,11 @@ fn at_once(state: &mut ClusterState, shape: &ClusterShape, slots: &[LogicalNodeI
     cost
 }
 
-/// SC2: k changes in one pass among a million, per changed node, and the line through them.
+/// The cost per change of k changes in one pass among a million nodes, and its slope.
 pub(crate) fn many_of_many(report: &mut Report) {
     let (n, ks) = (1_000_000, [1_u32, 10, 100, 1_000, 10_000]);
     let shape = fleet::shape(n, 1_000);
-    let floor = floor::lookup(n);
+    let baseline = baseline::lookup(n);
     let mut state = fleet::state(&shape, fleet::settled);
     let total: u32 = ks.iter().sum();
     let all = fleet::scattered(&shape, WARM + total as usize);
@@ -89,24 +90,23 @@ pub(crate) fn many_of_many(report: &mut Report) {
         rest = others;
         let cost = at_once(&mut state, &shape, slots);
         line.push((f64::from(k), cost));
-        let name = format!("SC2 {k} changes of {}, per change", size(n));
-        report.against(&name, cost / f64::from(k), floor, (k >= 10).then_some(10.0));
+        let name = format!("{k} changes of {}, per change", size(n));
+        report.against(&name, cost / f64::from(k), baseline, (k >= 10).then_some(10.0));
     }
     if let [.., (near, low), (far, high)] = line[..] {
         report.against(
-            "SC2 slope, 1k to 10k changes of 1M",
+            "slope, 1k to 10k changes of 1M",
             (high - low) / (far - near),
-            floor,
+            baseline,
             Some(10.0),
         );
     }
 }
 
-/// What half of kube-rs' loop costs, in lookups of an ordered map of a million: 3.5 of 0.33 microseconds where
-/// both were measured side by side.
-const HALF_OF_KUBE: f64 = 10.6;
+/// The target cost of one change, in lookups of an ordered map with a million entries.
+const CHANGE_TARGET: f64 = 10.6;
 
-/// SC3: every node of 10 k changes once, a thousand in a pass.
+/// Each of 10,000 nodes changes once, a thousand per pass.
 pub(crate) fn all_once(report: &mut Report) {
     let n = 10_000;
     let shape = fleet::shape(n, 1_000);
@@ -114,11 +114,11 @@ pub(crate) fn all_once(report: &mut Report) {
     let all = fleet::scattered(&shape, n as usize);
     let costs = all.chunks(1_000).map(|slots| at_once(&mut state, &shape, slots) / 1_000.0);
     let cost = middle(costs.collect());
-    let floor = floor::lookup(1_000_000);
-    report.against("SC3 fold, step and plan per change, 10k", cost, floor, Some(HALF_OF_KUBE));
+    let baseline = baseline::lookup(1_000_000);
+    report.against("fold, step and plan per change, 10k", cost, baseline, Some(CHANGE_TARGET));
 }
 
-/// SC5: an edit that touches one group of a hundred costs that group.
+/// An edit of one group among a hundred should cost about as much as that group alone.
 pub(crate) fn one_group(report: &mut Report) {
     let width = 10_000;
     let cost = |n: u32| {
@@ -136,12 +136,12 @@ pub(crate) fn one_group(report: &mut Report) {
         })
     };
     let (alone, among) = (cost(width), cost(1_000_000));
-    // A millisecond more than one and a half times the group alone.
-    let must = 1.5 + 1e6 / alone;
-    report.against("SC5 an edit of one group of 100, 1M", among, alone, Some(must));
+    // The target is 1.5 times the cost of the group alone, plus a millisecond.
+    let target = 1.5 + 1e6 / alone;
+    report.against("an edit of one group of 100, 1M", among, alone, Some(target));
 }
 
-/// SC4: nothing is due: a look at the head of a queue, whatever the size.
+/// A wake-up with nothing due should only read the head of the timer queue.
 pub(crate) fn nothing(report: &mut Report) {
     let shape = fleet::shape(1_000_000, 1_000);
     let mut state = fleet::state(&shape, fleet::settled);
@@ -154,15 +154,15 @@ pub(crate) fn nothing(report: &mut Report) {
             }
         }) / 1_000.0
     });
-    report.plain("SC4 a wake with nothing due, 1M", cost, "ns", None);
+    report.plain("a wake with nothing due, 1M", cost, "ns", None);
     let count = u32::try_from(region.change().allocations).unwrap_or(u32::MAX);
-    report.plain("SC4 allocations in 6000 such wakes", f64::from(count), "", Some(16.0));
+    report.plain("allocations in 6000 such wakes", f64::from(count), "", Some(16.0));
 }
 
-/// SC6: 10 k backoffs fall due within one second.
+/// 10,000 backoffs expire within one second.
 pub(crate) fn falling_due(report: &mut Report) {
     let shape = fleet::shape(10_000, 1_000);
-    let floor = floor::lookup(10_000);
+    let baseline = baseline::lookup(10_000);
     let cost = median(5, || {
         let mut state = fleet::state(&shape, fleet::waiting);
         timed(|| {
@@ -173,6 +173,6 @@ pub(crate) fn falling_due(report: &mut Report) {
             plan
         })
     });
-    // Two microseconds where a lookup of a million took a third of one; here one of ten thousand is the measure.
-    report.against("SC6 10k backoffs due, per node", cost / 10_000.0, floor, Some(20.0));
+    // The baseline is one lookup in an ordered map with 10,000 entries.
+    report.against("10k backoffs due, per node", cost / 10_000.0, baseline, Some(20.0));
 }

@@ -1,7 +1,7 @@
-//! Workloads for a tool that counts instructions: their number does not depend on what else the machine does.
+//! Workloads for counting instructions, which unlike time does not depend on the machine's load.
 //!
-//! `pass count WORKLOAD N` makes ready and then runs one workload once, inside `counted`; what happens outside is
-//! not to be counted. Which are run, and what they may take, stands in `xtask/src/counts.rs`.
+//! `pass count WORKLOAD N` prepares one workload and runs it once inside `counted`. Only that
+//! function is measured. The workloads that CI runs, and their budgets, are defined in `xtask`.
 
 use std::{collections::BTreeMap, hint::black_box, io};
 
@@ -17,16 +17,15 @@ use crate::{
     life, planned,
 };
 
-/// Runs what is to be counted; the counting tool knows it by this name.
+/// Runs the code to measure. The counting tool finds this function by name.
 #[inline(never)]
 fn counted<T>(run: impl FnOnce() -> T) {
     drop(black_box(run()));
 }
 
-/// A workload over so many nodes.
+/// A workload that takes the number of nodes.
 type Workload = fn(u32);
 
-/// The workloads by name.
 fn workloads() -> BTreeMap<&'static str, Workload> {
     BTreeMap::from([
         ("steady", steady as Workload),
@@ -43,26 +42,27 @@ fn workloads() -> BTreeMap<&'static str, Workload> {
 /// Runs the workload that the arguments name.
 ///
 /// # Errors
-/// Refuses a workload that is not there, and what is no number of nodes.
+///
+/// Fails for an unknown workload or an invalid number of nodes.
 pub(crate) fn run(mut words: impl Iterator<Item = String>) -> io::Result<()> {
     let known = workloads();
     let workload = words.next().and_then(|name| known.get(name.as_str()));
     let nodes = words.next().and_then(|nodes| nodes.parse().ok());
     let (Some(workload), Some(nodes)) = (workload, nodes) else {
         let names: Vec<_> = known.keys().copied().collect();
-        let how = format!("it is `count WORKLOAD NODES`; workloads: {}", names.join(", "));
+        let how = format!("usage: count WORKLOAD NODES; workloads: {}", names.join(", "));
         return Err(io::Error::new(io::ErrorKind::InvalidInput, how));
     };
     workload(nodes);
     Ok(())
 }
 
-/// SR1, SR6: a full pass in which nothing is to be done.
+/// A full pass with nothing to do.
 fn steady(n: u32) {
     full(&fleet::shape(n, 1_000), fleet::settled);
 }
 
-/// SR5: a full pass in which every node has a step, or waits for one.
+/// A full pass in which every node takes a step or waits.
 fn mixed(n: u32) {
     full(&fleet::shape(n, 1_000), fleet::mixed);
 }
@@ -72,13 +72,13 @@ fn full(shape: &ClusterShape, make: fleet::Make) {
     counted(|| reconcile(&state, shape, NOW));
 }
 
-/// SR4: a full pass where nothing is observed.
+/// A full pass over an empty observed state.
 fn burst(n: u32) {
     let (shape, state) = (fleet::shape(n, 1_000), ClusterState::default());
     counted(|| reconcile(&state, &shape, NOW));
 }
 
-/// SC1, SC3: one node among these changes: folded, decided, published.
+/// One change is folded, decided and published.
 fn change(n: u32) {
     let shape = fleet::shape(n, 1_000);
     let mut state = fleet::state(&shape, fleet::settled);
@@ -90,25 +90,26 @@ fn change(n: u32) {
         let dirty = state.take_dirty();
         (verdict, reconcile_some(&state, &shape, NOW, &dirty), state.snapshot())
     };
-    // In the first pass the allocator sorts what was freed while the fleet was made, which grows with the fleet.
+    // The first pass is not counted: the allocator then sorts what was freed while the fleet was
+    // built.
     let published = pass(first);
     counted(|| pass(second));
     drop(published);
 }
 
-/// SR4: all passes from nothing to a stable fleet.
+/// All passes from nothing to a stable fleet.
 fn whole_life(n: u32) {
     let (shape, world) = (fleet::shape(n, 1_000), life::World::new(n));
     counted(|| life::run(&shape, world));
 }
 
-/// The plan of new nodes.
+/// Planning a fleet of new nodes.
 fn plan(n: u32) {
     let (shape, none) = (fleet::shape(n, 1_000), ClusterState::default());
     counted(|| planned::plan(&none, &shape, &shape));
 }
 
-/// The plan of an update of one group, whose nodes give way one at a time, each after the `observation` of the last.
+/// Planning an update of one group, one node at a time, with the given `observation` window.
 fn update(n: u32, observation: Millis) {
     let mut policy = Policy::default();
     policy.update.observation = observation;

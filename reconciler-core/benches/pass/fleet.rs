@@ -1,4 +1,4 @@
-//! Fleets to decide about: shapes of any size, and states that settled long ago.
+//! Builds shapes and observed states of any size.
 
 use reconciler_core::{
     desired::{
@@ -16,7 +16,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-/// When every fleet here settled.
+/// When the nodes became stable.
 pub(crate) const THEN: Timestamp = Timestamp::from_millis(1_000_000_000);
 /// An hour later.
 pub(crate) const NOW: Timestamp = THEN.after(Millis::from_secs(3_600));
@@ -36,7 +36,7 @@ pub(crate) fn shape(n: u32, width: u32) -> ClusterShape {
     shape_of(n, width, "v1", &Policy::default())
 }
 
-/// The same of nodes that run `image` under `policy`.
+/// Like `shape`, with nodes that run `image` under `policy`.
 pub(crate) fn shape_of(n: u32, width: u32, image: &str, policy: &Policy) -> ClusterShape {
     let width = width.min(limits::GROUP_COUNT_MAX);
     let groups = (0..n.div_ceil(width)).map(|at| {
@@ -47,10 +47,10 @@ pub(crate) fn shape_of(n: u32, width: u32, image: &str, policy: &Policy) -> Clus
     ClusterShape::new(name, Uuid::from_bytes([7; 16]), Generation::new(1), groups).expect("a shape")
 }
 
-/// What a record is made to be.
+/// Modifies the nth record of a fleet.
 pub(crate) type Make = fn(u32, &mut NodeRecord);
 
-/// The records of `shape`, each settled and then made something else by `make`.
+/// The state of `shape` with every record settled, and then modified by `make`.
 pub(crate) fn state(shape: &ClusterShape, make: Make) -> ClusterState {
     let mut n = 0;
     let mut records = Vec::new();
@@ -70,10 +70,11 @@ pub(crate) fn state(shape: &ClusterShape, make: Make) -> ClusterState {
     state
 }
 
-/// As it settled.
+/// Leaves the record settled.
 pub(crate) fn settled(_n: u32, _record: &mut NodeRecord) {}
 
-/// Every node has a step to take; a third waits out a backoff, a tenth is of another revision.
+/// Gives every node work: a third wait for a backoff, a tenth are outdated, and the rest take a
+/// step.
 pub(crate) fn mixed(n: u32, record: &mut NodeRecord) {
     record.stage = match n % 30 {
         0..10 => {
@@ -98,7 +99,7 @@ pub(crate) fn mixed(n: u32, record: &mut NodeRecord) {
     };
 }
 
-/// Every node waits for a moment within the next second.
+/// Makes every node wait for a backoff that expires within a second.
 pub(crate) fn waiting(n: u32, record: &mut NodeRecord) {
     record.stage = NodeStage::Destroyed { at: THEN, failure: None };
     let at = NOW.after(Millis::new(u64::from(n % 1_000) + 1));
@@ -120,20 +121,20 @@ fn dormant(n: u32) -> NodeStage {
     NodeStage::Dormant { lease: lease(n), endpoint: Endpoint::default(), member, completed: None }
 }
 
-/// The workload of a slot ended.
+/// The fact that a slot's workload exited.
 pub(crate) fn exited(state: &ClusterState, slot: LogicalNodeId) -> Fact {
     let attempt = state.record(&slot).expect("a record").attempt;
     let (workload, status) = (ProviderMetadata::default(), ExitStatus::Code(1));
     Fact::Exited { slot, attempt, workload, status, tail: Redacted::default() }
 }
 
-/// `k` slots of `shape` in a scattered order, none twice.
+/// `k` distinct slots of `shape` in scattered order.
 pub(crate) fn scattered(shape: &ClusterShape, k: usize) -> Vec<LogicalNodeId> {
     let slots: Vec<_> = shape
         .groups()
         .flat_map(|g| (0..g.count).map(|index| LogicalNodeId::new(g.group.clone(), index)))
         .collect();
-    // A step that shares no factor with any size here walks through all of them.
+    // The stride is coprime to every size used here, so the walk visits each slot once.
     let walk = (0..slots.len()).map(|n| (n * 7_919 + 11) % slots.len());
     walk.take(k).filter_map(|at| slots.get(at).cloned()).collect()
 }

@@ -1,4 +1,4 @@
-//! A whole fleet through all stages with a provider to which everything succeeds at once (SR4).
+//! Takes a whole fleet through every stage, with a provider at which everything succeeds at once.
 
 use reconciler_core::{
     desired::ClusterShape,
@@ -12,15 +12,14 @@ use reconciler_core::{
 
 use crate::{
     fleet::NOW,
-    floor,
+    baseline,
     report::{Report, median, timed},
 };
 
-/// How many passes a life may take before something is wrong: a stage each, and a few for time to go on.
+/// An upper bound on the passes needed: one per stage, and a few for timers.
 const PASSES_MAX: u32 = 32;
 
-/// Brings every node of `shape` from nothing to stability: each pass decides what changed or fell due, and what it
-/// decided is folded as the driver folds it.
+/// Brings every node of `shape` from nothing to stable, with incremental passes as in the driver.
 pub(crate) fn run(shape: &ClusterShape, mut world: World) -> ClusterState {
     let mut state = ClusterState::default();
     let mut now = NOW;
@@ -46,14 +45,14 @@ pub(crate) fn run(shape: &ClusterShape, mut world: World) -> ClusterState {
             now = now.max(due);
         }
     }
-    panic!("a fleet to which everything succeeds settles within {PASSES_MAX} passes")
+    panic!("the fleet did not settle within {PASSES_MAX} passes")
 }
 
 fn applied(state: &mut ClusterState, fact: Fact, now: Timestamp) {
     assert_eq!(state.fold(fact, now), Verdict::Applied);
 }
 
-/// A provider to which everything succeeds.
+/// A provider at which everything succeeds.
 pub(crate) struct World {
     leases: std::vec::IntoIter<LeaseId>,
     steps: u64,
@@ -61,13 +60,13 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// One that has `n` leases to give. Naming them is its work, which the peer's figure leaves out as well.
+    /// Prepares `n` lease ids, so that formatting them is not measured.
     pub(crate) fn new(n: u32) -> Self {
         let leases: Vec<_> = (0..n).map(|n| LeaseId::new(&format!("lease-{n}"))).collect();
         Self { leases: leases.into_iter(), steps: 0, endpoint: Endpoint::default() }
     }
 
-    /// Sends a command and hears of its success.
+    /// Folds the dispatch of a command and its success.
     fn act(
         &mut self,
         state: &mut ClusterState,
@@ -84,8 +83,8 @@ impl World {
         let fence = Fence::new(1);
         let pending = Pending { operation, step, command: kind, key, fence, deadline };
         applied(state, Fact::Dispatched { slot: slot.clone(), attempt, pending }, now);
-        let (result, look) = (Ok(self.outcome(action)), None);
-        let report = EffectReport { step, slot, attempt, command: kind, result, look };
+        let (result, inspection) = (Ok(self.outcome(action)), None);
+        let report = EffectReport { step, slot, attempt, command: kind, result, look: inspection };
         applied(state, Fact::Reported(report), now);
     }
 
@@ -114,11 +113,11 @@ impl World {
     }
 }
 
-/// SR4: the sum of all passes from nothing to a stable fleet, the answers of the provider folded in.
+/// The total of all passes from nothing to a stable fleet, including the folds.
 pub(crate) fn whole(report: &mut Report) {
     let n = 10_000;
     let shape = crate::fleet::shape(n, 1_000);
     let once = |world| timed(|| run(&shape, world));
     let each = median(5, || once(World::new(n))) / f64::from(n);
-    report.against("SR4 all stages, 10k, per node", each, floor::merge(n, 21), None);
+    report.against("all stages, 10k, per node", each, baseline::merge(n, 21), None);
 }

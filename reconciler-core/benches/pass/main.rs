@@ -1,12 +1,13 @@
-//! What deciding costs: the full pass, the cost of a change, and the cost of nothing, each beside its floor.
+//! Benchmarks of the core: full passes, incremental passes and plans.
 //!
-//! Figures are ratios to a floor taken in the same process, growth factors or counts; bare times depend on the
-//! machine and are only printed. A line of JSON per figure goes to standard output, the table to standard error.
+//! Targets are ratios to a baseline measured in the same process, growth factors, or counts.
+//! Absolute times depend on the machine and are only printed. Each figure goes to standard output
+//! as a line of JSON, and a table goes to standard error.
 
 mod change;
 mod count;
 mod fleet;
-mod floor;
+mod baseline;
 mod full;
 mod life;
 mod planned;
@@ -20,10 +21,10 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 #[global_allocator]
 static COUNTING: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// Fleet sizes of the growth factors.
+/// The fleet sizes for measuring growth.
 const SIZES: [u32; 4] = [1_000, 10_000, 100_000, 1_000_000];
 
-/// A group of figures.
+/// A named benchmark.
 type Case = (&'static str, fn(&mut Report));
 
 const CASES: [Case; 13] = [

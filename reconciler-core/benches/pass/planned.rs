@@ -1,4 +1,4 @@
-//! What a plan costs: against the full decision over the same nodes, and as it grows.
+//! Benchmarks of planning: its cost relative to a full pass, and its growth.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::{
     report::{Report, median, size, timed},
 };
 
-/// The plan from what is observed to a shape.
+/// Plans the change from `base` to `target`.
 pub(crate) fn plan(
     observed: &ClusterState,
     base: &ClusterShape,
@@ -34,23 +34,23 @@ pub(crate) fn plan(
     project(observed, &input, Scope::All, NOW).expect("a plan that settles")
 }
 
-/// Nanoseconds per node of deciding all of them and deriving the identities of those that start.
+/// Nanoseconds per node of a full pass, including the derivation of new attempt ids.
 fn decided(observed: &ClusterState, shape: &ClusterShape, n: u32) -> f64 {
     let whole = || reconcile(observed, shape, NOW).take_transitions().count();
     median(11, || timed(whole)) / f64::from(n)
 }
 
-/// The plan of new nodes beside the full decision over them; how it grows, and what it allocates.
+/// Planning new nodes: the cost relative to a full pass, its growth, and its allocations.
 pub(crate) fn of_new_nodes(report: &mut Report) {
     let none = ClusterState::default();
     let mut before = None;
     for n in [1_000, 10_000, 100_000] {
         let shape = fleet::shape(n, 1_000);
-        let floor = decided(&none, &shape, n);
+        let baseline = decided(&none, &shape, n);
         let each = median(5, || timed(|| plan(&none, &shape, &shape))) / f64::from(n);
-        let must = (n == 10_000).then_some(20.0);
+        let target = (n == 10_000).then_some(20.0);
         let name = format!("plan of {} new nodes over deciding them", size(n));
-        report.against(&name, each, floor, must);
+        report.against(&name, each, baseline, target);
         if let Some(smaller) = before.replace(each) {
             let name = format!("plan growth per node at {}", size(n));
             report.plain(&name, each / smaller, "x", Some(1.5));
@@ -63,7 +63,7 @@ pub(crate) fn of_new_nodes(report: &mut Report) {
     }
 }
 
-/// The plan of a rolling update: linear in the nodes.
+/// Planning a rolling update, which should be linear in the number of nodes.
 pub(crate) fn of_an_update(report: &mut Report) {
     let mut before = None;
     for n in [100, 1_000, 10_000] {

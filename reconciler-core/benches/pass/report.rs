@@ -1,4 +1,4 @@
-//! Figures, medians, and how they are printed.
+//! Measures and prints benchmark figures.
 
 use std::{
     io::{self, Write},
@@ -7,13 +7,13 @@ use std::{
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// One figure, and the bar that it is held against.
+/// One measurement, with its baseline and target.
 struct Figure {
     name: String,
     value: f64,
     unit: &'static str,
-    floor: Option<f64>,
-    must: Option<f64>,
+    baseline: Option<f64>,
+    target: Option<f64>,
 }
 
 /// All figures of a run.
@@ -23,15 +23,15 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// A time in nanoseconds per node beside its floor; the ratio must not exceed `must`.
-    pub(crate) fn against(&mut self, name: &str, value: f64, floor: f64, must: Option<f64>) {
-        let (name, floor) = (name.to_owned(), Some(floor));
-        self.figures.push(Figure { name, value, unit: "ns", floor, must });
+    /// Adds a time in nanoseconds. Its ratio to `baseline` should not exceed `target`.
+    pub(crate) fn against(&mut self, name: &str, value: f64, baseline: f64, target: Option<f64>) {
+        let (name, baseline) = (name.to_owned(), Some(baseline));
+        self.figures.push(Figure { name, value, unit: "ns", baseline, target });
     }
 
-    /// A count, a growth factor or a ratio that must not exceed `must`.
-    pub(crate) fn plain(&mut self, name: &str, value: f64, unit: &'static str, must: Option<f64>) {
-        self.figures.push(Figure { name: name.to_owned(), value, unit, floor: None, must });
+    /// Adds a count, growth factor or ratio that should not exceed `target`.
+    pub(crate) fn plain(&mut self, name: &str, value: f64, unit: &'static str, target: Option<f64>) {
+        self.figures.push(Figure { name: name.to_owned(), value, unit, baseline: None, target });
     }
 
     /// Writes a line of JSON per figure to `json`, and a table for people to `table`.
@@ -39,7 +39,7 @@ impl Report {
         writeln!(
             table,
             "{:<44} {:>14} {:>12} {:>8} {:>8}",
-            "figure", "value", "floor", "ratio", "must"
+            "figure", "value", "baseline", "ratio", "target"
         )?;
         for figure in &self.figures {
             figure.write_row(table)?;
@@ -51,17 +51,17 @@ impl Report {
 
 impl Figure {
     fn ratio(&self) -> Option<f64> {
-        self.floor.map(|floor| self.value / floor)
+        self.baseline.map(|baseline| self.value / baseline)
     }
 
     fn write_row(&self, out: &mut dyn Write) -> io::Result<()> {
         let value = format!("{:.1} {}", self.value, self.unit);
-        let floor = self.floor.map(|floor| format!("{floor:.1} ns")).unwrap_or_default();
+        let baseline = self.baseline.map(|baseline| format!("{baseline:.1} ns")).unwrap_or_default();
         let ratio = self.ratio().map(|ratio| format!("{ratio:.2}")).unwrap_or_default();
-        let must = self.must.map(|must| format!("<= {must:.1}")).unwrap_or_default();
-        let missed = self.must.is_some_and(|must| self.ratio().unwrap_or(self.value) > must);
+        let target = self.target.map(|target| format!("<= {target:.1}")).unwrap_or_default();
+        let missed = self.target.is_some_and(|target| self.ratio().unwrap_or(self.value) > target);
         let mark = if missed { "  missed" } else { "" };
-        writeln!(out, "{:<44} {value:>14} {floor:>12} {ratio:>8} {must:>8}{mark}", self.name)
+        writeln!(out, "{:<44} {value:>14} {baseline:>12} {ratio:>8} {target:>8}{mark}", self.name)
     }
 
     fn write_json(&self, out: &mut dyn Write) -> io::Result<()> {
@@ -72,26 +72,26 @@ impl Figure {
             self.name,
             self.unit,
             self.value,
-            number(self.floor),
+            number(self.baseline),
             number(self.ratio()),
-            number(self.must),
+            number(self.target),
         )
     }
 }
 
-/// The median of `rounds` runs after one that does not count.
+/// The median of `rounds` runs, after one warm-up run.
 pub(crate) fn median(rounds: usize, mut run: impl FnMut() -> f64) -> f64 {
     run();
     middle((0..rounds).map(|_| run()).collect())
 }
 
-/// The middle of these.
+/// The median of `all`.
 pub(crate) fn middle(mut all: Vec<f64>) -> f64 {
     all.sort_by(f64::total_cmp);
     all.get(all.len() / 2).copied().unwrap_or(0.0)
 }
 
-/// How much of a processor `run` takes, in nanoseconds: what others do on the machine does not count.
+/// The CPU time of `run` in nanoseconds, which excludes other load on the machine.
 pub(crate) fn timed<T>(run: impl FnOnce() -> T) -> f64 {
     let start = processor_time();
     let out = run();
@@ -100,13 +100,13 @@ pub(crate) fn timed<T>(run: impl FnOnce() -> T) -> f64 {
     taken
 }
 
-/// What this thread has taken of a processor so far, in nanoseconds.
+/// The CPU time of this thread so far, in nanoseconds.
 fn processor_time() -> f64 {
     let now = clock_gettime(ClockId::ThreadCPUTime);
     Duration::try_from(now).map_or(f64::NAN, |now| now.as_secs_f64() * 1e9)
 }
 
-/// The name of a size.
+/// Formats a size as `10k` or `1M`.
 pub(crate) fn size(n: u32) -> String {
     if n >= 1_000_000 { format!("{}M", n / 1_000_000) } else { format!("{}k", n / 1_000) }
 }

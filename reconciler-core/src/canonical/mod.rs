@@ -1,9 +1,10 @@
-//! Canonical JSON (RFC 8785) of the few value kinds that Levelhead hashes.
+//! Canonical JSON (RFC 8785) for the values that Levelhead hashes.
 //!
-//! There are no floats here, and 64-bit integers are written as decimal strings: the RFC sends numbers through
-//! a double, in which two different counters can become the same bytes.
-//! [`Canon`] is a value as a tree; [`write_object`] writes the same text without one, for what comes by the ten
-//! thousand; [`read`] takes back nothing but canonical text.
+//! There are no floats, and 64-bit integers are written as decimal strings. The RFC converts
+//! numbers to doubles, so two different counters could otherwise produce the same bytes.
+//!
+//! [`Canon`] holds a value as a tree. [`write_object`] writes the same text without building a
+//! tree, for large plans. [`read`] accepts canonical text only.
 
 mod read;
 mod stream;

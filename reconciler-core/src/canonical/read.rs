@@ -1,4 +1,4 @@
-//! Reading canonical text back: whatever is not the one text of its value is refused.
+//! Parses canonical JSON, and rejects every other spelling of a value.
 
 use alloc::{
     collections::BTreeMap,
@@ -8,34 +8,36 @@ use alloc::{
 
 use super::value::{Canon, Key};
 
-/// How deep values may stand within each other: far more than anything here needs, and safe on any stack.
+/// The maximum nesting depth: far more than any value needs, and safe on any stack.
 const DEPTH_MAX: usize = 32;
 
-/// Why a text is not canonical JSON of the kinds that are used here.
+/// A text is not canonical JSON of the supported subset.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("at byte {at}: {what}")]
 pub struct ReadError {
-    /// The first byte that does not fit, from 0.
+    /// The offset of the first invalid byte, from 0.
     pub at: usize,
-    /// What is wrong with it.
+    /// A description of the problem.
     pub what: &'static str,
 }
 
-/// Reads a canonical text.
+/// Parses canonical JSON.
 ///
 /// # Errors
-/// Refuses what is no JSON, what holds numbers, what stands too deep, and any other text than the value's own.
+///
+/// Fails if the text is not JSON, contains a number, is nested too deeply, or is not in canonical
+/// form.
 pub fn read(text: &str) -> Result<Canon, ReadError> {
     let mut reader = Reader { text, at: 0 };
     let value = reader.value(0)?;
     if reader.at < text.len() {
-        return Err(reader.fails("something follows the value"));
+        return Err(reader.error("unexpected text after the value"));
     }
-    let own = value.write();
-    if own != text {
-        let differs = own.bytes().zip(text.bytes()).position(|(one, other)| one != other);
-        let at = differs.unwrap_or_else(|| own.len().min(text.len()));
-        return Err(ReadError { at, what: "it is written in another than the canonical way" });
+    let canonical = value.write();
+    if canonical != text {
+        let differs = canonical.bytes().zip(text.bytes()).position(|(one, other)| one != other);
+        let at = differs.unwrap_or_else(|| canonical.len().min(text.len()));
+        return Err(ReadError { at, what: "not in canonical form" });
     }
     Ok(value)
 }
@@ -46,7 +48,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    const fn fails(&self, what: &'static str) -> ReadError {
+    const fn error(&self, what: &'static str) -> ReadError {
         ReadError { at: self.at, what }
     }
 
@@ -54,7 +56,7 @@ impl Reader<'_> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    fn takes(&mut self, word: &str) -> bool {
+    fn eat(&mut self, word: &str) -> bool {
         let found = self.rest().starts_with(word);
         if found {
             self.at = self.at.saturating_add(word.len());
@@ -62,77 +64,77 @@ impl Reader<'_> {
         found
     }
 
-    fn wants(&mut self, word: &str, what: &'static str) -> Result<(), ReadError> {
-        if self.takes(word) { Ok(()) } else { Err(self.fails(what)) }
+    fn expect_token(&mut self, word: &str, what: &'static str) -> Result<(), ReadError> {
+        if self.eat(word) { Ok(()) } else { Err(self.error(what)) }
     }
 
     fn value(&mut self, depth: usize) -> Result<Canon, ReadError> {
         if depth > DEPTH_MAX {
-            return Err(self.fails("values stand too deep within each other"));
+            return Err(self.error("values are nested too deeply"));
         }
-        if self.takes("null") {
+        if self.eat("null") {
             return Ok(Canon::Null);
         }
-        if self.takes("true") {
+        if self.eat("true") {
             return Ok(Canon::Bool(true));
         }
-        if self.takes("false") {
+        if self.eat("false") {
             return Ok(Canon::Bool(false));
         }
         if self.rest().starts_with('"') {
             return Ok(Canon::Text(self.text()?));
         }
-        if self.takes("[") {
+        if self.eat("[") {
             return self.list(depth);
         }
-        if self.takes("{") {
+        if self.eat("{") {
             return self.object(depth);
         }
-        Err(self.fails("no value begins here"))
+        Err(self.error("expected a value"))
     }
 
     fn list(&mut self, depth: usize) -> Result<Canon, ReadError> {
         let mut items = Vec::new();
-        if self.takes("]") {
+        if self.eat("]") {
             return Ok(Canon::List(items));
         }
         loop {
             items.push(self.value(depth.saturating_add(1))?);
-            if self.takes("]") {
+            if self.eat("]") {
                 return Ok(Canon::List(items));
             }
-            self.wants(",", "a comma or the end of the list is missing")?;
+            self.expect_token(",", "expected `,` or `]`")?;
         }
     }
 
     fn object(&mut self, depth: usize) -> Result<Canon, ReadError> {
         let mut members = BTreeMap::new();
-        if self.takes("}") {
+        if self.eat("}") {
             return Ok(Canon::Object(members));
         }
         loop {
             let key = Key(self.text()?);
-            self.wants(":", "a colon is missing")?;
+            self.expect_token(":", "expected `:`")?;
             let value = self.value(depth.saturating_add(1))?;
             if members.insert(key, value).is_some() {
-                return Err(self.fails("a name stands twice in one object"));
+                return Err(self.error("duplicate key in an object"));
             }
-            if self.takes("}") {
+            if self.eat("}") {
                 return Ok(Canon::Object(members));
             }
-            self.wants(",", "a comma or the end of the object is missing")?;
+            self.expect_token(",", "expected `,` or `}`")?;
         }
     }
 
     fn text(&mut self) -> Result<String, ReadError> {
-        self.wants("\"", "a text is missing")?;
+        self.expect_token("\"", "expected a string")?;
         let mut out = String::new();
         loop {
             let plain = self.rest().find(['"', '\\']);
-            let plain = plain.ok_or_else(|| self.fails("a text has no end"))?;
+            let plain = plain.ok_or_else(|| self.error("unterminated string"))?;
             out.push_str(self.rest().get(..plain).unwrap_or_default());
             self.at = self.at.saturating_add(plain);
-            if self.takes("\"") {
+            if self.eat("\"") {
                 return Ok(out);
             }
             self.at = self.at.saturating_add(1);
@@ -150,33 +152,34 @@ impl Reader<'_> {
             ("f", '\u{c}'),
             ("r", '\r'),
         ];
-        if let Some((_, c)) = known.into_iter().find(|(sign, _)| self.takes(sign)) {
+        if let Some((_, c)) = known.into_iter().find(|(sign, _)| self.eat(sign)) {
             return Ok(c);
         }
-        // The only other escapes in canonical text are control characters: u and four digits.
+        // The only other escape in canonical text is `\u` with four digits, for a control
+        // character.
         let digits = self.rest().strip_prefix('u').and_then(|rest| rest.get(..4));
         let code = digits
             .filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()))
             .and_then(|digits| u32::from_str_radix(digits, 16).ok());
-        let c = code.and_then(char::from_u32).ok_or_else(|| self.fails("no such escape exists"))?;
+        let c = code.and_then(char::from_u32).ok_or_else(|| self.error("invalid escape sequence"))?;
         self.at = self.at.saturating_add(5);
         Ok(c)
     }
 }
 
 impl Canon {
-    /// A member of an object.
+    /// The member called `name`, if this is an object that has one.
     pub fn member(&self, name: &str) -> Option<&Self> {
         let Self::Object(members) = self else { return None };
         members.get(&Key(name.to_string()))
     }
 
-    /// The text, if it is one.
+    /// The string, if this is one.
     pub fn as_text(&self) -> Option<&str> {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 
-    /// The members of an object of texts.
+    /// The members, if this is an object of strings.
     pub fn to_text_map(&self) -> Option<BTreeMap<String, String>> {
         let Self::Object(members) = self else { return None };
         let text =
@@ -184,7 +187,7 @@ impl Canon {
         members.iter().map(text).collect()
     }
 
-    /// The items, if it is a list.
+    /// The items, if this is a list.
     pub fn as_list(&self) -> Option<&[Self]> {
         if let Self::List(items) = self { Some(items) } else { None }
     }

@@ -1,17 +1,17 @@
-//! Canonical text written member by member, without a tree in between.
+//! Writes canonical JSON member by member, without building a tree.
 
 use alloc::string::String;
 
 use super::value::{Canon, push_text};
 
-/// The members of an object that is being written. Their names come in order and hold nothing to escape.
+/// Writes the members of an object. Names must be given in sorted order and need no escaping.
 #[derive(Debug)]
 pub struct Members<'a> {
     out: &'a mut String,
     last: Option<&'static str>,
 }
 
-/// Writes an object whose members `write` gives in the order of their names.
+/// Writes an object. `write` must add its members sorted by name.
 pub fn write_object(out: &mut String, write: impl FnOnce(&mut Members<'_>)) {
     out.push('{');
     write(&mut Members { out, last: None });
@@ -19,13 +19,13 @@ pub fn write_object(out: &mut String, write: impl FnOnce(&mut Members<'_>)) {
 }
 
 impl Members<'_> {
-    /// A member that is a text.
+    /// Writes a string member.
     pub fn text(&mut self, name: &'static str, text: &str) {
         self.begin(name);
         push_text(self.out, text);
     }
 
-    /// A member that is a text or nothing.
+    /// Writes a string member, or `null`.
     pub fn text_if_any(&mut self, name: &'static str, text: Option<&str>) {
         match text {
             Some(text) => self.text(name, text),
@@ -33,7 +33,7 @@ impl Members<'_> {
         }
     }
 
-    /// A member that is a number, written as a decimal string, or nothing.
+    /// Writes a number as a decimal string, or `null`.
     #[inline]
     pub fn num_if_any(&mut self, name: &'static str, number: Option<u64>) {
         match number {
@@ -42,7 +42,7 @@ impl Members<'_> {
         }
     }
 
-    /// A member that is a text without anything to escape, which `write` appends.
+    /// Writes a string member whose content `write` appends. The content is not escaped.
     #[inline]
     pub fn plain(&mut self, name: &'static str, write: impl FnOnce(&mut String)) {
         self.begin(name);
@@ -51,13 +51,13 @@ impl Members<'_> {
         self.out.push('"');
     }
 
-    /// A member that is a number, written as a decimal string.
+    /// Writes a number as a decimal string.
     #[inline]
     pub fn num(&mut self, name: &'static str, number: u64) {
         self.plain(name, |out| push_num(out, number));
     }
 
-    /// A member that is a list of texts without anything to escape, each of which `write` appends.
+    /// Writes a list of strings whose contents `write` appends. The contents are not escaped.
     pub fn list<T>(
         &mut self,
         name: &'static str,
@@ -68,13 +68,13 @@ impl Members<'_> {
         push_list(self.out, items, write);
     }
 
-    /// A member that is any value.
+    /// Writes a member of any type.
     pub fn canon(&mut self, name: &'static str, value: &Canon) {
         self.begin(name);
         value.push(self.out);
     }
 
-    /// A member that is true or false.
+    /// Writes a boolean member.
     pub fn flag(&mut self, name: &'static str, flag: bool) {
         self.begin(name);
         self.out.push_str(if flag { "true" } else { "false" });
@@ -86,7 +86,7 @@ impl Members<'_> {
         self.out.push_str("null");
     }
 
-    // Inlined, a name is a constant, and writing it is a store and not a call.
+    // Once inlined, the name is a constant, and writing it needs no call.
     #[inline]
     fn begin(&mut self, name: &'static str) {
         debug_assert!(self.last < Some(name), "{name} comes before {:?}", self.last);
@@ -99,7 +99,7 @@ impl Members<'_> {
     }
 }
 
-/// Appends a list of texts without anything to escape, each of which `write` appends.
+/// Appends a list of strings whose contents `write` appends. The contents are not escaped.
 pub fn push_list<T>(
     out: &mut String,
     items: impl IntoIterator<Item = T>,
@@ -119,10 +119,10 @@ pub fn push_list<T>(
 
 /// Appends a number in decimal digits.
 pub fn push_num(out: &mut String, number: u64) {
-    // The largest has twenty digits.
+    // `u64::MAX` has twenty digits.
     let (mut text, mut rest, mut first) = ([b'0'; 20], number, 20);
     for (place, digit) in text.iter_mut().enumerate().rev() {
-        // The rest of a division by ten is always a digit.
+        // The remainder is always a single digit.
         *digit = b'0'.wrapping_add(u8::try_from(rest % 10).unwrap_or_default());
         (rest, first) = (rest / 10, place);
         if rest == 0 {

@@ -1,4 +1,4 @@
-//! A canonical value as a tree, and its one text.
+//! A JSON value as a tree, and its canonical text.
 
 use alloc::{
     borrow::ToOwned,
@@ -10,22 +10,22 @@ use core::cmp::Ordering;
 
 use crate::redact::{MARK, Redacted, is_secret_key, is_secret_option};
 
-/// A value that has exactly one text.
+/// A JSON value with exactly one text form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Canon {
-    /// Nothing.
+    /// `null`.
     Null,
-    /// True or false.
+    /// A boolean.
     Bool(bool),
-    /// A text.
+    /// A string.
     Text(String),
-    /// Values in order.
+    /// An array.
     List(Vec<Canon>),
-    /// Values by name.
+    /// An object.
     Object(BTreeMap<Key, Canon>),
 }
 
-/// A member name; orders by UTF-16 code units, as the RFC demands.
+/// The name of an object member. Keys are ordered by UTF-16 code units, as RFC 8785 requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Key(pub(super) String);
 
@@ -42,12 +42,12 @@ impl PartialOrd for Key {
 }
 
 impl Canon {
-    /// A text value.
+    /// A string.
     pub fn text(text: &str) -> Self {
         Self::Text(text.to_owned())
     }
 
-    /// Anything displayable, as text.
+    /// The `Display` text of a value, as a string.
     pub fn show(value: impl core::fmt::Display) -> Self {
         Self::Text(value.to_string())
     }
@@ -67,19 +67,19 @@ impl Canon {
         Self::Object(members.into_iter().map(|(k, v)| (Key(k.to_owned()), v)).collect())
     }
 
-    /// An object of texts.
+    /// An object of strings.
     pub fn text_map(map: &BTreeMap<String, String>) -> Self {
         Self::object(map.iter().map(|(k, v)| (k.as_str(), Self::text(v))))
     }
 
-    /// The one text of this value.
+    /// Returns the canonical text.
     pub fn write(&self) -> String {
         let mut out = String::new();
         self.push(&mut out);
         out
     }
 
-    /// The same value with every text in it cleaned, and what stands under the name of a secret replaced.
+    /// Returns a copy with every string redacted, and the values of secret keys and options hidden.
     #[must_use]
     pub fn redacted(&self) -> Self {
         match self {
@@ -109,7 +109,7 @@ impl Canon {
         }
     }
 
-    /// True for an option of a command whose value, which comes next, is a secret.
+    /// Whether this is a command-line option that is followed by a secret value.
     fn announces_a_secret(&self) -> bool {
         matches!(self, Self::Text(text) if is_secret_option(text))
     }
@@ -146,16 +146,15 @@ impl Canon {
     }
 }
 
-/// Writes a text in its quotes, with the escapes that it needs and no other.
+/// Writes a quoted string with only the necessary escapes.
 pub(super) fn push_text(out: &mut String, text: &str) {
     out.push('"');
     push_escaped(out, text);
     out.push('"');
 }
 
-/// Writes the inside of a text.
 fn push_escaped(out: &mut String, text: &str) {
-    // A sum has no early end, so the compiler looks at many bytes at once.
+    // A fold has no early exit, so the compiler can vectorise it.
     let special = |b: u8| u32::from(b < 0x20) | u32::from(b == b'"') | u32::from(b == b'\\');
     if text.bytes().fold(0, |found, b| found | special(b)) == 0 {
         return out.push_str(text);

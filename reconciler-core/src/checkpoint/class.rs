@@ -1,30 +1,30 @@
-//! Classes and lanes: what kind of moment a checkpoint marks, and what recovery does with what it finds.
+//! Checkpoint classes, and the recovery lane for each checkpoint.
 
-/// What kind of moment a checkpoint marks; orders by precedence, the weakest first.
+/// The category of a checkpoint. Classes are ordered by precedence, lowest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CheckpointClass {
-    /// The intent is written, nothing was sent.
+    /// The intent is journaled, and nothing has been sent.
     Intent,
-    /// The postcondition was seen.
+    /// The postcondition was observed.
     Verification,
-    /// An effect is, or may be, on its way.
+    /// An effect is, or may be, in flight.
     ForwardEffect,
-    /// It was broken off without an effect.
+    /// The step was interrupted and had no effect.
     Interruption,
-    /// A deletion's last deeds, in their order.
+    /// The final steps of a deletion.
     Finalizer,
-    /// What was done is being taken back, or was.
+    /// A rollback is in progress or done.
     Compensation,
-    /// What served before was looked at after everything was taken back.
+    /// The health of the previous revision was checked after a rollback.
     RestoredHealth,
-    /// In doubt; nothing may be done until the doubt is gone.
+    /// The state is uncertain, and nothing may be done until that is resolved.
     SafeHold,
-    /// The operation is over. Never derived from steps, only written when it is closed.
+    /// The operation is closed. This class is written explicitly, never derived from steps.
     Terminal,
 }
 
 impl CheckpointClass {
-    /// Every class, the weakest first.
+    /// Every class, in order of rising precedence.
     pub const ALL: [Self; 9] = [
         Self::Intent,
         Self::Verification,
@@ -37,7 +37,7 @@ impl CheckpointClass {
         Self::Terminal,
     ];
 
-    /// The class's name.
+    /// The stable name of the class.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Intent => "intent",
@@ -52,7 +52,7 @@ impl CheckpointClass {
         }
     }
 
-    /// True where what comes next can only be the way back: forward work is never taken up again (R123).
+    /// Whether the class belongs to a rollback, after which forward work never resumes.
     pub const fn is_rollback(self) -> bool {
         match self {
             Self::Compensation | Self::RestoredHealth => true,
@@ -67,21 +67,21 @@ impl CheckpointClass {
     }
 }
 
-/// What recovery does with what it finds.
+/// How recovery continues from a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RecoveryLane {
-    /// Go on from here; nothing is in doubt.
+    /// Continue from here; the state is known.
     Resume,
-    /// Look first: an effect may have happened.
+    /// Inspect first, because an effect may have happened.
     Reobserve,
     /// Nothing is left to do.
     Complete,
-    /// Stay held until an operator or an observation resolves the doubt.
+    /// Stay held until an operator or an observation resolves the uncertainty.
     SafeHold,
 }
 
 impl RecoveryLane {
-    /// The lane's name.
+    /// The stable name of the lane.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Resume => "resume",
@@ -92,14 +92,14 @@ impl RecoveryLane {
     }
 }
 
-/// One row of the table.
+/// One row of the checkpoint table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckpointRow {
     /// The exact name, without the slot.
     pub name: &'static str,
-    /// What it means.
+    /// The checkpoint's class.
     pub class: CheckpointClass,
-    /// What recovery does.
+    /// How recovery continues from it.
     pub lane: RecoveryLane,
 }
 

@@ -1,23 +1,23 @@
-//! Where one step stands, and what its end makes of that on the way forward and on the way back.
+//! The checkpoints of a single step, going forward or rolling back.
 
 use super::class::{CheckpointClass, CheckpointRow, RecoveryLane, row};
 use crate::id::LogicalNodeId;
 
-/// Which way an operation goes, and the steps that it takes on that way.
+/// The direction of an operation and its steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Direction {
-    /// To what its plan showed.
+    /// Towards the result of the plan.
     #[default]
     Forward,
-    /// Back to what was before it; there is no way forward from here.
+    /// Back to the state before the plan. An operation never goes forward again after this.
     Rollback,
 }
 
 impl Direction {
-    /// Both.
+    /// Both directions.
     pub const ALL: [Self; 2] = [Self::Forward, Self::Rollback];
 
-    /// The stable text.
+    /// The stable name of the direction.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Forward => "forward",
@@ -25,7 +25,7 @@ impl Direction {
         }
     }
 
-    /// The direction of that name.
+    /// Parses the name from [`Self::as_str`].
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == name)
     }
@@ -39,46 +39,46 @@ impl Direction {
     }
 }
 
-/// Where a step stands; written `<slot>:<name>`.
+/// The progress of a step, written `<slot>:<name>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StepMark {
     /// Its intent is on disk; the effect may have been sent.
     EffectPending,
-    /// The postcondition was seen after the effect.
+    /// The postcondition was observed after the effect.
     Verified,
-    /// The postcondition was seen by another driver than the one that sent the effect.
+    /// The postcondition was observed by a later driver than the one that sent the effect.
     VerifiedAfterResume,
-    /// Cancelled, and nothing was sent.
+    /// The step was cancelled before anything was sent.
     CancelledBeforeEffect,
-    /// It was sent, failed, and a look showed no effect.
+    /// The effect was sent and failed, and an inspection showed no change.
     CancelledNoEffect,
-    /// It was sent, and nobody can say whether it happened.
+    /// The effect was sent, and its outcome is unknown.
     AmbiguousEffect,
-    /// After a restart nobody can say whether it happened.
+    /// The outcome is unknown after a driver restart.
     AmbiguousAfterResume,
-    /// The provider accepted it, and a look showed no effect.
+    /// The provider accepted the effect, but an inspection showed no change.
     AcceptedWithoutEffect,
-    /// What it was confirmed against no longer holds.
+    /// The state that the step was confirmed against has changed.
     ContextStale,
-    /// It happened, and nothing takes it back.
+    /// The effect happened and cannot be rolled back.
     IrreversibleEffect,
-    /// The intent of an inverse is on disk; its effect may have been sent.
+    /// The intent of an inverse step is on disk; its effect may have been sent.
     CompensationPending,
-    /// The inverse was seen to have happened.
+    /// The inverse step was verified.
     Compensated,
-    /// After a restart nobody can say whether the inverse happened.
+    /// The outcome of the inverse step is unknown after a driver restart.
     CompensationAmbiguous,
-    /// The inverse was tried as often as it may be.
+    /// The inverse step has used up its retries.
     CompensationExhausted,
-    /// What the way back was made against no longer holds.
+    /// The state that the rollback was planned against has changed.
     CompensationStale,
-    /// The inverse surely failed, in a way that a repeat does not mend.
+    /// The inverse step definitely failed, and a retry cannot help.
     CompensationFailed,
-    /// The inverse is not the one that was written with the intent.
+    /// The inverse step differs from the one that was journaled with the intent.
     CompensationMismatch,
-    /// There is no inverse.
+    /// There is no inverse step.
     CompensationUnavailable,
-    /// What served before on this slot does not serve after the way back.
+    /// The slot's previous revision is not healthy after the rollback.
     RestoredHealthHold,
 }
 
@@ -106,7 +106,7 @@ impl StepMark {
         Self::RestoredHealthHold,
     ];
 
-    /// Its row (R109 to R116).
+    /// The mark's row in the checkpoint table.
     pub const fn row(self) -> CheckpointRow {
         use CheckpointClass::{
             Compensation, ForwardEffect, Interruption, RestoredHealth, SafeHold, Verification,
@@ -139,8 +139,9 @@ impl StepMark {
         }
     }
 
-    /// True for a mark that a group's hold puts on a step. It counts for the operation until the hold ends, even if
-    /// later steps of the slot follow.
+    /// Whether this mark is put on a step by a group's hold.
+    ///
+    /// Such a mark counts for the operation until the hold ends, even if the slot has later steps.
     pub const fn is_of_hold(self) -> bool {
         matches!(
             self,
@@ -151,15 +152,16 @@ impl StepMark {
         )
     }
 
-    /// The mark of that name.
+    /// Parses the name in the mark's row.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mark| mark.row().name == name)
     }
 
-    /// Where a step that goes in `direction` and stood at `before` comes to when it ends as `self` says of a step
-    /// forward. A mark that is of the way back already stays what it is.
+    /// The mark that a step gets when it ends.
     ///
-    /// An inverse that failed is still pending: a further try of it follows, or its slot is held.
+    /// `self` is the mark that a forward step would get, `before` is the step's previous mark, and
+    /// `direction` is its actual direction. Rollback marks are returned unchanged. A failed inverse
+    /// step stays pending, because it is either retried or its slot is held.
     #[must_use]
     pub const fn settled(self, before: Option<Self>, direction: Direction) -> Self {
         match (direction, self) {
@@ -184,27 +186,27 @@ impl StepMark {
     }
 }
 
-/// Where one step stands, with the slot that it is for.
+/// The progress of a step, with its slot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StepCheckpoint {
     /// The slot.
     pub slot: LogicalNodeId,
-    /// Where it stands.
+    /// The step's progress.
     pub mark: StepMark,
 }
 
 impl StepCheckpoint {
-    /// The checkpoint `mark` of `slot`.
+    /// Creates the checkpoint `mark` of `slot`.
     pub const fn new(slot: LogicalNodeId, mark: StepMark) -> Self {
         Self { slot, mark }
     }
 
-    /// What it means.
+    /// The checkpoint's class.
     pub const fn class(&self) -> CheckpointClass {
         self.mark.row().class
     }
 
-    /// What recovery does.
+    /// How recovery continues from this checkpoint.
     pub const fn lane(&self) -> RecoveryLane {
         self.mark.row().lane
     }

@@ -1,9 +1,8 @@
-//! The closed vocabulary of checkpoints: what each means (class) and what recovery does with it (lane).
+//! The fixed list of checkpoints, which record how far a step or an operation has come.
 //!
-//! `class` has the classes with their precedence and the lanes, `mark` where a step stands, `operation` where an
-//! operation stands and how that is derived, `text` the one strict text form.
-//!
-//! Not here: writing checkpoints (`checkpoint`), and acting on a lane (`driver`).
+//! Each checkpoint has a [class](CheckpointClass), which says what it means, and a
+//! [lane](RecoveryLane), which says how recovery continues from it. The `checkpoint` crate stores
+//! checkpoints, and the `driver` crate acts on their lanes.
 
 mod class;
 mod mark;

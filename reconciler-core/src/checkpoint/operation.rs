@@ -1,4 +1,4 @@
-//! Where an operation stands as a whole: what it says of itself, or what its steps come to.
+//! The checkpoint of a whole operation, which is either set directly or derived from its steps.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -8,19 +8,19 @@ use super::{
 };
 use crate::effect::{ActionKind, CommandKind};
 
-/// How far the last deeds of a deletion are.
+/// The progress of a deletion's finalizers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FinalizerMark {
-    /// They were begun.
+    /// They have started.
     Started,
     /// They failed.
     Failed,
-    /// Nothing is left.
+    /// The resources are confirmed gone.
     Verified,
 }
 
 impl FinalizerMark {
-    /// Every one.
+    /// Every mark.
     pub const ALL: [Self; 3] = [Self::Started, Self::Failed, Self::Verified];
 
     const fn row(self) -> CheckpointRow {
@@ -34,11 +34,11 @@ impl FinalizerMark {
 }
 
 impl StepMark {
-    /// How far a step of `action` that stands so has brought the last deeds of a deletion; nothing for any other step,
-    /// and for one that is in doubt or of the way back.
+    /// The finalizer progress that this mark implies for a step of `action`.
     ///
-    /// A lease is given back only once nothing depends on it, and the step that gives it back is verified only when
-    /// its absence was seen: those are the two finalizers in their order.
+    /// Only `DestroyLease` has one, and not while its outcome is unknown or it is part of a
+    /// rollback. That step covers both finalizers: it is sent only once nothing depends on the
+    /// lease, and verified only once the lease is confirmed gone.
     pub const fn finalizer(self, action: ActionKind) -> Option<FinalizerMark> {
         if !matches!(action, ActionKind::Command(CommandKind::DestroyLease)) {
             return None;
@@ -67,7 +67,7 @@ impl StepMark {
 }
 
 impl StepCheckpoint {
-    /// What a step of `action` that stands so says of its operation.
+    /// The operation checkpoint that this step implies, given the step's `action`.
     #[must_use]
     pub fn of_operation(self, action: ActionKind) -> OperationCheckpoint {
         let finalizer = self.mark.finalizer(action).map(OperationCheckpoint::Finalizer);
@@ -75,27 +75,27 @@ impl StepCheckpoint {
     }
 }
 
-/// Where an operation stands as a whole.
+/// The progress of a whole operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum OperationCheckpoint {
-    /// Opened; no step was written yet.
+    /// The operation is open and has no steps yet.
     IntentPersisted,
-    /// The step that decides by precedence.
+    /// The checkpoint of the step with the highest precedence.
     Step(StepCheckpoint),
-    /// The last deeds of a deletion.
+    /// The progress of a deletion's finalizers.
     Finalizer(FinalizerMark),
-    /// Everything was taken back, and what served before serves again.
+    /// The rollback is done, and the previous revision is healthy again.
     RestoredHealthVerified,
-    /// It was taken back, and what served before does not serve.
+    /// The rollback is done, but the previous revision is not healthy.
     RestoredHealthHold,
-    /// Closed: all that it covered is done.
+    /// Closed: every step is done.
     Verified,
-    /// Closed: all that it did was taken back.
+    /// Closed: every step was rolled back.
     Compensated,
 }
 
 impl OperationCheckpoint {
-    /// Those that an operation says of itself, and no step does.
+    /// Every checkpoint that is not a step's.
     pub const OWN: [Self; 8] = [
         Self::IntentPersisted,
         Self::Finalizer(FinalizerMark::Started),
@@ -107,7 +107,7 @@ impl OperationCheckpoint {
         Self::Compensated,
     ];
 
-    /// Its row (R108, R116 to R119); a step's row for a derived one.
+    /// The checkpoint's row in the table.
     pub const fn row(&self) -> CheckpointRow {
         use CheckpointClass::{Intent, RestoredHealth, Terminal};
         use RecoveryLane::{Complete, Resume, SafeHold};
@@ -128,9 +128,9 @@ impl OperationCheckpoint {
 }
 
 impl OperationCheckpoint {
-    /// The class that decides which of several checkpoints an operation stands at.
+    /// The class by which this checkpoint competes to represent its operation.
     ///
-    /// A deletion that is over asks for nothing more, so whatever is still under way is shown before it.
+    /// A finished deletion ranks low, so that work still in progress is shown instead.
     pub const fn precedence(&self) -> CheckpointClass {
         match self {
             Self::Finalizer(FinalizerMark::Verified) => CheckpointClass::Verification,
@@ -145,15 +145,15 @@ impl OperationCheckpoint {
     }
 }
 
-/// What an open operation says of itself beside its steps.
+/// The marks that an open operation has in addition to those of its steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OperationMarks {
-    /// Whether what served before was seen to serve again; nothing while that was not looked at.
+    /// Whether the previous revision is healthy after a rollback, or `None` until that is checked.
     pub restored: Option<bool>,
 }
 
 impl OperationMarks {
-    /// The checkpoint that they come to, if they come to one.
+    /// The checkpoint that these marks imply, if any.
     pub fn checkpoint(self) -> Option<OperationCheckpoint> {
         self.restored.map(|proven| {
             if proven {
@@ -165,12 +165,11 @@ impl OperationMarks {
     }
 }
 
-/// Derives where an open operation stands from its steps in the order of their ids, each with what it does, and from
-/// its own marks.
+/// Derives the checkpoint of an open operation from its steps, in order of id, and its own marks.
 ///
-/// A later step of a slot speaks for that slot: a retry that was verified ends the failed try before it.
-/// Among the slots the class of highest precedence decides, and the latest step within it.
-/// A step that a hold has marked counts even if a later step follows, and comes first within its class.
+/// Only the latest step of each slot counts, so a verified retry supersedes the failed try before
+/// it. Among the slots, the class with the highest precedence wins, and within a class the latest
+/// step. A step marked by a hold counts even if a later step follows, and wins within its class.
 pub fn derive_operation(
     steps: impl Iterator<Item = (ActionKind, StepCheckpoint)>,
     marks: OperationMarks,
@@ -183,10 +182,10 @@ pub fn derive_operation(
         newest.insert(step.slot.clone(), ((false, order), step.of_operation(action)));
     }
     let of_steps = newest.into_values().chain(held);
-    let of_steps = of_steps.max_by_key(|(order, stands)| (stands.precedence(), *order));
-    let of_steps = of_steps.map(|(_, stands)| stands);
+    let of_steps = of_steps.max_by_key(|(order, checkpoint)| (checkpoint.precedence(), *order));
+    let of_steps = of_steps.map(|(_, checkpoint)| checkpoint);
     let class = OperationCheckpoint::precedence;
-    // What the operation says itself stands over a step of the same class.
+    // The operation's own mark wins over a step of the same class.
     of_steps
         .into_iter()
         .chain(marks.checkpoint())

@@ -1,7 +1,7 @@
-//! The text form of checkpoints, read strictly.
+//! Formats and strictly parses checkpoints.
 //!
-//! A text that is not in the table is an error, which callers turn into a hold before any provider is called
-//! (R120); nothing is ever guessed from an unknown name.
+//! An unknown name is an error and is never guessed at. Callers turn it into a hold before they
+//! call any provider.
 
 use alloc::string::{String, ToString};
 use core::{fmt, str::FromStr};
@@ -14,19 +14,19 @@ use super::{
 };
 use crate::redact::Redacted;
 
-/// Longest checkpoint text in bytes; the bound of the specification.
+/// The maximum length of a checkpoint in bytes, as set by the specification.
 pub const CHECKPOINT_LEN_MAX: usize = 255;
 
-/// Why a text is not a checkpoint.
+/// A text is not a valid checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckpointError {
-    /// There is no text.
+    /// The text is empty.
     #[error("the checkpoint is empty")]
     Empty,
-    /// The text is too long to be one.
+    /// The text is too long.
     #[error("the checkpoint has {0} bytes; at most {CHECKPOINT_LEN_MAX} are allowed")]
     Oversize(usize),
-    /// This version does not know it.
+    /// This version does not know the checkpoint.
     #[error("checkpoint `{0}` is not known")]
     Unknown(Redacted),
 }

@@ -1,7 +1,7 @@
-//! A spec and a policy as records and steps have them in the journal: without the parts that nobody set.
+//! Serialises specs and policies for the journal, omitting fields that have their default value.
 //!
-//! A record is written with each step of its node, and in full these two would be most of it. What is left out is part of
-//! the journal's form: a test holds it still, and another default needs a migration.
+//! A record is written with every step of its node, and these two would be most of it. The omitted
+//! defaults are part of the journal format: a test pins them, and changing one needs a migration.
 
 use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 
@@ -18,50 +18,49 @@ use super::{
 };
 use crate::{id::ProviderName, time::Millis};
 
-/// True for what is left out.
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// What has a terse form; this module is named in `#[serde(with)]` of a field that shares one.
-pub(crate) trait Terse: Sized {
+/// A type with a compact form. Use this module in `#[serde(with)]` on an `Arc` of such a type.
+pub(crate) trait Compact: Sized {
     fn write<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error>;
     fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error>;
 }
 
-pub(crate) fn serialize<S: Serializer>(value: &Arc<impl Terse>, to: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(value: &Arc<impl Compact>, to: S) -> Result<S::Ok, S::Error> {
     value.write(to)
 }
 
-pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: Terse>(
+pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: Compact>(
     from: D,
 ) -> Result<Arc<T>, D::Error> {
     T::read(from).map(Arc::new)
 }
 
-impl Terse for Policy {
+impl Compact for Policy {
     fn write<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        TersePolicy::serialize(self, to)
+        CompactPolicy::serialize(self, to)
     }
 
     fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        TersePolicy::deserialize(from)
+        CompactPolicy::deserialize(from)
     }
 }
 
-impl Terse for NodeSpec {
+impl Compact for NodeSpec {
     fn write<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        TerseSpec::serialize(self, to)
+        CompactSpec::serialize(self, to)
     }
 
     fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        TerseSpec::deserialize(from)
+        CompactSpec::deserialize(from)
     }
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Policy")]
-struct TersePolicy {
+struct CompactPolicy {
     settle: Millis,
     stable: Millis,
     stop_grace: Millis,
@@ -85,12 +84,12 @@ struct TersePolicy {
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "NodeSpec")]
-struct TerseSpec {
+struct CompactSpec {
     role: String,
     provider: ProviderName,
     #[serde(default, skip_serializing_if = "is_default")]
     shape: DesiredNodeShape,
-    #[serde(with = "TerseBoot")]
+    #[serde(with = "CompactBoot")]
     boot: BootSpec,
     #[serde(default, skip_serializing_if = "is_default")]
     join: JoinMode,
@@ -98,7 +97,7 @@ struct TerseSpec {
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "BootSpec")]
-struct TerseBoot {
+struct CompactBoot {
     command: Vec<String>,
     #[serde(default, skip_serializing_if = "is_default")]
     env: BTreeMap<String, String>,
@@ -118,15 +117,15 @@ mod tests {
 
     use super::*;
 
-    /// Both forms are read as the same, and the terse one is written.
-    fn means<T: Terse + Serialize>(terse: &Value, full: &Value) {
-        assert_eq!(&serde_json::to_value(T::read(terse).unwrap()).unwrap(), full);
-        assert_eq!(&T::read(full).unwrap().write(Serializer).unwrap(), terse);
+    /// Asserts that both forms parse to the same value, and that the compact one is written.
+    fn assert_equivalent<T: Compact + Serialize>(compact: &Value, full: &Value) {
+        assert_eq!(&serde_json::to_value(T::read(compact).unwrap()).unwrap(), full);
+        assert_eq!(&T::read(full).unwrap().write(Serializer).unwrap(), compact);
     }
 
-    /// C13: a newer program reads a record as it was meant.
+    /// A newer version must read a stored record with the defaults that it was written with.
     #[test]
-    fn what_is_left_out_never_changes() {
+    fn omitted_defaults_never_change() {
         let policy = json!({
             "settle": 1, "stable": 2, "stop_grace": 3,
             "restart": { "attempts": 5, "initial": 1_000, "cap": 60_000, "jitter_percent": 20 },
@@ -137,14 +136,14 @@ mod tests {
                 "max_unavailable": { "nodes": 1 }, "progress_deadline": 300_000,
                 "observation": 0, "on_failure": "rollback" },
         });
-        means::<Policy>(&json!({ "settle": 1, "stable": 2, "stop_grace": 3 }), &policy);
+        assert_equivalent::<Policy>(&json!({ "settle": 1, "stable": 2, "stop_grace": 3 }), &policy);
         let spec = json!({
             "role": "web", "provider": "process", "join": "none",
             "shape": { "image": null, "cpu_millis": null, "memory_mib": null, "disk_gib": null,
                 "gpus": null, "labels": {} },
             "boot": { "command": ["a"], "env": {}, "workdir": null, "ports": [], "verify": [] },
         });
-        let terse = json!({ "role": "web", "provider": "process", "boot": { "command": ["a"] } });
-        means::<NodeSpec>(&terse, &spec);
+        let compact = json!({ "role": "web", "provider": "process", "boot": { "command": ["a"] } });
+        assert_equivalent::<NodeSpec>(&compact, &spec);
     }
 }

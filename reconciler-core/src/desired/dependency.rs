@@ -1,6 +1,7 @@
-//! Gates between groups: what a group's nodes wait for before they get a lease or start.
+//! Declares and validates dependencies (gates) between groups.
 //!
-//! Whether a gate is open is decided in `reconcile`; here stands what may be declared at all.
+//! A node gets no lease and does not start until its group's gates are open. `reconcile` decides
+//! when they are.
 
 use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 
@@ -9,23 +10,23 @@ use serde::{Deserialize, Serialize};
 use super::{GroupKind, RunNodeGroupSpec};
 use crate::id::GroupId;
 
-/// What a group must have come to before those that wait for it go on.
+/// The state that a group must reach before the groups that depend on it proceed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GateCondition {
-    /// The workload of each of its nodes runs, or ran to its good end.
+    /// The workload of every node is running or has completed.
     Started,
-    /// Each of its nodes is ready.
+    /// Every node is ready.
     Ready,
-    /// The workload of each of its nodes ended well; for jobs alone.
+    /// The workload of every node has exited successfully. Only a job can reach this state.
     Completed,
 }
 
 impl GateCondition {
-    /// All three, from the least to the most.
+    /// Every condition, weakest first.
     pub const ALL: [Self; 3] = [Self::Started, Self::Ready, Self::Completed];
 
-    /// The word for it in the desired-state file.
+    /// The name in the config file.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Started => "started",
@@ -35,38 +36,38 @@ impl GateCondition {
     }
 }
 
-/// The gates of one group: what it waits for of each of the groups named.
+/// The dependencies of one group: the condition that each named group must reach.
 pub type Gates = BTreeMap<GroupId, GateCondition>;
 
-/// Why a set of gates makes no sense.
+/// The dependencies between groups are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GateError {
-    /// A group waits for one that is not declared.
-    #[error("group `{group}` waits for `{on}`, which is not declared")]
+    /// A group depends on one that is not declared.
+    #[error("group `{group}` depends on `{on}`, which is not declared")]
     Unknown {
-        /// Who waits.
+        /// The dependent group.
         group: GroupId,
-        /// For whom.
+        /// The group that it depends on.
         on: GroupId,
     },
-    /// A group waits for itself.
-    #[error("group `{0}` waits for itself")]
+    /// A group depends on itself.
+    #[error("group `{0}` depends on itself")]
     Itself(GroupId),
-    /// Groups wait for each other in a ring.
-    #[error("groups wait for each other in a ring: {}", ring(.0))]
+    /// The dependencies form a cycle.
+    #[error("the groups have a dependency cycle: {}", cycle_text(.0))]
     Cycle(Vec<GroupId>),
-    /// A group waits for the completion of one whose workloads are not meant to end.
-    #[error("group `{group}` waits until `{on}` is completed, which is no job and never is")]
+    /// A group waits for a service to complete, which never happens.
+    #[error("group `{group}` waits for `{on}` to complete, but only a job can complete")]
     NoJob {
-        /// Who waits.
+        /// The dependent group.
         group: GroupId,
-        /// For whom.
+        /// The service that it depends on.
         on: GroupId,
     },
 }
 
-/// A ring as it is shown: each group, and the first again.
-fn ring(groups: &[GroupId]) -> String {
+/// Formats a cycle as `a -> b -> a`.
+fn cycle_text(groups: &[GroupId]) -> String {
     let mut text = String::new();
     for group in groups.iter().chain(groups.first()) {
         if !text.is_empty() {
@@ -77,10 +78,11 @@ fn ring(groups: &[GroupId]) -> String {
     text
 }
 
-/// Checks the gates of all groups together.
+/// Validates the dependencies of all groups.
 ///
 /// # Errors
-/// Names the first group, in the order of names, that waits for what can never be.
+///
+/// Names the first group, in name order, whose dependencies can never be met.
 pub(super) fn check(groups: &BTreeMap<GroupId, Arc<RunNodeGroupSpec>>) -> Result<(), GateError> {
     for (name, spec) in groups {
         for (on, condition) in &spec.policy.after {
@@ -97,12 +99,13 @@ pub(super) fn check(groups: &BTreeMap<GroupId, Arc<RunNodeGroupSpec>>) -> Result
         }
     }
     let after = groups.iter().map(|(name, spec)| (name, spec.policy.after.keys()));
-    find_cycle(after).map_or(Ok(()), |ring| Err(GateError::Cycle(ring)))
+    find_cycle(after).map_or(Ok(()), |cycle| Err(GateError::Cycle(cycle)))
 }
 
-/// The groups of a ring in the order in which each waits for the next, from the first by name; nothing without one.
+/// Finds a dependency cycle, if there is one.
 ///
-/// Groups that nothing is known of do not wait for anything.
+/// Each returned group depends on the next, and the list starts with the first by name. Groups that
+/// are not keys of `after` are taken to have no dependencies.
 pub fn find_cycle<'a, I>(after: impl IntoIterator<Item = (&'a GroupId, I)>) -> Option<Vec<GroupId>>
 where
     I: IntoIterator<Item = &'a GroupId>,
@@ -128,18 +131,18 @@ where
             }
         }
     }
-    // Whoever is left waits for another who is left: following them leads into a ring.
-    let mut way: Vec<&GroupId> = open.keys().next().copied().into_iter().collect();
-    while let Some(last) = way.last() {
+    // Every remaining group depends on another remaining one, so following them leads to a cycle.
+    let mut path: Vec<&GroupId> = open.keys().next().copied().into_iter().collect();
+    while let Some(last) = path.last() {
         let next = after.get(last)?.iter().find(|on| open.contains_key(**on))?;
-        if let Some(start) = way.iter().position(|seen| seen == next) {
-            let ring = way.get(start..).unwrap_or_default();
-            let first = ring.iter().enumerate().min_by_key(|(_, name)| **name);
+        if let Some(start) = path.iter().position(|seen| seen == next) {
+            let cycle = path.get(start..).unwrap_or_default();
+            let first = cycle.iter().enumerate().min_by_key(|(_, name)| **name);
             let first = first.map_or(0, |(at, _)| at);
-            let (head, tail) = ring.split_at_checked(first)?;
+            let (head, tail) = cycle.split_at_checked(first)?;
             return Some(tail.iter().chain(head).map(|name| GroupId::clone(name)).collect());
         }
-        way.push(next);
+        path.push(next);
     }
     None
 }

@@ -1,4 +1,4 @@
-//! Gates read backwards: who waits for a group, itself or through others (R168).
+//! Finds the groups that depend on a group, directly or transitively.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -9,12 +9,12 @@ use alloc::{
 use super::dependency::Gates;
 use crate::id::GroupId;
 
-/// The groups that wait for each one. Gates of different generations may form a circle here.
+/// The reverse dependency graph. It may have cycles, because it can mix several generations.
 #[derive(Debug)]
 pub(crate) struct Waiters<'a>(BTreeMap<&'a GroupId, Vec<&'a GroupId>>);
 
 impl<'a> Waiters<'a> {
-    /// Reads the gates of each group.
+    /// Builds the graph from the gates of each group.
     pub(crate) fn of(gates: impl Iterator<Item = (&'a GroupId, &'a Gates)>) -> Self {
         let mut waiters: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (name, after) in gates {
@@ -25,21 +25,20 @@ impl<'a> Waiters<'a> {
         Self(waiters)
     }
 
-    /// True without any gate.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// On each chain of those that wait for `group`, the first that `counts`.
+    /// The nearest group that satisfies `counts` on each chain of dependents of `group`.
     pub(crate) fn nearest(
         &self,
         group: &GroupId,
         counts: impl Fn(&GroupId) -> bool,
     ) -> BTreeSet<&'a GroupId> {
-        let (mut found, mut met, mut open) =
+        let (mut found, mut visited, mut open) =
             (BTreeSet::new(), BTreeSet::from([group]), vec![group]);
         while let Some(on) = open.pop() {
-            for &name in self.0.get(on).into_iter().flatten().filter(|name| met.insert(name)) {
+            for &name in self.0.get(on).into_iter().flatten().filter(|name| visited.insert(name)) {
                 if counts(name) {
                     found.insert(name);
                 } else {

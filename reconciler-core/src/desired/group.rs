@@ -1,7 +1,7 @@
-//! A declared group and what a node of it *is*.
+//! A declared group, and the spec of its nodes.
 //!
-//! `NodeSpec` is hashed into the revision: a change of it replaces nodes. How a node is *treated* stands in
-//! [`Policy`](super::Policy) and never replaces one (C13).
+//! `NodeSpec` is hashed into the revision, so changing it replaces the nodes. Changing the
+//! [`Policy`](super::Policy) never does.
 
 use alloc::{
     collections::BTreeMap,
@@ -22,20 +22,20 @@ use crate::{
     time::Millis,
 };
 
-/// What a node needs of its provider; a provider refuses what it cannot give.
+/// The resources that a node needs. A provider rejects what it cannot supply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DesiredNodeShape {
-    /// The image that it runs, where the provider has images.
+    /// The image to run, on providers that have images.
     pub image: Option<String>,
-    /// Processors, in thousandths of one.
+    /// CPUs, in thousandths.
     pub cpu_millis: Option<u32>,
     /// Memory in mebibytes.
     pub memory_mib: Option<u32>,
     /// Disk in gibibytes.
     pub disk_gib: Option<u32>,
-    /// Graphics processors.
+    /// The number of GPUs.
     pub gpus: Option<u32>,
-    /// Free labels that the provider is given.
+    /// Arbitrary labels that are passed to the provider.
     pub labels: BTreeMap<String, String>,
 }
 
@@ -44,25 +44,25 @@ pub struct DesiredNodeShape {
 pub struct VerifyCommand {
     /// Program and arguments; no shell is involved.
     pub argv: Vec<String>,
-    /// How long it may take.
+    /// The time limit of the command.
     pub timeout: Millis,
 }
 
-/// How a node is brought up.
+/// How a node's workload is started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootSpec {
     /// Program and arguments of the workload; no shell is involved.
     pub command: Vec<String>,
-    /// Its environment, beyond the small one that every node gets.
+    /// Environment variables in addition to the few that every node gets.
     pub env: BTreeMap<String, String>,
-    /// Variables of its environment whose values are secret: where each is read from, at each start.
+    /// Secret environment variables, each with its source. They are read again at every start.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, SecretRef>,
-    /// The directory that it starts in; the lease's own if none is given.
+    /// The working directory. The default is the lease's directory.
     pub workdir: Option<String>,
-    /// Names of the ports that it listens on, each allocated by the provider.
+    /// The names of the ports that the workload listens on. The provider allocates them.
     pub ports: Vec<String>,
-    /// Commands that must succeed first, in order.
+    /// Commands that must succeed before the workload starts, in order.
     pub verify: Vec<VerifyCommand>,
 }
 
@@ -73,29 +73,29 @@ pub enum JoinMode {
     /// As soon as its workload has run for the settle time.
     #[default]
     None,
-    /// As soon as its startup probe passes, or at once where it has none: how long it ran counts for nothing.
+    /// As soon as its startup probe passes, or at once if it has none. The settle time is ignored.
     Probe,
-    /// As soon as its agent has said that the workload runs, and that has run for the settle time.
+    /// As soon as its agent reports the workload running, and it has run for the settle time.
     Agent,
 }
 
-/// What a node of a group is.
+/// The definition of a group's nodes. Changing it replaces them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeSpec {
-    /// What part the node plays, for people and labels.
+    /// The node's role, for display and labels.
     pub role: String,
-    /// Which provider gives the lease.
+    /// The provider that creates the lease.
     pub provider: ProviderName,
-    /// What it needs.
+    /// The resources that the node needs.
     pub shape: DesiredNodeShape,
-    /// How it comes up.
+    /// How the workload is started.
     pub boot: BootSpec,
-    /// When it counts as joined.
+    /// When the node counts as joined.
     pub join: JoinMode,
 }
 
 impl NodeSpec {
-    /// The spec as a canonical value; the bytes that the revision is made from.
+    /// The spec as a canonical value, from which the revision is computed.
     pub fn canon(&self) -> Canon {
         Canon::object([
             ("revision-version", Canon::num(revision::VERSION.into())),
@@ -114,7 +114,7 @@ impl NodeSpec {
         ])
     }
 
-    /// The digest whose change means replacement.
+    /// The digest of the spec. A node with another digest must be replaced.
     pub fn revision(&self) -> RevisionDigest {
         RevisionDigest::of(self.canon().write().as_bytes())
     }
@@ -144,7 +144,7 @@ impl BootSpec {
         });
         let secrets = self.secret_env.iter();
         let secrets = secrets.map(|(name, from)| (name.as_str(), Canon::text(&from.to_string())));
-        // A spec without secrets reads as it did before there were any, so its digest is the same (C13).
+        // Omitted when empty, so that specs from before secrets existed keep their digest.
         let secrets = (!self.secret_env.is_empty()).then(|| ("secret-env", Canon::object(secrets)));
         let parts = [
             ("command", Canon::list(self.command.iter().map(|a| Canon::text(a)))),
@@ -157,39 +157,40 @@ impl BootSpec {
     }
 }
 
-/// A declared set of like nodes.
+/// A declared group of identical nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunNodeGroupSpec {
-    /// Its name.
+    /// The group's name.
     pub group: GroupId,
-    /// How many nodes there should be.
+    /// The desired number of nodes.
     pub count: u32,
-    /// What each node is.
+    /// The definition of each node.
     pub spec: Arc<NodeSpec>,
-    /// How each node is treated.
+    /// How the nodes are managed.
     pub policy: Arc<Policy>,
     /// The digest of `spec`, computed once.
     pub revision: RevisionDigest,
-    /// What operators asked of its workloads.
+    /// Which workloads operators have stopped or asked to restart.
     #[serde(default, skip_serializing_if = "DesiredRunState::is_plain")]
     pub power: DesiredRunState,
 }
 
 impl RunNodeGroupSpec {
-    /// Makes a group and computes its revision; its workloads are on.
+    /// Creates a group whose workloads should all run, and computes its revision.
     pub fn new(group: GroupId, count: u32, spec: NodeSpec, policy: Policy) -> Self {
         let revision = spec.revision();
         let (spec, policy) = (Arc::new(spec), Arc::new(policy));
         Self { group, count, spec, policy, revision, power: DesiredRunState::default() }
     }
 
-    /// How many of its nodes are to have a workload.
+    /// The number of nodes whose workload should run.
     pub fn count_on(&self) -> u32 {
         self.count.saturating_sub(self.power.off_count(self.count))
     }
 
-    /// What one attempt of one of its slots in the run `run` is to implement; `born` is the generation in which
-    /// the slot got its record.
+    /// The spec of one attempt of `slot` in the run `run`.
+    ///
+    /// `born` is the generation in which the slot got its record.
     pub fn stamp(
         &self,
         run: Uuid,
@@ -209,7 +210,7 @@ impl RunNodeGroupSpec {
         }
     }
 
-    /// True if both declare the same; the digest is derived, and may be of another version (C13).
+    /// Whether both declare the same. The digest is ignored, because its version may differ.
     pub(super) fn same_content(&self, other: &Self) -> bool {
         let Self { group, count, spec, policy, revision: _, power } = self;
         *group == other.group
@@ -219,31 +220,30 @@ impl RunNodeGroupSpec {
             && *policy == other.policy
     }
 
-    /// The same group with the digest that this version makes of its spec.
-    ///
-    /// What was written or sent by another version carries that one's digest, which is never compared (C13).
+    /// Returns the group with its digest recomputed, since digests of different versions cannot be
+    /// compared.
     pub(super) fn redigested(&self) -> Self {
         Self { revision: self.spec.revision(), ..self.clone() }
     }
 }
 
-/// One group's spec stamped with the slot and the attempt that it is for.
+/// The spec of one attempt of one slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogicalNodeSpec {
     /// The slot.
     pub slot: LogicalNodeId,
-    /// The attempt that is to implement it.
+    /// The attempt that implements the spec.
     pub attempt: AttemptId,
     /// The generation in which the slot got its record.
     #[serde(default)]
     pub born: Generation,
-    /// What it is.
+    /// The definition of the node.
     pub spec: Arc<NodeSpec>,
-    /// How it is treated.
+    /// How the node is managed.
     pub policy: Arc<Policy>,
     /// The digest of `spec`.
     pub revision: RevisionDigest,
-    /// How often its slot was asked to begin anew.
+    /// The number of restarts that have been requested for the slot.
     #[serde(default)]
     pub round: u32,
 }

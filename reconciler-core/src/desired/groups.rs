@@ -1,4 +1,4 @@
-//! The groups of a shape by their names, and beside them, in one row, what a pass over a steady fleet asks of each.
+//! The groups of a shape by name, with a compact summary of each for fast passes.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::ops::Deref;
@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize, de, ser};
 use super::{Policy, RunNodeGroupSpec};
 use crate::id::{GroupId, RevisionDigest};
 
-/// What the nodes of a group are and how they are treated, as far as it says whether all of them are so.
+/// A summary of a group's nodes. If the desired and observed summaries are equal, a pass skips the
+/// group.
 ///
-/// Rows of these are read from the first to the last, which costs a fraction of looking into each group. Of a policy
-/// its place in memory is kept: two that live at one place at one time are one.
+/// Scanning an array of these costs a fraction of reading each group. The policy is identified by
+/// its address, which is unique while the policy is alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Brief {
     revision: RevisionDigest,
@@ -20,12 +21,12 @@ pub(crate) struct Brief {
 }
 
 impl Brief {
-    /// What `count` nodes are. Whoever keeps it keeps `policy` as well.
+    /// Summarises `count` nodes. The caller must keep `policy` alive as long as the summary.
     pub(crate) fn new(revision: RevisionDigest, policy: &Arc<Policy>, count: usize) -> Self {
         Self { revision, policy: Arc::as_ptr(policy).addr(), count }
     }
 
-    /// The same of a declared group; of one with power of its own each record is read to know.
+    /// `None` for a group with stopped or restarted workloads, whose records must all be read.
     fn of(group: &RunNodeGroupSpec) -> Option<Self> {
         let plain = group.power.is_plain();
         plain.then(|| Self::new(group.revision, &group.policy, group.count as usize))
@@ -40,17 +41,16 @@ pub(super) struct Groups {
 }
 
 impl Groups {
-    /// No group.
     pub(super) const fn none() -> Self {
         Self { by_name: BTreeMap::new(), briefs: Vec::new() }
     }
 
-    /// Every group's name with what it wants in brief, in order.
+    /// The name and summary of every group, in name order.
     pub(super) fn briefs(&self) -> &[(GroupId, Option<Brief>)] {
         &self.briefs
     }
 
-    /// The groups after `change`.
+    /// Returns a copy with `change` applied.
     pub(super) fn changed(
         &self,
         change: impl FnOnce(&mut BTreeMap<GroupId, Arc<RunNodeGroupSpec>>),

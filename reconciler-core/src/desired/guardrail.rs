@@ -1,6 +1,6 @@
-//! Guardrails as they are declared: what plans may not do, and what an operator has to say before one is confirmed.
+//! Declares guardrails: actions that plans must not take, or that need extra confirmation.
 //!
-//! How a plan is judged by them stands in `plan::guard`.
+//! The `plan` module checks plans against them.
 
 use alloc::{collections::BTreeSet, string::String};
 
@@ -8,30 +8,30 @@ use serde::{Deserialize, Serialize};
 
 use crate::{canonical::Canon, id::GroupId};
 
-/// What a plan can do to a slot on an operator's account.
+/// An action on a slot that a guardrail can deny.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GuardedAction {
-    /// To make a node.
+    /// Create a node.
     Create,
-    /// To let a node give way to one of another revision.
+    /// Replace a node with one of another revision.
     Replace,
-    /// To destroy a node.
+    /// Destroy a node.
     Destroy,
-    /// To end a workload.
+    /// Stop a workload.
     Stop,
-    /// To start a workload that rests.
+    /// Start a stopped workload.
     Start,
-    /// To let a workload begin anew.
+    /// Restart a workload.
     Restart,
 }
 
 impl GuardedAction {
-    /// Every deed.
+    /// Every action.
     pub const ALL: [Self; 6] =
         [Self::Create, Self::Replace, Self::Destroy, Self::Stop, Self::Start, Self::Restart];
 
-    /// True if it takes away or interrupts what may serve.
+    /// Whether the action removes or interrupts a node that may be serving.
     pub const fn takes(self) -> bool {
         match self {
             Self::Replace | Self::Destroy | Self::Stop | Self::Restart => true,
@@ -39,7 +39,7 @@ impl GuardedAction {
         }
     }
 
-    /// Its word, as it stands in the file.
+    /// The name in the config file.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Create => "create",
@@ -52,18 +52,18 @@ impl GuardedAction {
     }
 }
 
-/// What an operator must say to confirm a plan; a later one is more.
+/// What an operator must type to confirm a plan. Later variants are stricter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Demand {
-    /// An explicit yes.
+    /// The word `yes`.
     Yes,
-    /// A name, typed.
+    /// The name of the group or run.
     Name,
 }
 
 impl Demand {
-    /// Its word, as it stands in the file.
+    /// The name in the config file.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Yes => "yes",
@@ -71,7 +71,7 @@ impl Demand {
         }
     }
 
-    /// True if `typed` says enough where the name is `name`: who types the name says yes as well.
+    /// Whether `typed` confirms a plan for `name`. Typing the name also counts as `yes`.
     pub fn is_met(self, name: &str, typed: Option<&str>) -> bool {
         typed.is_some_and(|typed| match self {
             Self::Yes => typed == Self::Yes.as_str() || typed == name,
@@ -80,32 +80,32 @@ impl Demand {
     }
 }
 
-/// One guardrail.
+/// A restriction on the plans for a group or the whole run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Guardrail {
-    /// The group that it is about; nothing for all of the run.
+    /// The group that it applies to, or `None` for the whole run.
     pub group: Option<GroupId>,
-    /// What no plan may do.
+    /// The actions that no plan may take.
     pub deny: BTreeSet<GuardedAction>,
-    /// What must be said to confirm a plan that takes something away from it, or interrupts it.
+    /// The confirmation required for a plan that removes or interrupts a node.
     pub confirm: Option<Demand>,
     /// The most nodes that one plan may destroy.
     pub max_destroy: Option<u32>,
-    /// Why, in the words of who declared it; shown as they are.
+    /// The reason from the config file, shown verbatim.
     pub reason: String,
 }
 
 impl Guardrail {
-    /// True if it is about the group.
+    /// Whether the guardrail applies to `group`.
     pub fn is_about(&self, group: &GroupId) -> bool {
         self.group.as_ref().is_none_or(|own| own == group)
     }
 
-    /// What is hashed of it.
+    /// The guardrail as it enters a plan hash.
     pub(crate) fn canon(&self) -> Canon {
         Canon::object([
             ("group", self.group.as_ref().map_or(Canon::Null, |it| Canon::text(it.as_str()))),
-            ("deny", Canon::list(self.deny.iter().map(|deed| Canon::text(deed.as_str())))),
+            ("deny", Canon::list(self.deny.iter().map(|action| Canon::text(action.as_str())))),
             ("confirm", self.confirm.map_or(Canon::Null, |it| Canon::text(it.as_str()))),
             ("max-destroy", self.max_destroy.map_or(Canon::Null, |it| Canon::num(it.into()))),
             ("reason", Canon::text(&self.reason)),

@@ -1,7 +1,7 @@
-//! Hooks: commands of the operator's own that run on a node before and after its workload starts or stops.
+//! Declares hooks: user commands that run on a node before or after its workload starts or stops.
 //!
-//! They say how a node is *treated*: another hook replaces no node (C13), and is the one that runs next on the
-//! declared revision. What a hook did cannot be taken back (R138).
+//! Hooks are part of the policy. Changing one replaces no node, and applies to the next start or
+//! stop on the declared revision. A hook's effects cannot be rolled back.
 
 use alloc::{string::String, vec::Vec};
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{canonical::Canon, limits, time::Millis};
 
-/// When a hook runs. Orders as within one session.
+/// When a hook runs. Points are ordered as they occur in a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HookPoint {
@@ -17,9 +17,9 @@ pub enum HookPoint {
     PreStart,
     /// Once the workload runs, before it counts as joined.
     PostStart,
-    /// While the workload still runs, before it is asked to end.
+    /// While the workload still runs, before it gets its stop signal.
     PreStop,
-    /// Once the workload was ended, while the lease is still there.
+    /// After the workload has stopped, while the lease still exists.
     PostStop,
 }
 
@@ -27,7 +27,7 @@ impl HookPoint {
     /// All four, in the order of a session.
     pub const ALL: [Self; 4] = [Self::PreStart, Self::PostStart, Self::PreStop, Self::PostStop];
 
-    /// The word for it in messages and requests; the desired-state file writes it with an underscore.
+    /// The name in messages and requests. The config file spells it with an underscore.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::PreStart => "pre-start",
@@ -37,7 +37,9 @@ impl HookPoint {
         }
     }
 
-    /// True if it belongs to a start: when it fails, the attempt has failed. A stop goes on without it.
+    /// Whether the hook belongs to a start, so that its failure fails the attempt.
+    ///
+    /// A stop continues even if its hook fails.
     pub const fn is_of_start(self) -> bool {
         matches!(self, Self::PreStart | Self::PostStart)
     }
@@ -48,18 +50,18 @@ impl HookPoint {
 pub struct Hook {
     /// Program and arguments; no shell is involved.
     pub argv: Vec<String>,
-    /// How long it may take before it is ended and has failed.
+    /// The time after which the hook is killed and counts as failed.
     pub timeout: Millis,
 }
 
 impl Hook {
-    /// How long the effect may take: beyond the hook's own time its provider has to end it and to say so.
+    /// The timeout of the effect: the hook's own, plus time for the provider to kill it and report.
     pub const fn effect_timeout(&self) -> Millis {
         Millis::new(self.timeout.get().saturating_add(limits::HOOK_REPORT.get()))
     }
 }
 
-/// The hooks of a group, each at most once.
+/// The hooks of a group, at most one per point.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Hooks {
@@ -88,12 +90,12 @@ impl Hooks {
         }
     }
 
-    /// The declared ones, in the order of a session.
+    /// The declared hooks, in the order of a session.
     pub fn declared(&self) -> impl Iterator<Item = (HookPoint, &Hook)> {
         HookPoint::ALL.into_iter().filter_map(|point| Some((point, self.at(point)?)))
     }
 
-    /// True if none is declared.
+    /// Whether no hook is declared.
     pub const fn is_empty(&self) -> bool {
         let Self { pre_start, post_start, pre_stop, post_stop } = self;
         pre_start.is_none() && post_start.is_none() && pre_stop.is_none() && post_stop.is_none()

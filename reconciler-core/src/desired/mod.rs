@@ -1,4 +1,4 @@
-//! What should be: the declared shape, its groups, and what of a group makes its revision.
+//! Desired state: the declared shape, its groups, and their specs and policies.
 
 pub(crate) mod compact_serde;
 mod dependency;

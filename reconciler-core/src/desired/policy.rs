@@ -1,4 +1,4 @@
-//! How the nodes of a group are treated; changing it never replaces a node.
+//! How the nodes of a group are managed. Changing a policy never replaces a node.
 
 use alloc::sync::Arc;
 
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 use super::{Gates, Hooks, Probes, UpdatePolicy};
 use crate::{canonical::Canon, limits, time::Millis};
 
-/// How long each kind of effect and stage may take.
+/// The time limits of effects and stages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeouts {
     /// Creating a lease.
     pub create: Millis,
-    /// The whole search for an endpoint, from the lease's creation.
+    /// Waiting for an endpoint, counted from the creation of the lease.
     pub endpoint: Millis,
     /// The whole bootstrap, verify commands included.
     pub bootstrap: Millis,
@@ -34,16 +34,17 @@ impl Default for Timeouts {
     }
 }
 
-/// How failures are followed up.
+/// How failed nodes are restarted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestartPolicy {
-    /// Consecutive failures without reaching `Dormant` before a crash-loop hold.
+    /// The number of consecutive failures, without reaching `Dormant`, that causes a crash-loop
+    /// hold.
     pub attempts: u32,
-    /// The first delay.
+    /// The first backoff delay.
     pub initial: Millis,
-    /// The longest delay.
+    /// The longest backoff delay.
     pub cap: Millis,
-    /// How many percent jitter may take off a delay, 0 to 50.
+    /// The most that jitter may shorten a delay, in percent from 0 to 50.
     pub jitter_percent: u32,
 }
 
@@ -58,19 +59,19 @@ impl Default for RestartPolicy {
     }
 }
 
-/// What the end of a workload means.
+/// Whether a group's workloads are expected to exit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GroupKind {
-    /// It is to run for ever: any end is a failure.
+    /// The workload should run indefinitely, so it is restarted if it exits.
     #[default]
     Service,
-    /// It is to end: an exit with status 0 completes its node.
+    /// The workload should exit. Status 0 completes its node.
     Job,
 }
 
 impl GroupKind {
-    /// The word for it in the desired-state file.
+    /// The name in the config file.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Service => "service",
@@ -79,34 +80,36 @@ impl GroupKind {
     }
 }
 
-/// How a group's nodes are treated.
+/// How a group's nodes are managed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
-    /// How failures are followed up.
+    /// How failed nodes are restarted.
     pub restart: RestartPolicy,
-    /// How long things may take.
+    /// The time limits of effects and stages.
     pub timeouts: Timeouts,
     /// How long a workload must run before it counts as joined (join mode `none`).
     pub settle: Millis,
-    /// How long a node must be ready before its failures are forgotten.
+    /// How long a node must be ready before its failure count is reset.
     pub stable: Millis,
-    /// Time between the polite and the forced end of a workload.
+    /// The time between the stop signal and SIGKILL.
     pub stop_grace: Millis,
-    /// Most nodes that may vanish unproven at once; a fifth of the group, at least one, if not given.
+    /// The most nodes that may go missing at once without proof.
+    ///
+    /// The default is a fifth of the group, and at least one.
     pub max_lost_per_pass: Option<u32>,
-    /// What the end of a workload means.
+    /// Whether the workloads are expected to exit.
     #[serde(default)]
     pub kind: GroupKind,
-    /// What its nodes wait for before they get a lease or start.
+    /// The dependencies that must be met before a node gets a lease or starts.
     #[serde(default)]
     pub after: Gates,
-    /// How nodes give way to another revision.
+    /// How nodes are replaced when the revision changes.
     #[serde(default)]
     pub update: UpdatePolicy,
-    /// What runs before and after starts and stops.
+    /// Commands that run before and after starts and stops.
     #[serde(default, skip_serializing_if = "Hooks::is_empty")]
     pub hooks: Hooks,
-    /// What is asked of its workload while it runs.
+    /// Health checks of the running workload.
     #[serde(default, skip_serializing_if = "Probes::is_empty")]
     pub probes: Probes,
 }
@@ -130,7 +133,7 @@ impl Default for Policy {
 }
 
 impl Policy {
-    /// The policy as a canonical value: how nodes are treated is part of what a plan shows (P3).
+    /// The policy as a canonical value, which enters the plan hash.
     pub fn canon(&self) -> Canon {
         let (restart, timeouts) = (&self.restart, &self.timeouts);
         let lost_max = self.max_lost_per_pass.map_or(Canon::Null, |n| Canon::num(n.into()));
@@ -153,13 +156,13 @@ impl Policy {
             ("after", Canon::object(after)),
             ("update", self.update.canon()),
         ];
-        // Left out where none is declared, so that a plan made before there were any keeps its hash.
+        // Omitted when empty, so that plans from before these existed keep their hash.
         let hooks = (!self.hooks.is_empty()).then(|| ("hooks", self.hooks.canon()));
         let probes = (!self.probes.is_empty()).then(|| ("probes", self.probes.canon()));
         Canon::object(members.into_iter().chain(hooks).chain(probes))
     }
 
-    /// The same policy with what is written for one revision, and so stays with it.
+    /// Returns the policy with the given probes and hooks, which belong to a particular revision.
     #[must_use]
     pub fn with_own(self: &Arc<Self>, probes: &Probes, hooks: &Hooks) -> Arc<Self> {
         if self.probes == *probes && self.hooks == *hooks {
@@ -168,19 +171,19 @@ impl Policy {
         Arc::new(Self { probes: probes.clone(), hooks: hooks.clone(), ..Self::clone(self) })
     }
 
-    /// How many of `count` nodes may vanish unproven at once before the listing is not believed (D6).
+    /// How many of `count` nodes may go missing at once before a listing is distrusted.
     pub fn lost_max(&self, count: u32) -> u32 {
         self.max_lost_per_pass.unwrap_or_else(|| share(count, limits::LOST_PERCENT_MAX).max(1))
     }
 
-    /// How many of `count` nodes may look broken within [`limits::MASS_WINDOW`] by signs that prove nothing, before
-    /// the group is held (C9).
+    /// How many of `count` nodes may appear broken, without proof, within [`limits::MASS_WINDOW`]
+    /// before the group is held.
     pub fn mass_max(&self, count: u32) -> u32 {
         share(count, limits::MASS_PERCENT_MAX).max(self.lost_max(count))
     }
 }
 
-/// So many percent of `count`, rounded down.
+/// `percent` percent of `count`, rounded down.
 fn share(count: u32, percent: u32) -> u32 {
     let share = u64::from(count).saturating_mul(percent.into()) / 100;
     u32::try_from(share).unwrap_or(u32::MAX)

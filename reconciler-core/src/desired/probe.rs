@@ -1,6 +1,6 @@
-//! Probes: what is asked of a workload over and over, to know whether it came up, serves, and is to be kept.
+//! Declares probes: periodic checks that a workload has started, is alive, and is ready.
 //!
-//! They say how a node is *treated*: another probe replaces no node (C13), and is the one that is asked next.
+//! Probes are part of the policy. Changing one replaces no node, and applies from the next check.
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
@@ -8,23 +8,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::{canonical::Canon, limits, time::Millis};
 
-/// What a probe is for. Orders as they are waited for.
+/// The purpose of a probe. Kinds are ordered as a starting node waits for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProbeKind {
-    /// Whether it came up; until it did, the others are not asked. Failing, it ends the attempt.
+    /// Checks that the workload has started. Other probes wait for it, and a failure ends the
+    /// attempt.
     Startup,
-    /// Whether it is to be kept. Failing, the node is replaced, as often as the budget allows.
+    /// Checks that the workload is alive. A failure replaces the node, within the liveness budget.
     Liveness,
-    /// Whether it serves. Failing, it is counted as missing, and never ended for that.
+    /// Checks that the workload can serve. A failure makes the node unready, but never stops it.
     Readiness,
 }
 
 impl ProbeKind {
-    /// All three, in the order in which they are waited for.
+    /// Every kind, in order.
     pub const ALL: [Self; 3] = [Self::Startup, Self::Liveness, Self::Readiness];
 
-    /// The word for it in the desired-state file, in messages and in texts of fleets.
+    /// The name in the config file, in messages and in fixtures.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Startup => "startup",
@@ -34,23 +35,23 @@ impl ProbeKind {
     }
 }
 
-/// What is asked.
+/// The check that a probe performs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum ProbeCheck {
-    /// A command in the node's own ground, which passes with status 0; no shell is involved.
+    /// Runs a command on the node, without a shell. Status 0 passes.
     Exec {
         /// Program and arguments.
         argv: Vec<String>,
     },
-    /// A request to a port of the node, which passes with a status of 200 to 299.
+    /// Sends an HTTP request to a port of the node. By default, a status of 200 to 299 passes.
     Http {
         /// The name of the port.
         port: String,
-        /// What is asked for, with the slash that it begins with.
+        /// The request path, with its leading slash.
         path: String,
     },
-    /// A connection to a port of the node, which passes once it stands.
+    /// Connects to a port of the node. An established connection passes.
     Tcp {
         /// The name of the port.
         port: String,
@@ -60,22 +61,23 @@ pub enum ProbeCheck {
 /// One declared probe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Probe {
-    /// What is asked.
+    /// The check to perform.
     pub check: ProbeCheck,
-    /// How long after the start, or after the startup probe passed, it is asked first.
+    /// The delay before the first check, counted from the start or from when the startup probe
+    /// passed.
     pub initial_delay: Millis,
-    /// The time from one question to the next.
+    /// The time between checks.
     pub interval: Millis,
-    /// How long an answer may take before it counts as a failure.
+    /// The time after which a check counts as failed.
     pub timeout: Millis,
-    /// So many passes in a row count.
+    /// The number of consecutive successes that make the probe pass.
     pub successes: u32,
-    /// So many failures in a row count.
+    /// The number of consecutive failures that make the probe fail.
     pub failures: u32,
 }
 
 impl Probe {
-    /// A probe with the usual times and thresholds.
+    /// Creates a probe with the default timing and thresholds.
     pub const fn new(check: ProbeCheck) -> Self {
         Self {
             check,
@@ -109,12 +111,12 @@ impl Probe {
     }
 }
 
-/// How often the nodes of one slot may be replaced because their liveness probe failed (R176).
+/// Limits how often a slot's node is replaced because its liveness probe failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LivenessBudget {
-    /// So many times.
+    /// The number of replacements allowed within the window.
     pub restarts: u32,
-    /// Within so long.
+    /// The length of the sliding window.
     pub window: Millis,
 }
 
@@ -124,20 +126,20 @@ impl Default for LivenessBudget {
     }
 }
 
-/// The probes of a group, each at most once.
+/// The probes of a group, at most one per kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Probes {
-    /// Whether it came up.
+    /// The startup probe.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub startup: Option<Arc<Probe>>,
-    /// Whether it is to be kept.
+    /// The liveness probe.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub liveness: Option<Arc<Probe>>,
-    /// Whether it serves.
+    /// The readiness probe.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Arc<Probe>>,
-    /// What a failing liveness probe may cost.
+    /// The limit on replacements caused by the liveness probe.
     pub budget: LivenessBudget,
 }
 
@@ -151,12 +153,12 @@ impl Probes {
         }
     }
 
-    /// The declared ones, in the order in which they are waited for.
+    /// The declared probes, in the order of their kinds.
     pub fn declared(&self) -> impl Iterator<Item = (ProbeKind, &Arc<Probe>)> {
         ProbeKind::ALL.into_iter().filter_map(|kind| Some((kind, self.of(kind)?)))
     }
 
-    /// True if none is declared.
+    /// Whether no probe is declared.
     pub const fn is_empty(&self) -> bool {
         self.startup.is_none() && self.liveness.is_none() && self.readiness.is_none()
     }

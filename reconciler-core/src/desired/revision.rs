@@ -1,21 +1,23 @@
-//! The version of the revision digest, and the way over from another one (C13).
+//! The version of the revision digest.
 //!
-//! The digest covers what a node *is* in canonical form, and the version is part of its bytes. A program with
-//! another version makes every stored digest anew from the stored spec before it compares anything, so that an
-//! upgrade alone never replaces a node. Whoever changes which fields the digest covers, or how they are written,
-//! raises the version; nothing else has to be done. A part that is left out where it is empty changes no digest of
-//! a spec that does not have it, and needs no new version.
+//! The digest covers a node's spec in canonical form, including this version. A program with
+//! another version recomputes every stored digest from the stored spec before comparing any, so an
+//! upgrade alone never replaces a node.
+//!
+//! If you change which fields the digest covers, or how they are written, raise [`VERSION`];
+//! nothing else is needed. A new field that is omitted when empty changes no existing digest, and
+//! needs no new version.
 
-/// The version of the digests that this program makes.
+/// The version of the digests that this program computes.
 pub const VERSION: u32 = 1;
 
-/// The version of records that were written before versions were.
+/// The version of records that were stored without one.
 pub(crate) const fn first_version() -> u32 {
     1
 }
 
-/// True for the version that goes without saying in a stored record.
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands a reference over")]
+/// Whether the version is omitted from a stored record.
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 pub(crate) const fn is_first(version: &u32) -> bool {
     *version == 1
 }

@@ -1,6 +1,6 @@
-//! What operators asked of a group's workloads beside its shape: which rest, and how often they were to begin anew.
+//! Tracks which workloads of a group operators have stopped or asked to restart.
 //!
-//! None of it changes what a node is, so none of it replaces one.
+//! This is not part of the spec, so it never replaces a node.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -8,47 +8,50 @@ use serde::{Deserialize, Serialize};
 
 use crate::canonical::Canon;
 
-/// Which workloads of a group are to run, and how often they were asked to begin anew.
+/// Which workloads of a group should run, and how many restarts have been requested.
+///
+/// The restart count is called the *round*. A workload that started in an earlier round is
+/// restarted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DesiredRunState {
-    /// True if none of them is to run.
+    /// The whole group is stopped.
     off: bool,
-    /// Single slots that are not to run.
+    /// Individually stopped slots.
     off_slots: BTreeSet<u32>,
-    /// How often the whole group was asked to begin anew.
+    /// The round of the whole group.
     round: u32,
-    /// How often single slots were, where that is more often: (index, round) in order of the index.
+    /// `(index, round)` for slots with a higher round than the group's, sorted by index.
     rounds: Vec<(u32, u32)>,
 }
 
 impl DesiredRunState {
-    /// All off from the beginning.
+    /// A state in which the whole group is stopped.
     pub fn switched_off() -> Self {
         Self { off: true, ..Self::default() }
     }
 
-    /// True if nothing was ever asked for.
+    /// Whether nothing is stopped and no restart was ever requested.
     pub fn is_plain(&self) -> bool {
         !self.off && self.off_slots.is_empty() && self.round == 0 && self.rounds.is_empty()
     }
 
-    /// True if the workload of `index` is not to run.
+    /// Whether the workload of slot `index` should be stopped.
     pub fn is_off(&self, index: u32) -> bool {
         self.off || (!self.off_slots.is_empty() && self.off_slots.contains(&index))
     }
 
-    /// True if the whole group is off.
+    /// Whether the whole group should be stopped.
     pub const fn is_all_off(&self) -> bool {
         self.off
     }
 
-    /// The single slots below `count` that are off, unless all are.
+    /// The individually stopped slots below `count`. Empty if the whole group is stopped.
     pub fn off_slots(&self, count: u32) -> impl Iterator<Item = u32> {
         self.off_slots.range(..count).copied()
     }
 
-    /// How many of the first `count` slots are off.
+    /// How many of the first `count` slots should be stopped.
     pub fn off_count(&self, count: u32) -> u32 {
         if self.off {
             return count;
@@ -56,35 +59,35 @@ impl DesiredRunState {
         u32::try_from(self.off_slots(count).count()).unwrap_or(u32::MAX)
     }
 
-    /// The round that the workload of `index` is to be of.
+    /// The desired round of slot `index`.
     pub fn round(&self, index: u32) -> u32 {
         if self.rounds.is_empty() {
             return self.round;
         }
-        self.place(index)
+        self.search(index)
             .ok()
             .and_then(|at| self.rounds.get(at))
             .map_or(0, |(_, n)| *n)
             .max(self.round)
     }
 
-    /// The round that every workload of the group is to be of, at the least.
+    /// The lowest desired round of any slot in the group.
     pub const fn least_round(&self) -> u32 {
         self.round
     }
 
-    /// The slots that are to be of a round of their own, with that round.
+    /// `(index, round)` for each slot that was restarted individually.
     pub fn slot_rounds(&self) -> impl Iterator<Item = (u32, u32)> {
         self.rounds.iter().copied()
     }
 
-    /// The same with the whole group on or off.
+    /// Returns the state with the whole group stopped (`off`) or running.
     #[must_use]
     pub fn switched(&self, off: bool) -> Self {
         Self { off, off_slots: BTreeSet::new(), ..self.clone() }
     }
 
-    /// The same with one slot of `count` on or off; the others stay as they are.
+    /// Returns the state with one of `count` slots stopped (`off`) or running.
     #[must_use]
     pub fn switched_slot(&self, index: u32, off: bool, count: u32) -> Self {
         let mut next = self.clone();
@@ -100,36 +103,37 @@ impl DesiredRunState {
         next
     }
 
-    /// The same with the whole group asked to begin anew.
+    /// Returns the state with a restart requested for the whole group.
     #[must_use]
     pub fn restarted(&self) -> Self {
         let most = self.rounds.iter().fold(self.round, |most, (_, round)| most.max(*round));
         Self { round: most.saturating_add(1), rounds: Vec::new(), ..self.clone() }
     }
 
-    /// The same with one slot asked to begin anew.
+    /// Returns the state with a restart requested for one slot.
     #[must_use]
     pub fn restarted_slot(&self, index: u32) -> Self {
         let mut next = self.clone();
         let round = (index, self.round(index).saturating_add(1));
-        match self.place(index) {
+        match self.search(index) {
             Ok(at) => next.rounds.iter_mut().skip(at).take(1).for_each(|known| *known = round),
             Err(at) => next.rounds.insert(at, round),
         }
         next
     }
 
-    fn place(&self, index: u32) -> Result<usize, usize> {
+    fn search(&self, index: u32) -> Result<usize, usize> {
         self.rounds.binary_search_by_key(&index, |(index, _)| *index)
     }
 
-    /// The same with the rounds of `live`, which never go back: another declaration begins nothing anew.
+    /// Returns the state with the rounds of `live`, so that applying a config file restarts
+    /// nothing.
     #[must_use]
     pub fn with_rounds_of(&self, live: &Self) -> Self {
         Self { round: live.round, rounds: live.rounds.clone(), ..self.clone() }
     }
 
-    /// As a canonical value: what is to rest and to begin anew is part of what a plan shows (P3).
+    /// The state as a canonical value, which enters the plan hash.
     pub fn canon(&self) -> Canon {
         let rounds = self.rounds.iter().map(|(index, round)| {
             Canon::list([Canon::num((*index).into()), Canon::num((*round).into())])

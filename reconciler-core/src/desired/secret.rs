@@ -1,6 +1,6 @@
-//! Where a node gets a secret from: a reference, which may be stored and hashed, and never the value (P8).
+//! References to secrets. A reference may be stored and hashed; the value never is.
 //!
-//! Who reads the value, and keeps it out of every text, is the executor.
+//! The executor reads the value and redacts it from all output.
 
 use alloc::{
     borrow::ToOwned,
@@ -18,27 +18,30 @@ const FILE: &str = "file:";
 /// A reference to a secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SecretRef {
-    /// A variable in the environment of the program that starts the node: `env:NAME`.
+    /// `env:NAME`: a variable in the environment of the program that starts the node.
     Env(String),
-    /// The content of a file: `file:PATH`; a relative path starts at the directory of the desired-state file.
+    /// `file:PATH`: the content of a file. A relative path starts at the config file's directory.
     File(String),
 }
 
-/// Why a text is no reference. It never quotes the text, which may be the secret itself.
+/// A text is not a valid secret reference.
+///
+/// The error never quotes the text, which may be the secret itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SecretRefError {
-    /// It says neither where.
-    #[error("it is no reference to a secret")]
+    /// The text starts with neither `env:` nor `file:`.
+    #[error("expected a secret reference, `env:NAME` or `file:PATH`")]
     NoScheme,
-    /// What follows `env:` is no name.
-    #[error("what follows `env:` is not a name of an environment variable")]
+    /// The variable name is invalid.
+    #[error("`env:` must be followed by a valid environment variable name")]
     BadName,
-    /// What follows `file:` is no path.
-    #[error("what follows `file:` is not a path")]
+    /// The path is empty, too long, or contains a control character.
+    #[error("`file:` must be followed by a valid path")]
     BadPath,
 }
 
-/// True for a name that an environment variable can have: letters, digits and underscores, no digit first.
+/// Whether `name` is a valid environment variable name: letters, digits and underscores, not
+/// starting with a digit.
 pub fn is_variable_name(name: &str) -> bool {
     let first = |c: char| c.is_ascii_alphabetic() || c == '_';
     name.starts_with(first) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')

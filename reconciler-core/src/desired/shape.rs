@@ -1,4 +1,4 @@
-//! The whole declared shape, its generation, and its expansion into slots.
+//! The desired state of a whole run, and the edits that produce its next generation.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -19,58 +19,58 @@ use crate::{
     redact::Redacted,
 };
 
-/// Why a set of groups is not a shape, or may not follow the present one.
+/// A shape is invalid, or may not follow the current one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShapeError {
-    /// Two groups have one name.
+    /// Two groups have the same name.
     #[error("group `{0}` is declared twice")]
     DuplicateGroup(GroupId),
-    /// More groups than a run may have.
+    /// The run has too many groups.
     #[error("{0} groups are declared; at most {max} are allowed", max = limits::GROUPS_MAX)]
     TooManyGroups(usize),
-    /// More nodes than a group may have.
-    #[error("group `{group}` wants {count} nodes; at most {max} are allowed", max = limits::GROUP_COUNT_MAX)]
+    /// A group has too many nodes.
+    #[error("group `{group}` declares {count} nodes; at most {max} are allowed", max = limits::GROUP_COUNT_MAX)]
     CountTooLarge {
         /// The group.
         group: GroupId,
-        /// What it wants.
+        /// The requested count.
         count: u32,
     },
-    /// More nodes than a run may have.
-    #[error("{0} nodes are wanted in all; at most {max} are allowed", max = limits::NODES_MAX)]
+    /// The run has too many nodes.
+    #[error("{0} nodes are declared in total; at most {max} are allowed", max = limits::NODES_MAX)]
     TooManyNodes(u64),
-    /// The gates between its groups make no sense.
+    /// The dependencies between groups are invalid.
     #[error(transparent)]
     Gate(#[from] GateError),
     /// The shape belongs to another run.
-    #[error("the shape is for run {found}, this is run {expected}")]
+    #[error("the shape is for run {found}, but this is run {expected}")]
     WrongRun {
-        /// The run that is driven.
+        /// The current run.
         expected: Uuid,
         /// The run that the shape names.
         found: Uuid,
     },
-    /// The generation went back.
-    #[error("generation {found} is older than the present {present}")]
+    /// The generation is lower than the current one.
+    #[error("generation {found} is older than the current generation {present}")]
     GenerationRegressed {
-        /// The present generation.
+        /// The current generation.
         present: Generation,
-        /// The one that was offered.
+        /// The generation that was given.
         found: Generation,
     },
-    /// The content changed under one generation.
-    #[error("generation {0} was given again with other content")]
+    /// The content changed, but the generation did not.
+    #[error("the shape has changed, but its generation is still {0}")]
     SilentChange(Generation),
 }
 
-/// What should be, as of one generation. Immutable: an edit makes a new one.
+/// The desired state of a run at one generation. It is immutable: every edit returns a new shape.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterShape {
     /// The name of the run.
     pub run: RunName,
     /// The identity of the run.
     pub uuid: Uuid,
-    /// Rises with every change of content.
+    /// Increases with every change of content.
     pub generation: Generation,
     pub(super) groups: Groups,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -85,10 +85,11 @@ pub struct ClusterShape {
 }
 
 impl ClusterShape {
-    /// Makes a shape of `groups`.
+    /// Creates a shape from `groups`.
     ///
     /// # Errors
-    /// Refuses a duplicate group, too many groups, a count over the limit, and gates that make no sense.
+    ///
+    /// Fails on a duplicate group, too many groups or nodes, or invalid dependencies.
     pub fn new(
         run: RunName,
         uuid: Uuid,
@@ -117,18 +118,18 @@ impl ClusterShape {
         Ok(Self { generation, groups: map.into(), ..Self::empty(run, uuid) })
     }
 
-    /// The same shape with these guardrails in the place of its own.
+    /// Replaces the guardrails.
     #[must_use]
     pub fn guarded(self, guardrails: Vec<Guardrail>) -> Self {
         Self { guardrails, ..self }
     }
 
-    /// What it forbids of plans, and what it wants said before.
+    /// The guardrails that restrict plans.
     pub fn guardrails(&self) -> &[Guardrail] {
         &self.guardrails
     }
 
-    /// The config file that it was last applied from.
+    /// The config file that the shape was last applied from.
     pub const fn origin(&self) -> &Origin {
         &self.origin
     }
@@ -139,7 +140,7 @@ impl ClusterShape {
         Self { origin, ..self.clone() }
     }
 
-    /// The next generation of this shape with other groups; what stands beside the groups stays.
+    /// The next generation with other groups. Guardrails and settings are kept.
     fn regrouped(
         &self,
         groups: impl IntoIterator<Item = RunNodeGroupSpec>,
@@ -149,16 +150,17 @@ impl ClusterShape {
         Ok(Self { settings, ..next.guarded(self.guardrails.clone()) })
     }
 
-    /// Checks a shape that came from elsewhere as `new` checks its own.
+    /// Validates a deserialised shape.
     ///
     /// # Errors
-    /// Refuses what `new` refuses.
+    ///
+    /// Fails where [`Self::new`] would.
     pub fn check(&self) -> Result<(), ShapeError> {
         let groups = self.groups.values().map(|group| RunNodeGroupSpec::clone(group));
         Self::new(self.run.clone(), self.uuid, self.generation, groups).map(drop)
     }
 
-    /// The shape of a run that nobody gave one yet: generation 0, without groups.
+    /// The shape of a new run: generation 0, with no groups.
     pub const fn empty(run: RunName, uuid: Uuid) -> Self {
         let generation = Generation::new(0);
         Self {
@@ -178,36 +180,37 @@ impl ClusterShape {
         self.groups.values()
     }
 
-    /// Every group's name with what it wants in brief, in order.
+    /// The name and summary of every group, in name order.
     pub(crate) fn briefs(&self) -> &[(GroupId, Option<Brief>)] {
         self.groups.briefs()
     }
 
-    /// One group.
+    /// The group with this name.
     pub fn group(&self, group: &GroupId) -> Option<&Arc<RunNodeGroupSpec>> {
         self.groups.get(group)
     }
 
-    /// The group of a slot, if the slot is wanted.
+    /// The group of `slot`, if the slot is within the group's count.
     pub fn wanted(&self, slot: &LogicalNodeId) -> Option<&Arc<RunNodeGroupSpec>> {
         self.groups.get(&slot.group).filter(|group| slot.index < group.count)
     }
 
-    /// How many nodes each group wants.
+    /// The desired count of each group.
     pub fn counts(&self) -> BTreeMap<GroupId, u32> {
         self.groups.values().map(|group| (group.group.clone(), group.count)).collect()
     }
 
-    /// How many of each group's nodes are switched off.
+    /// The number of stopped slots in each group.
     pub fn offs(&self) -> BTreeMap<GroupId, u32> {
         let off = |group: &Arc<RunNodeGroupSpec>| group.power.off_count(group.count);
         self.groups.values().map(|group| (group.group.clone(), off(group))).collect()
     }
 
-    /// The same shape with other counts, as the next generation; groups that are not named keep theirs.
+    /// The next generation with other counts. Groups that are not named keep theirs.
     ///
     /// # Errors
-    /// Refuses a count over the limit.
+    ///
+    /// Fails if a count exceeds the limit.
     pub fn with_counts(&self, counts: &BTreeMap<GroupId, u32>) -> Result<Self, ShapeError> {
         let groups = self.groups.values().map(|group| {
             let mut group = RunNodeGroupSpec::clone(group);
@@ -217,7 +220,7 @@ impl ClusterShape {
         self.regrouped(groups)
     }
 
-    /// The same shape with other nodes in some groups, as the next generation; counts and policies stay.
+    /// The next generation with other specs for some groups. Counts and policies are kept.
     #[must_use]
     pub fn with_specs(&self, specs: impl IntoIterator<Item = (GroupId, Arc<NodeSpec>)>) -> Self {
         let groups = self.groups.changed(|groups| {
@@ -244,10 +247,11 @@ impl ClusterShape {
         Self { groups, ..self.clone() }
     }
 
-    /// The same shape with `group` in the place of the one of its name, or added, as the next generation.
+    /// The next generation with `group` added, or replacing the group of the same name.
     ///
     /// # Errors
-    /// Refuses what `new` refuses.
+    ///
+    /// Fails where [`Self::new`] would.
     pub fn with_group(&self, group: RunNodeGroupSpec) -> Result<Self, ShapeError> {
         let others = self.groups.values().filter(|other| other.group != group.group);
         let mut groups: Vec<_> = others.map(|other| RunNodeGroupSpec::clone(other)).collect();
@@ -255,7 +259,7 @@ impl ClusterShape {
         self.regrouped(groups)
     }
 
-    /// The same shape with every count at zero, as the next generation.
+    /// The next generation with every count at zero.
     #[must_use]
     pub fn emptied(&self) -> Self {
         let groups = self.groups.changed(|groups| {
@@ -266,7 +270,7 @@ impl ClusterShape {
         Self { groups, generation: self.generation.next(), ..self.clone() }
     }
 
-    /// The same shape with another power for each of the named groups, as the next generation.
+    /// The next generation with another run state for each named group.
     #[must_use]
     pub fn with_power(&self, power: BTreeMap<GroupId, DesiredRunState>) -> Self {
         let groups = self.groups.changed(|groups| {
@@ -279,7 +283,7 @@ impl ClusterShape {
         Self { groups, generation: self.generation.next(), ..self.clone() }
     }
 
-    /// The same shape with the rounds that `live` has: what a declaration does not know of, it does not undo.
+    /// The same generation with the restart counts of `live`, which a config file does not declare.
     #[must_use]
     pub fn with_rounds_of(&self, live: &Self) -> Self {
         let groups = self.groups.changed(|groups| {
@@ -294,10 +298,11 @@ impl ClusterShape {
         Self { groups, ..self.clone() }
     }
 
-    /// The same shape without the named groups, as the next generation.
+    /// The next generation without the named groups.
     ///
     /// # Errors
-    /// Refuses to take away what another group waits for.
+    ///
+    /// Fails if a remaining group depends on a removed one.
     pub fn without(&self, names: &BTreeSet<GroupId>) -> Result<Self, ShapeError> {
         let left = self.groups.values().filter(|group| !names.contains(&group.group));
         let left = left.map(|group| RunNodeGroupSpec::clone(group));
@@ -310,7 +315,7 @@ impl ClusterShape {
         Self { generation, ..self.clone() }
     }
 
-    /// The same shape with the digests that this version makes: what another version wrote is brought up (C13).
+    /// The same shape with its digests recomputed, for a shape that another version stored.
     #[must_use]
     pub fn redigested(&self) -> Self {
         let group = |(name, group): (&GroupId, &Arc<RunNodeGroupSpec>)| {
@@ -322,20 +327,22 @@ impl ClusterShape {
         Self { groups: groups.into(), ..self.clone() }
     }
 
-    /// True if both declare the same groups and guardrails, whatever their generations and the version of their
-    /// digests.
+    /// Whether both declare the same groups, guardrails and settings.
+    ///
+    /// The generation and the digest version are ignored.
     pub fn same_content(&self, other: &Self) -> bool {
         let groups = self.groups.len() == other.groups.len()
             && self.groups.values().zip(other.groups.values()).all(|(a, b)| a.same_content(b));
-        let beside = self.guardrails == other.guardrails
+        let settings = self.guardrails == other.guardrails
             && self.settings.declared == other.settings.declared;
-        groups && beside && self.uuid == other.uuid && self.run == other.run
+        groups && settings && self.uuid == other.uuid && self.run == other.run
     }
 
-    /// Checks that `next` may follow this shape (R20 to R22).
+    /// Checks that `next` may follow this shape.
     ///
     /// # Errors
-    /// Refuses another run, an older generation, and changed content under the same generation.
+    ///
+    /// Fails for another run, an older generation, or changed content under the same generation.
     pub fn may_become(&self, next: &Self) -> Result<(), ShapeError> {
         if next.uuid != self.uuid {
             return Err(ShapeError::WrongRun { expected: self.uuid, found: next.uuid });
@@ -352,13 +359,15 @@ impl ClusterShape {
         Ok(())
     }
 
-    /// Every wanted slot in order, each with its first attempt (R18).
+    /// The spec of the first attempt of every desired slot, in order.
     pub fn expand(&self) -> Vec<LogicalNodeSpec> {
         let expand = |group: &Arc<_>| expand_node_group(group, self.uuid, self.generation);
         self.groups.values().flat_map(expand).collect()
     }
 
-    /// The spec of one attempt of one slot of `group`, which got its record in the generation `born`.
+    /// The spec of one attempt of a slot of `group`.
+    ///
+    /// `born` is the generation in which the slot got its record.
     pub fn stamp(
         &self,
         group: &RunNodeGroupSpec,

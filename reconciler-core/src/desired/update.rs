@@ -1,65 +1,66 @@
-//! How the nodes of a group give way to another revision: all at once, or a few at a time within a budget.
+//! The update policy: how a group's nodes are replaced when its revision changes.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{canonical::Canon, limits, time::Millis};
 
-/// In which order old nodes go and new ones come.
+/// The order in which old nodes are removed and new ones created.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum UpdateMode {
-    /// Every old node is gone before the first new one is made: downtime, and never two revisions at once.
+    /// Removes every old node first. This causes downtime, but never runs two revisions at once.
     Recreate,
-    /// A few at a time: no more are missing, and no more exist, than the budget says.
+    /// Replaces a few nodes at a time, within `max_surge` and `max_unavailable`.
     #[default]
     Rolling,
 }
 
-/// A number of nodes, or a share of the group.
+/// A number of nodes, or a percentage of the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Amount {
-    /// So many.
+    /// An absolute number.
     Nodes(u32),
-    /// So many of each hundred.
+    /// A percentage of the group's count.
     Percent(u32),
 }
 
-/// What happens to an update that makes no progress in time.
+/// The response to a failed update.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum OnFailure {
-    /// The group goes back to the revision that served before (D4).
+    /// Roll back to the previous revision.
     #[default]
     Rollback,
-    /// The group is held as it stands, until a person decides.
+    /// Hold the group as it is until an operator decides.
     Hold,
 }
 
-/// How a group's nodes give way to another revision.
+/// How a group's nodes are replaced when its revision changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct UpdatePolicy {
-    /// In which order.
+    /// The order of replacement.
     pub mode: UpdateMode,
-    /// How many may exist beyond the count; a share is rounded up.
+    /// How many nodes may exist beyond the count. A percentage is rounded up.
     pub max_surge: Amount,
-    /// How many may be missing from the count; a share is rounded down.
+    /// How many nodes may be unavailable. A percentage is rounded down.
     pub max_unavailable: Amount,
     /// How long an update may go without one more node of the new revision being ready.
     pub progress_deadline: Millis,
-    /// How long a new node must be ready before the next old one may go for it.
+    /// How long a new node must be ready before the next old one is replaced.
     pub observation: Millis,
-    /// What happens after the deadline.
+    /// The response to a failed update.
     pub on_failure: OnFailure,
 }
 
 impl Default for UpdatePolicy {
-    /// One at a time and never two attempts of a slot: what a node owns (a port, a directory) may bear no twin.
+    /// One node at a time and no surge, because two attempts of a slot may conflict over a port or
+    /// a directory.
     fn default() -> Self {
         Self {
             mode: UpdateMode::Rolling,
@@ -73,7 +74,7 @@ impl Default for UpdatePolicy {
 }
 
 impl Amount {
-    /// True if it is nothing, whatever the group's size.
+    /// Whether the amount is zero for any group size.
     pub const fn is_zero(self) -> bool {
         matches!(self, Self::Nodes(0) | Self::Percent(0))
     }
@@ -97,7 +98,7 @@ impl Amount {
 }
 
 impl UpdatePolicy {
-    /// How many of `count` may exist beyond it; none where every old node goes first.
+    /// How many nodes may exist beyond `count`. Always zero in recreate mode.
     pub fn surge(&self, count: u32) -> u32 {
         match self.mode {
             UpdateMode::Recreate => 0,
@@ -105,9 +106,10 @@ impl UpdatePolicy {
         }
     }
 
-    /// How many of `count` may be missing.
+    /// How many of `count` nodes may be unavailable.
     ///
-    /// Where both shares come to nothing, one may be: an update that may neither add nor take would never end.
+    /// If both limits come to zero, one node may be, because the update could not progress
+    /// otherwise.
     pub fn unavailable(&self, count: u32) -> u32 {
         match self.mode {
             UpdateMode::Recreate => count,

@@ -1,4 +1,4 @@
-//! Finds every drift of a run: providers, then groups, then slots, each once, in a stable order.
+//! Finds all drift in a run, in a stable order: providers, then groups, then slots.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -20,9 +20,9 @@ use crate::{
     observed::{ClusterState, GroupState},
 };
 
-/// Every drift between `observed` and `desired`, sorted; costs the number of nodes.
+/// Lists every difference between `observed` and `desired`, sorted. Linear in the number of nodes.
 ///
-/// `fence` is that of the controller that asks, where there is one.
+/// `fence` is the calling driver's fence, if there is a driver.
 pub fn classify(
     observed: &ClusterState,
     desired: &ClusterShape,
@@ -46,8 +46,9 @@ pub fn classify(
     out
 }
 
-/// The drifts that refuse the plans of their group, sorted. Costs the number of groups, and of nodes in those
-/// groups alone in which something is held.
+/// Lists the drift that blocks plans for its group, sorted.
+///
+/// Records are read only in groups that have a held slot.
 pub fn refusals(observed: &ClusterState, fence: Option<Fence>) -> Vec<(GroupId, Drift)> {
     let mut out = Vec::new();
     for (name, state) in observed.groups() {
@@ -73,11 +74,11 @@ fn sort(drifts: &mut Vec<Drift>) {
             &b.found,
         ))
     });
-    // A lease that is listed twice alike is one.
+    // A provider may list the same lease twice.
     drifts.dedup();
 }
 
-/// Providers that are in use and were not seen, or not in full (R162).
+/// Reports providers in use whose last listing is missing or partial.
 fn providers(observed: &ClusterState, desired: &ClusterShape, out: &mut Vec<Drift>) {
     let wanted = desired.groups().filter(|g| g.count > 0).map(|g| &g.spec.provider);
     let known = observed.providers().keys();
@@ -90,17 +91,17 @@ fn providers(observed: &ClusterState, desired: &ClusterShape, out: &mut Vec<Drif
             Some(why) if partial => (
                 DriftKind::PartlyObserved,
                 why.to_string(),
-                "it showed a part of what it holds: what is not shown counts as there",
+                "the provider listed only some of its nodes; the others are assumed to exist",
             ),
             Some(why) => (
                 DriftKind::Unobserved,
                 why.to_string(),
-                "it could not be looked at: nothing is claimed of its nodes",
+                "the provider could not be listed, so the state of its nodes is unknown",
             ),
             None if state.is_none_or(|state| state.listed_at.is_none()) => (
                 DriftKind::Unobserved,
                 String::from("no listing yet"),
-                "it was not looked at: nothing is claimed of its nodes",
+                "the provider has not been listed, so the state of its nodes is unknown",
             ),
             None => continue,
         };
@@ -118,14 +119,14 @@ fn group(
     let subject = || DriftSubject::Group(name.clone());
     if let Some(hold) = state.and_then(GroupState::hold) {
         let doubt = match hold.code {
-            // Nothing of what was observed is in doubt.
+            // These holds do not put the observations in doubt.
             HoldCode::UpdateStalled
             | HoldCode::IrreversibleHook
             | HoldCode::RestoredHealthFailed
             | HoldCode::PlanningIncomplete
             | HoldCode::HandedOver => None,
             HoldCode::MassUnhealthy => {
-                Some((DriftKind::MassUnhealthy, "too many look broken at once to act on it"))
+                Some((DriftKind::MassUnhealthy, "too many nodes appear unhealthy at once to replace them safely"))
             }
             HoldCode::CrashLoop
             | HoldCode::Refused
@@ -136,21 +137,21 @@ fn group(
             | HoldCode::DuplicateIdentity
             | HoldCode::ExitUnknown
             | HoldCode::HookUnknown => {
-                Some((DriftKind::Implausible, "too many vanished at once to believe it"))
+                Some((DriftKind::Implausible, "too many nodes went missing at once to trust the listing"))
             }
         };
         if let Some((kind, reason)) = doubt {
-            let both = ("a believable observation", hold.text.to_string());
+            let both = ("a plausible observation", hold.text.to_string());
             out.push(Drift::new(subject(), kind, both, reason).of_hold());
         }
     }
     let count = spec.map_or(0, |spec| spec.count);
-    let there = state.map_or(0, |g| g.owning().saturating_add(g.strays()));
-    // What is switched off keeps the lease that it has, and needs none.
+    let existing = state.map_or(0, |g| g.owning().saturating_add(g.strays()));
+    // A stopped slot keeps its lease if it has one, but does not need one.
     let least = spec.map_or(0, RunNodeGroupSpec::count_on);
-    if !(least..=count).contains(&there) {
-        let both = (format!("{count} nodes"), format!("{there} at the providers"));
-        out.push(Drift::new(subject(), DriftKind::Replicas, both, "another number is wanted"));
+    if !(least..=count).contains(&existing) {
+        let both = (format!("{count} nodes"), format!("{existing} at the providers"));
+        out.push(Drift::new(subject(), DriftKind::Replicas, both, "the number of nodes differs from the declared count"));
     }
     slots(name, spec, state, out);
 }
@@ -171,60 +172,60 @@ fn slots(
     out.extend(missing.map(|index| slot::missing(LogicalNodeId::new(name.clone(), index))));
 }
 
-/// What is there and no record accounts for: a second one of an attempt, a newer controller's, or any other.
+/// Reports leases without a record: duplicates, those of a newer driver, and other orphans.
 fn unaccounted(
     state: &GroupState,
     desired: Option<&ClusterShape>,
     fence: Option<Fence>,
     out: &mut Vec<Drift>,
 ) {
-    let mut places: BTreeMap<(u32, Uuid), BTreeSet<(&ProviderName, &str)>> = BTreeMap::new();
+    let mut locations: BTreeMap<(u32, Uuid), BTreeSet<(&ProviderName, &str)>> = BTreeMap::new();
     for (provider, owned) in state.orphans().filter(|(_, owned)| !owned.site.unproven) {
         let identity = (owned.slot.index, owned.attempt);
-        places.entry(identity).or_default().insert((provider, owned.lease.id.as_str()));
+        locations.entry(identity).or_default().insert((provider, owned.lease.id.as_str()));
     }
     for (provider, owned) in state.orphans() {
         let subject = DriftSubject::Slot(owned.slot.clone());
-        let found = format!("{provider} holds {}", owned.description());
-        let twins = places.get(&(owned.slot.index, owned.attempt)).map_or(0, BTreeSet::len);
+        let found = format!("{provider} has {}", owned.description());
+        let copies = locations.get(&(owned.slot.index, owned.attempt)).map_or(0, BTreeSet::len);
         let record = state.record(owned.slot.index);
         let recorded = record.filter(|record| record.attempt.uuid == owned.attempt);
         let recorded = recorded.and_then(|record| record.stage.lease());
         let held = record.and_then(|record| record.hold.as_ref());
         let of_record = record.is_some_and(|record| record.attempt.uuid == owned.attempt);
         if of_record && held.is_some_and(|hold| hold.code == HoldCode::DuplicateIdentity) {
-            // The hold tells it, with both names.
+            // The hold already reports both leases.
             continue;
         }
         if fence.is_some_and(|ours| owned.fence > ours) {
             let ours = fence.map(|fence| fence.to_string()).unwrap_or_default();
             let both = (format!("fence {ours} at most"), format!("{found}, fence {}", owned.fence));
-            let reason = "a newer controller made it";
+            let reason = "the lease was created by a newer driver";
             out.push(Drift::new(subject, DriftKind::Fence, both, reason));
-        } else if !owned.site.unproven && (recorded.is_some() || twins > 1) {
+        } else if !owned.site.unproven && (recorded.is_some() || copies > 1) {
             let expected = recorded
-                .map_or_else(|| String::from("one lease"), |l| format!("lease {} alone", l.id));
-            let reason = "one identity was observed in two places";
+                .map_or_else(|| String::from("one lease"), |l| format!("only lease {}", l.id));
+            let reason = "two leases have the same attempt id";
             out.push(Drift::new(subject, DriftKind::DuplicateIdentity, (expected, found), reason));
         } else {
-            let both = ("only what a record accounts for", found);
+            let both = ("only tracked leases", found);
             let wanted = desired.and_then(|desired| desired.wanted(&owned.slot));
             let other = wanted.is_some_and(|wanted| owned.is_other_than(wanted.revision));
             let reason = if !other && desired.is_some_and(|it| is_awaited(state, it, owned)) {
-                "no record accounts for it yet; it has the identity that its slot gets, and is adopted"
+                "the lease is not tracked yet, but matches its slot and will be adopted"
             } else if owned.site.spent {
-                "no record accounts for it; it has ended, and its name is taken until it is removed"
+                "the untracked lease has exited, and blocks its name until you remove it"
             } else if other {
-                "no record accounts for it; it was made of another revision, so it is counted and left alone"
+                "the untracked lease has another revision; it is counted but left alone"
             } else {
-                "no record accounts for it; it is counted and left alone"
+                "the lease is not tracked; it is counted but left alone"
             };
             out.push(Drift::new(subject, DriftKind::Unmanaged, both, reason));
         }
     }
 }
 
-/// True if the record that `desired` gives its slot has the identity of `owned`.
+/// Whether `owned` has the attempt id that its slot is about to get, and so will be adopted.
 fn is_awaited(state: &GroupState, desired: &ClusterShape, owned: &OwnedLease) -> bool {
     let wanted = desired.wanted(&owned.slot).filter(|_| state.record(owned.slot.index).is_none());
     wanted.is_some_and(|wanted| {

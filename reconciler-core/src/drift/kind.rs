@@ -1,4 +1,4 @@
-//! What a drift is: its kind, how much it weighs, and who mends it.
+//! Describes a drift: its kind, its severity, and whether the driver or an operator repairs it.
 
 use alloc::{format, string::String};
 use core::fmt;
@@ -10,45 +10,45 @@ use crate::{
     id::{GroupId, LogicalNodeId, ProviderName},
 };
 
-/// What kind of drift it is; the order is that of the lists, the text form is stable.
+/// The kind of a drift. Lists are sorted in this order, and the names are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DriftKind {
-    /// A provider could not be looked at: nothing can be claimed of it.
+    /// A provider could not be listed, so the state of its nodes is unknown.
     Unobserved,
-    /// A provider showed a part of what it holds.
+    /// A provider returned a partial listing.
     PartlyObserved,
-    /// More vanished from a listing at once than is believed.
+    /// Too many nodes went missing from a listing at once to trust it.
     Implausible,
-    /// More of a group looks broken at once than is believed.
+    /// Too many nodes of a group appear unhealthy at once to replace them safely.
     MassUnhealthy,
-    /// A group has another number of nodes than it should.
+    /// A group has more or fewer nodes than declared.
     Replicas,
-    /// A wanted slot has no node.
+    /// A desired slot has no node.
     Missing,
-    /// A listing lacks a node that was there.
+    /// A known node is missing from a listing.
     ReportedMissing,
-    /// A node that is no longer wanted is there.
+    /// A node exists that is no longer desired.
     Unwanted,
-    /// A resource of this run that no record accounts for.
+    /// A resource of this run has no record.
     Unmanaged,
-    /// One identity was observed in two places.
+    /// Two leases have the same attempt id.
     DuplicateIdentity,
-    /// The state of a slot makes no sense.
+    /// The record of a slot is inconsistent.
     UnknownState,
-    /// A newer controller's mark.
+    /// A resource carries the fence of a newer driver.
     Fence,
-    /// Whether an effect happened is not known.
+    /// The outcome of an effect is unknown.
     OutcomeUnknown,
-    /// A lease without a running workload.
+    /// A lease has no running workload.
     Created,
-    /// A workload ended.
+    /// A workload exited.
     Exited,
     /// An attempt failed in another way.
     Failed,
-    /// A probe fails, or a sign that nobody confirmed says that the workload ended.
+    /// A probe is failing, or an unconfirmed report says that the workload exited.
     Unhealthy,
-    /// A declared probe has no verdict yet, or cannot be asked.
+    /// A declared probe has no verdict yet, or cannot be run.
     HealthUnknown,
     /// The image differs.
     Image,
@@ -56,39 +56,39 @@ pub enum DriftKind {
     Ports,
     /// The mounts differ.
     Mounts,
-    /// Another part of what a node is differs.
+    /// Another part of the spec differs.
     Revision,
-    /// How a node is treated differs.
+    /// The policy or the run state differs.
     Policy,
 }
 
-/// How much a drift weighs.
+/// The severity of a drift.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {
-    /// Worth knowing.
+    /// For information only.
     Info,
-    /// Not as it should be.
+    /// The state is not as declared.
     Warning,
     /// Something is broken.
     Error,
-    /// Nothing may be decided before it is resolved.
+    /// The drift must be resolved before anything is planned.
     Blocker,
 }
 
-/// Who mends a drift.
+/// How a drift gets repaired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Repair {
-    /// The driver, by its next steps.
+    /// The driver repairs it automatically.
     Driver,
-    /// A person; the driver leaves it alone and goes on with the rest.
+    /// An operator must repair it. The driver leaves it alone and continues with the rest.
     Person,
-    /// A person, and plans that would act on its group are refused until then.
+    /// An operator must repair it, and plans that affect its group are refused until then.
     Refused,
 }
 
-/// What a drift is about; providers come first, then groups, then slots.
+/// The object that has drifted. Providers sort first, then groups, then slots.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DriftSubject {
     /// A provider.
@@ -99,24 +99,24 @@ pub enum DriftSubject {
     Slot(LogicalNodeId),
 }
 
-/// One difference between what is desired and what is observed.
+/// One difference between the desired and the observed state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drift {
-    /// What it is about.
+    /// The object that has drifted.
     pub subject: DriftSubject,
-    /// What kind it is.
+    /// The kind of difference.
     pub kind: DriftKind,
-    /// How much it weighs.
+    /// How serious it is.
     pub severity: Severity,
-    /// Who mends it.
+    /// How it gets repaired.
     pub repair: Repair,
-    /// What is desired.
+    /// The desired value.
     pub expected: String,
-    /// What is observed.
+    /// The observed value.
     pub found: String,
-    /// Why it is one, in plain words.
+    /// An explanation for the user.
     pub reason: &'static str,
-    /// True if a hold stands behind it, which can be released.
+    /// Whether the drift comes from a hold, which can be released.
     is_held: bool,
 }
 
@@ -148,7 +148,7 @@ impl DriftKind {
         Self::Policy,
     ];
 
-    /// The stable text of the kind.
+    /// The stable name of the kind.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Unobserved => "unobserved",
@@ -177,7 +177,7 @@ impl DriftKind {
         }
     }
 
-    /// How much a drift of this kind weighs.
+    /// The default severity of this kind.
     pub const fn severity(self) -> Severity {
         match self {
             Self::Replicas | Self::Unwanted | Self::HealthUnknown | Self::Policy => Severity::Info,
@@ -200,7 +200,7 @@ impl DriftKind {
         }
     }
 
-    /// Who mends a drift of this kind, unless a hold says that it takes a person.
+    /// How this kind gets repaired, unless a hold requires an operator.
     pub const fn repair(self) -> Repair {
         match self {
             Self::DuplicateIdentity | Self::UnknownState | Self::Fence => Repair::Refused,
@@ -229,7 +229,7 @@ impl DriftKind {
 }
 
 impl Severity {
-    /// The severity in a word.
+    /// The stable name of the severity.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Info => "info",
@@ -252,30 +252,30 @@ impl Drift {
         Self { subject, kind, severity, repair, expected, found, reason, is_held: false }
     }
 
-    /// The same drift, which is that of a hold.
+    /// Marks the drift as coming from a hold.
     pub(super) fn of_hold(mut self) -> Self {
         self.is_held = true;
         self
     }
 
-    /// The same drift, which a hold leaves to a person.
+    /// Marks the drift as blocked by a hold, so that an operator must repair it.
     pub(super) fn held(mut self) -> Self {
         self.severity = self.severity.max(Severity::Error);
         self.repair = self.repair.max(Repair::Person);
         self.of_hold()
     }
 
-    /// What differs in one stable text.
+    /// The desired and observed values in the stable form `desired=…;observed=…`.
     pub fn detail(&self) -> String {
         format!("desired={};observed={}", self.expected, self.found)
     }
 
-    /// The command that leads on, where the driver does not.
+    /// The command that an operator should run next, if the driver cannot repair the drift.
     pub fn way_out(&self) -> Option<String> {
         let subject = &self.subject;
         match (self.repair, &self.subject) {
             (Repair::Driver, _) | (_, DriftSubject::Provider(_)) => None,
-            // Which of the two is to stay is for a person to say, at the provider.
+            // An operator must choose, at the provider, which of the two leases to keep.
             (_, DriftSubject::Slot(_)) if self.kind == DriftKind::DuplicateIdentity => {
                 Some(format!("levelhead explain {subject}"))
             }

@@ -1,8 +1,8 @@
-//! Drift: where what is observed is not what is desired, each case with its kind, severity and reason.
+//! Lists the differences between observed and desired state, each with a kind, severity and reason.
 //!
-//! Pure, and beside the decision: what may be repaired is repaired by the decider whether or not anyone reads
-//! this; what may not is shown here, and refuses the plans of its group. How a case is named stands in `kind`,
-//! how it is found in `classify`, `slot`, `spec` and `policy`.
+//! This module only reports: `reconcile` repairs what it can without consulting it. Drift that
+//! cannot be repaired automatically is shown to the user, and some kinds block plans for their
+//! group.
 
 mod classify;
 mod kind;

@@ -1,5 +1,6 @@
-//! What of a node's treatment differs, part by part (R163). Probes and hooks are only named: their commands may be
-//! secret.
+//! Compares a node's policy with the declared one.
+//!
+//! Probes and hooks are named but not shown, because their commands may contain secrets.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -9,7 +10,6 @@ use crate::{
     id::LogicalNodeId,
 };
 
-/// The drifts between how an attempt is treated and what is declared.
 pub(super) fn differences(
     slot: &LogicalNodeId,
     wanted: &Policy,
@@ -22,27 +22,27 @@ pub(super) fn differences(
     if wanted.after != present.after {
         add(
             (gates(&wanted.after), gates(&present.after)),
-            "it has other dependencies than its group",
+            "the node's dependencies differ from its group's",
         );
     }
     let others = other_parts(wanted, present);
     if !others.is_empty() {
-        let both = ("the declared policy".into(), format!("other {}", others.join(", ")));
-        add(both, "it is treated as its group was before the last change");
+        let both = ("the declared policy".into(), format!("different {}", others.join(", ")));
+        add(both, "the node still has its group's previous policy");
     }
 }
 
 fn gates(after: &Gates) -> String {
     if after.is_empty() {
-        return "no dependency".into();
+        return "no dependencies".into();
     }
     let each: Vec<_> = after.iter().map(|(on, until)| format!("{on} {}", until.as_str())).collect();
     format!("after {}", each.join(", "))
 }
 
-/// Names of the parts that differ, beside the dependencies.
+/// The names of the fields that differ, apart from the dependencies.
 fn other_parts(wanted: &Policy, present: &Policy) -> Vec<&'static str> {
-    // Taken apart in full, so that a new part cannot be forgotten here.
+    // No rest pattern, so that a new field cannot be forgotten here.
     let Policy {
         restart,
         timeouts,

@@ -1,4 +1,4 @@
-//! The drifts of one slot, read from its record.
+//! Finds the drift of one slot from its record.
 
 use alloc::{
     format,
@@ -18,26 +18,26 @@ use crate::{
     observed::{FailureFacts, NodeRecord, NodeStage, ProbeVerdict},
 };
 
-/// A wanted slot without a record.
+/// The drift of a desired slot that has no record.
 pub(super) fn missing(slot: LogicalNodeId) -> Drift {
     let both = ("a node", "no record");
-    Drift::new(DriftSubject::Slot(slot), DriftKind::Missing, both, "wanted, and not there")
+    Drift::new(DriftSubject::Slot(slot), DriftKind::Missing, both, "the node does not exist yet")
 }
 
-/// What forbids to act on the slot at all, if anything does.
+/// The drift of a slot whose hold forbids every action.
 pub(super) fn forbidden(record: &NodeRecord) -> Option<Drift> {
     let hold = record.hold.as_ref()?;
     let (kind, expected, reason) = match hold.code {
         HoldCode::Unrecognised => {
-            (DriftKind::UnknownState, "a record that makes sense", "its record makes no sense")
+            (DriftKind::UnknownState, "a consistent record", "the node's record is inconsistent")
         }
         HoldCode::NewerFence => {
-            (DriftKind::Fence, "no newer fence than ours", "a newer controller may own it")
+            (DriftKind::Fence, "this driver's fence or an older one", "a newer driver may own the node")
         }
         HoldCode::DuplicateIdentity => (
             DriftKind::DuplicateIdentity,
-            "one lease of the attempt",
-            "one identity was observed in two places",
+            "one lease per attempt",
+            "two leases have the same attempt id",
         ),
         HoldCode::CrashLoop
         | HoldCode::Refused
@@ -56,14 +56,14 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Drift> {
     Some(Drift::new(DriftSubject::Slot(record.slot.clone()), kind, both, reason).of_hold())
 }
 
-/// Every drift of a slot that has a record.
+/// Reports all drift of a slot that has a record.
 pub(super) fn of_record(
     record: &NodeRecord,
     wanted: Option<&RunNodeGroupSpec>,
     out: &mut Vec<Drift>,
 ) {
     if let Some(drift) = forbidden(record) {
-        // Nothing else that such a record says can be relied on.
+        // Nothing else in such a record can be trusted.
         out.push(drift);
         return;
     }
@@ -73,39 +73,40 @@ pub(super) fn of_record(
     match wanted {
         None => {
             let both = ("no node", format!("a record in stage {}", stage()));
-            out.push(Drift::new(subject(), DriftKind::Unwanted, both, "it is no longer wanted"));
+            out.push(Drift::new(subject(), DriftKind::Unwanted, both, "the node is no longer declared"));
         }
         Some(wanted) => of_wanted(record, wanted, out),
     }
     if let Some(open) = &record.ambiguity {
-        let both = ("a known outcome", format!("{} without an answer", open.command.as_str()));
-        let reason = "whether its last effect happened is not known";
+        let both = ("a known outcome", format!("no response to {}", open.command.as_str()));
+        let reason = "the outcome of the node's last command is unknown";
         out.push(Drift::new(subject(), DriftKind::OutcomeUnknown, both, reason));
     }
     if record.missing_since.is_some() {
         let lease = record.stage.lease().map_or("a lease", |lease| lease.id.as_str());
         let both = (format!("lease {lease}"), "a complete listing without it");
-        let reason = "the last complete listing lacks it";
+        let reason = "the lease is missing from the provider's latest listing";
         out.push(Drift::new(subject(), DriftKind::ReportedMissing, both, reason));
     }
     if record.suspect_since.is_some() {
-        let both = ("a running workload", "a listing that says that it ended");
-        let reason = "too many are said to have ended at once for it to be believed";
+        let both = ("a running workload", "a listing that reports an exit");
+        let reason = "too many workloads were reported as exited at once to trust the listing";
         out.push(Drift::new(subject(), DriftKind::Unhealthy, both, reason));
     }
     if let Some(hold) = &record.hold {
-        hand_over(&subject(), hold, start, out);
+        mark_held(&subject(), hold, start, out);
     }
 }
 
-/// What a hold stops is for a person; a hold with nothing else to show is shown by itself.
-fn hand_over(subject: &DriftSubject, hold: &Hold, start: usize, out: &mut Vec<Drift>) {
+/// Marks the slot's drift, from `start` on, as needing an operator. If it has none, reports the
+/// hold itself.
+fn mark_held(subject: &DriftSubject, hold: &Hold, start: usize, out: &mut Vec<Drift>) {
     if out.len() == start {
-        let both = ("a node that may move", format!("hold {}", hold.code.as_str()));
-        out.push(Drift::new(subject.clone(), DriftKind::Failed, both, "it is held"));
+        let both = ("no hold", format!("hold {}", hold.code.as_str()));
+        out.push(Drift::new(subject.clone(), DriftKind::Failed, both, "the node is on hold"));
     }
-    let mine = out.split_off(start);
-    out.extend(mine.into_iter().map(Drift::held));
+    let own = out.split_off(start);
+    out.extend(own.into_iter().map(Drift::held));
 }
 
 fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift>) {
@@ -117,38 +118,38 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
         policy::differences(&record.slot, &wanted.policy, &record.policy, out);
     }
     let off = wanted.power.is_off(record.slot.index);
-    let settles = record.stage.workload().is_some() && (off || is_behind(record, wanted));
-    if settles {
-        out.push(of_power(record, off));
+    let must_stop = record.stage.workload().is_some() && (off || is_behind(record, wanted));
+    if must_stop {
+        out.push(of_run_state(record, off));
     }
-    if settles || (off && !matches!(record.stage, NodeStage::Failed { .. })) {
-        // Of a slot that rests, or is about to, there is nothing else to say.
+    if must_stop || (off && !matches!(record.stage, NodeStage::Failed { .. })) {
+        // A slot that is stopped, or about to stop or restart, has no other drift to report.
         return;
     }
-    for (one, whose) in record.attempts().zip(["", " of its candidate"]) {
-        // What does not run, or is on its way out, owes no answer.
+    for (one, suffix) in record.attempts().zip(["", " on the replacement node"]) {
+        // Probes apply only to running workloads that are not being deleted.
         if one.stage.session().is_some() && one.deletion.is_none() {
             let probes = one.policy.probes.declared();
-            out.extend(probes.filter_map(|(kind, _)| of_probe(one, kind, whose)));
+            out.extend(probes.filter_map(|(kind, _)| of_probe(one, kind, suffix)));
         }
     }
     match &record.stage {
         NodeStage::New | NodeStage::LeaseRequested => {
             let both = ("a node", format!("stage {}, no lease", record.stage.name().as_str()));
-            out.push(Drift::new(subject(), DriftKind::Missing, both, "wanted, and not there"));
+            out.push(Drift::new(subject(), DriftKind::Missing, both, "the node does not exist yet"));
         }
         NodeStage::LeaseCreated { lease, .. } | NodeStage::EndpointKnown { lease, .. } => {
             let both = ("a running workload", format!("lease {} without one", lease.id));
-            let reason = "its lease is there and nothing runs on it";
+            let reason = "the lease exists, but its workload is not running";
             out.push(Drift::new(subject(), DriftKind::Created, both, reason));
         }
         NodeStage::Failed { failure, .. } => out.push(failed(record, failure)),
         NodeStage::Destroyed { failure, .. } => {
             let found = match failure {
-                Some(failure) => format!("nothing, after: {}", failure.message),
-                None => "nothing".to_string(),
+                Some(failure) => format!("no node; last failure: {}", failure.message),
+                None => "no node".to_string(),
             };
-            let reason = "wanted, and nothing of it is left";
+            let reason = "the node was destroyed and has not been replaced yet";
             out.push(Drift::new(subject(), DriftKind::Missing, ("a node", found), reason));
         }
         NodeStage::BootstrapRunning { .. } | NodeStage::SwactorJoined { .. } => {}
@@ -159,34 +160,34 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
     }
 }
 
-/// A declared probe that is not known to pass (R159).
-fn of_probe(record: &NodeRecord, probe: ProbeKind, whose: &str) -> Option<Drift> {
-    let trial = record.probe_status(probe);
-    let unknown = |found| (DriftKind::HealthUnknown, found, "its health is not known");
+/// The drift of a declared probe that is not known to pass.
+fn of_probe(record: &NodeRecord, probe: ProbeKind, suffix: &str) -> Option<Drift> {
+    let status = record.probe_status(probe);
+    let unknown = |found| (DriftKind::HealthUnknown, found, "the node's health is unknown");
     let (kind, found, reason) =
-        match (record.verdict(probe), trial.and_then(|t| t.trouble.as_ref())) {
+        match (record.verdict(probe), status.and_then(|t| t.trouble.as_ref())) {
             (ProbeVerdict::Failing, _) => {
-                (DriftKind::Unhealthy, format!("failing: {}", trial?.said), "a probe of it fails")
+                (DriftKind::Unhealthy, format!("failing: {}", status?.said), "a probe is failing")
             }
-            (_, Some(why)) => unknown(format!("not asked: {why}")),
-            (ProbeVerdict::Unproven, None) => unknown("too few answers".to_string()),
+            (_, Some(why)) => unknown(format!("could not run: {why}")),
+            (ProbeVerdict::Unproven, None) => unknown("too few results so far".to_string()),
             (ProbeVerdict::Passing, None) => return None,
         };
-    let both = (format!("a passing {} probe{whose}", probe.as_str()), found);
+    let both = (format!("a passing {} probe{suffix}", probe.as_str()), found);
     Some(Drift::new(DriftSubject::Slot(record.slot.clone()), kind, both, reason))
 }
 
-/// True if a workload runs since before its slot was last asked to begin anew.
+/// Whether the workload started before the latest restart request.
 fn is_behind(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
     record.round < wanted.power.round(record.slot.index)
 }
 
-/// A workload that runs although it is to rest, or to begin anew.
-fn of_power(record: &NodeRecord, off: bool) -> Drift {
+/// The drift of a running workload that should be stopped or restarted.
+fn of_run_state(record: &NodeRecord, off: bool) -> Drift {
     let (expected, reason) = if off {
-        ("no workload", "it runs, and is switched off")
+        ("no workload", "the workload should be stopped, but is still running")
     } else {
-        ("a workload begun anew", "it was asked to begin anew, and runs since before")
+        ("a restarted workload", "a restart was requested and has not happened yet")
     };
     let subject = DriftSubject::Slot(record.slot.clone());
     Drift::new(subject, DriftKind::Policy, (expected, "a running workload"), reason)
@@ -196,8 +197,8 @@ fn failed(record: &NodeRecord, failure: &FailureFacts) -> Drift {
     let subject = DriftSubject::Slot(record.slot.clone());
     let both = ("a running node", failure.message.to_string());
     if failure.class == FailureClass::Workload {
-        Drift::new(subject, DriftKind::Exited, both, "its workload ended")
+        Drift::new(subject, DriftKind::Exited, both, "the workload exited")
     } else {
-        Drift::new(subject, DriftKind::Failed, both, "its attempt failed")
+        Drift::new(subject, DriftKind::Failed, both, "the latest attempt failed")
     }
 }

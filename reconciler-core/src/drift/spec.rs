@@ -1,5 +1,6 @@
-//! What of a node's spec differs, part by part. Values of variables and commands are never shown: they may be
-//! secret, and their names say enough.
+//! Compares a node's spec with the declared one.
+//!
+//! Variables and commands are named but not shown, because they may contain secrets.
 
 use alloc::{
     collections::BTreeSet,
@@ -15,7 +16,6 @@ use crate::{
     observed::{ClusterState, NodeRecord, ProviderMetadata},
 };
 
-/// The drifts between what an attempt implements and what is wanted.
 pub(super) fn differences(
     slot: &LogicalNodeId,
     wanted: &NodeSpec,
@@ -28,21 +28,21 @@ pub(super) fn differences(
     };
     if wanted.shape.image != present.shape.image {
         let both = (text(wanted.shape.image.as_deref()), text(present.shape.image.as_deref()));
-        add(DriftKind::Image, both, "it was made from another image");
+        add(DriftKind::Image, both, "the node was created from a different image");
     }
     let ports = (names(&wanted.boot.ports), names(&present.boot.ports));
     if ports.0 != ports.1 {
         let both = set_difference(&ports.0, &ports.1);
-        add(DriftKind::Ports, both, "it was made with other ports");
+        add(DriftKind::Ports, both, "the node was created with different ports");
     }
     let others = other_parts(wanted, present);
     if !others.is_empty() {
-        let both = ("the declared spec".to_string(), format!("other {}", others.join(", ")));
-        add(DriftKind::Revision, both, "it was made from another revision of its group");
+        let both = ("the declared spec".to_string(), format!("different {}", others.join(", ")));
+        add(DriftKind::Revision, both, "the node was created from a different revision of its group");
     }
 }
 
-/// Ports that were declared and are not where the node is reached.
+/// Reports declared ports that the node's endpoint lacks.
 pub(super) fn unreached_ports(
     slot: &LogicalNodeId,
     wanted: &NodeSpec,
@@ -55,16 +55,16 @@ pub(super) fn unreached_ports(
     }
     let both = set_difference(&wanted, &reached);
     let subject = DriftSubject::Slot(slot.clone());
-    Some(Drift::new(subject, DriftKind::Ports, both, "its provider gave other ports"))
+    Some(Drift::new(subject, DriftKind::Ports, both, "the provider did not allocate every declared port"))
 }
 
-/// Mounts that a node was made with and its provider gives no more, and the other way round (R158).
+/// Reports a difference between a node's mounts and those that its provider now gives new nodes.
 pub(super) fn mounts(observed: &ClusterState, record: &NodeRecord) -> Option<Drift> {
     let present = record.stage.lease()?.handle.get(ProviderMetadata::MOUNTS)?.lines().collect();
     let wanted = names(observed.mounts.get(&record.spec.provider)?);
     (wanted != present).then(|| {
         let subject = DriftSubject::Slot(record.slot.clone());
-        let reason = "it was made with other mounts, and keeps them until it is replaced";
+        let reason = "the node was created with different mounts, and keeps them until it is replaced";
         Drift::new(subject, DriftKind::Mounts, set_difference(&wanted, &present), reason)
     })
 }
@@ -73,11 +73,11 @@ fn names(all: &[String]) -> BTreeSet<&str> {
     all.iter().map(String::as_str).collect()
 }
 
-/// What only one side has, for each side.
+/// The items that only `wanted` has, and those that only `present` has.
 fn set_difference(wanted: &BTreeSet<&str>, present: &BTreeSet<&str>) -> (String, String) {
     let only = |a: &BTreeSet<&str>, b: &BTreeSet<&str>| {
         let only: Vec<&str> = a.difference(b).copied().collect();
-        if only.is_empty() { "nothing more".to_string() } else { only.join(",") }
+        if only.is_empty() { "no others".to_string() } else { only.join(",") }
     };
     (only(wanted, present), only(present, wanted))
 }
@@ -86,9 +86,9 @@ fn text(value: Option<&str>) -> String {
     value.unwrap_or("none").to_string()
 }
 
-/// Names of the parts that differ, beside image and ports.
+/// The names of the fields that differ, apart from the image and the ports.
 fn other_parts<'a>(wanted: &'a NodeSpec, present: &'a NodeSpec) -> Vec<&'a str> {
-    // Taken apart in full, so that a new part cannot be forgotten here.
+    // No rest pattern, so that a new field cannot be forgotten here.
     let NodeSpec { role, provider, shape, boot, join } = wanted;
     let DesiredNodeShape { image: _, cpu_millis, memory_mib, disk_gib, gpus, labels: _ } = shape;
     let crate::desired::BootSpec { command, env, secret_env, workdir, ports: _, verify } = boot;

@@ -1,4 +1,4 @@
-//! What a step does: one of the six commands, or a hook, which is no command (design, clarification of actions).
+//! The action of a step: one of the six commands, or a hook.
 
 use alloc::boxed::Box;
 
@@ -14,18 +14,18 @@ use crate::{
     time::Millis,
 };
 
-/// What a step does, with all that it takes.
+/// The action of a step, with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Action {
-    /// A command of the node's manager.
+    /// A lifecycle command.
     Command(NodeManagerCommand),
     /// A hook.
     Hook(Box<HookRun>),
 }
 
 impl Action {
-    /// Which kind it is.
+    /// The kind of the action.
     pub const fn kind(&self) -> ActionKind {
         match self {
             Self::Command(command) => ActionKind::Command(command.kind()),
@@ -33,7 +33,7 @@ impl Action {
         }
     }
 
-    /// How long it may take under `policy`.
+    /// The action's time limit under `policy`.
     pub fn timeout(&self, policy: &Policy) -> Millis {
         match self {
             Self::Command(command) => command.timeout(policy),
@@ -41,7 +41,7 @@ impl Action {
         }
     }
 
-    /// The session that it is about, if it is about one.
+    /// The session that the action applies to, if any.
     pub const fn session(&self) -> Option<SessionId> {
         match self {
             Self::Command(command) => command.session(),
@@ -49,7 +49,7 @@ impl Action {
         }
     }
 
-    /// The lease that it is about, if one was made.
+    /// The lease that the action applies to, if one exists yet.
     pub const fn lease(&self) -> Option<&LeaseFacts> {
         match self {
             Self::Command(command) => command.lease(),
@@ -57,7 +57,7 @@ impl Action {
         }
     }
 
-    /// The key by which a provider recognises a repeat of this request for `attempt` (D7).
+    /// The key by which a provider recognises a repeat of this request for `attempt`.
     pub fn idempotency_key(&self, attempt: Uuid) -> IdempotencyKey {
         session_key(attempt, self.kind(), self.session())
     }

@@ -8,24 +8,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::{desired::DesiredNodeShape, id::IdempotencyKey, time::Timestamp};
 
-/// A kind of thing that a provider has so much of.
+/// A resource of which a provider has a limited amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Resource {
-    /// Nodes, whatever they take.
+    /// The number of nodes, whatever their size.
     Nodes,
-    /// Processors, in thousandths.
+    /// CPUs, in thousandths.
     Cpus,
     /// Memory, in mebibytes.
     Memory,
-    /// Graphics processors.
+    /// The number of GPUs.
     Gpus,
 }
 
 impl Resource {
-    /// Every kind.
+    /// Every resource.
     pub const ALL: [Self; 4] = [Self::Nodes, Self::Cpus, Self::Memory, Self::Gpus];
 
-    /// The name under which it is declared.
+    /// The name in the config file.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Nodes => "nodes",
@@ -35,7 +35,7 @@ impl Resource {
         }
     }
 
-    /// So much of it, as people write it.
+    /// Formats an amount of this resource for display.
     pub fn text(self, amount: u64) -> String {
         match self {
             Self::Nodes | Self::Gpus => format!("{amount}"),
@@ -49,21 +49,21 @@ impl Resource {
     }
 }
 
-/// What one node takes, or several together.
+/// The resources that one or more nodes use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Demand {
-    /// Nodes.
+    /// The number of nodes.
     pub nodes: u64,
-    /// Thousandths of a processor.
+    /// CPUs, in thousandths.
     pub cpu_millis: u64,
-    /// Mebibytes.
+    /// Memory in mebibytes.
     pub memory_mib: u64,
-    /// Graphics processors.
+    /// The number of GPUs.
     pub gpus: u64,
 }
 
 impl Demand {
-    /// What one node of `shape` takes; what it does not ask for counts as nothing.
+    /// The demand of one node of `shape`. Resources that it does not request count as zero.
     pub fn of(shape: &DesiredNodeShape) -> Self {
         Self {
             nodes: 1,
@@ -73,7 +73,7 @@ impl Demand {
         }
     }
 
-    /// How much of `resource`.
+    /// The amount of `resource`.
     pub const fn get(&self, resource: Resource) -> u64 {
         match resource {
             Resource::Nodes => self.nodes,
@@ -83,7 +83,7 @@ impl Demand {
         }
     }
 
-    /// Both together.
+    /// The sum of both demands.
     #[must_use]
     pub const fn and(self, other: Self) -> Self {
         Self {
@@ -94,7 +94,7 @@ impl Demand {
         }
     }
 
-    /// What is left without `other`.
+    /// This demand minus `other`, saturating at zero.
     #[must_use]
     pub const fn less(self, other: Self) -> Self {
         Self {
@@ -105,7 +105,7 @@ impl Demand {
         }
     }
 
-    /// So many of them.
+    /// This demand multiplied by `n`.
     #[must_use]
     pub const fn times(self, n: u64) -> Self {
         Self {
@@ -117,21 +117,23 @@ impl Demand {
     }
 }
 
-/// What a provider is declared to have; what is not declared is not there, but for nodes, which then are unbounded.
+/// The declared capacity of a provider.
+///
+/// An undeclared resource counts as zero, except that the number of nodes is then unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capacity {
-    /// Nodes at most.
+    /// The maximum number of nodes.
     pub nodes: Option<u64>,
-    /// Thousandths of a processor.
+    /// CPUs, in thousandths.
     pub cpu_millis: Option<u64>,
-    /// Mebibytes.
+    /// Memory in mebibytes.
     pub memory_mib: Option<u64>,
-    /// Graphics processors.
+    /// The number of GPUs.
     pub gpus: Option<u64>,
 }
 
 impl Capacity {
-    /// How much of `resource` there is.
+    /// The total amount of `resource`.
     pub fn get(&self, resource: Resource) -> u64 {
         match resource {
             Resource::Nodes => self.nodes.unwrap_or(u64::MAX),
@@ -141,7 +143,7 @@ impl Capacity {
         }
     }
 
-    /// The first resource of which `used` and `asked` together are more than there is.
+    /// The first resource for which `used` plus `asked` exceeds the capacity.
     pub fn lacks(&self, used: &Demand, asked: &Demand) -> Option<Resource> {
         Resource::ALL.into_iter().find(|resource| {
             let wanted = asked.get(*resource);
@@ -150,15 +152,15 @@ impl Capacity {
     }
 }
 
-/// The evidence on which a lease was admitted; bound into its intent (R97).
+/// The evidence that a lease fits its provider's capacity. It is stored with the lease's intent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {
-    /// What the provider was declared to have.
+    /// The provider's declared capacity.
     pub capacity: Capacity,
-    /// What was taken, this one included.
+    /// The resources in use, including this lease.
     pub used: Demand,
-    /// The digest of both, with provider and demand.
+    /// A digest of the capacity, the usage, the provider, the group and the demand.
     pub digest: IdempotencyKey,
-    /// Until when it counts.
+    /// When the admission expires.
     pub until: Timestamp,
 }

@@ -1,4 +1,4 @@
-//! The six commands with what each carries: what a provider is asked for.
+//! The six commands that a provider can receive, with their arguments.
 
 use alloc::{boxed::Box, sync::Arc};
 
@@ -14,24 +14,24 @@ use crate::{
     time::Millis,
 };
 
-/// The six commands; there is no seventh.
+/// A lifecycle command for one node. The specification defines exactly these six.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeManagerCommand {
-    /// Allocate without running.
+    /// Allocate the node's resources without starting anything.
     CreateLease(NodeRequest),
     /// Ask where the lease can be reached.
     LookupEndpoint(LeaseFacts),
     /// Run the verify commands, then the workload.
     StartBootstrap {
-        /// What to run.
+        /// The node to start.
         request: Box<NodeRequest>,
-        /// Where.
+        /// The lease to start it on.
         lease: LeaseFacts,
-        /// How it is reached.
+        /// Where the lease is reached.
         endpoint: Endpoint,
         /// The number of this session.
         session: SessionId,
-        /// How long a verify command chain may take in all.
+        /// The time limit for all verify commands together.
         timeout: Millis,
     },
     /// The member joined: close its bootstrap session.
@@ -40,31 +40,31 @@ pub enum NodeManagerCommand {
         lease: LeaseFacts,
         /// The session to close.
         session: SessionId,
-        /// What the provider knows of the workload.
+        /// The provider's metadata for the workload.
         workload: ProviderMetadata,
     },
-    /// End the session and its workload, also after handoff.
+    /// Stop the session and its workload. This also stops a node that is already ready.
     CancelBootstrap {
         /// The lease.
         lease: LeaseFacts,
         /// The session.
         session: SessionId,
-        /// What the provider knows of the workload.
+        /// The provider's metadata for the workload.
         workload: ProviderMetadata,
-        /// Time between the polite and the forced end.
+        /// The time between the stop signal and SIGKILL.
         grace: Millis,
     },
-    /// Give the lease back.
+    /// Destroy the lease and free its resources.
     DestroyLease(LeaseFacts),
 }
 
 impl NodeManagerCommand {
-    /// How long it may take under `policy`.
+    /// The command's time limit under `policy`.
     pub const fn timeout(&self, policy: &Policy) -> Millis {
         self.kind().timeout(policy)
     }
 
-    /// The session that it is about, if it is about one.
+    /// The session that the command applies to, if any.
     pub const fn session(&self) -> Option<SessionId> {
         match self {
             Self::StartBootstrap { session, .. }
@@ -74,7 +74,7 @@ impl NodeManagerCommand {
         }
     }
 
-    /// The lease that it is about, if one was made.
+    /// The lease that the command applies to, if one exists yet.
     pub const fn lease(&self) -> Option<&LeaseFacts> {
         match self {
             Self::CreateLease(_) => None,
@@ -86,7 +86,7 @@ impl NodeManagerCommand {
         }
     }
 
-    /// Which of the six it is.
+    /// The kind of the command.
     pub const fn kind(&self) -> CommandKind {
         match self {
             Self::CreateLease(_) => CommandKind::CreateLease,
@@ -99,7 +99,7 @@ impl NodeManagerCommand {
     }
 }
 
-/// Everything that a provider needs to know of the attempt that it works for.
+/// Everything that a provider needs to know about an attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRequest {
     /// The run.
@@ -110,7 +110,7 @@ pub struct NodeRequest {
     pub attempt: AttemptId,
     /// The revision that the attempt implements.
     pub revision: RevisionDigest,
-    /// What the node is.
+    /// The definition of the node.
     #[serde(with = "compact_serde")]
     pub spec: Arc<NodeSpec>,
 }

@@ -1,4 +1,4 @@
-//! A hook on its way to a provider, and what a provider can say of it afterwards.
+//! A request to run a hook, and the hook state that a provider reports in an inspection.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,49 +16,49 @@ use crate::{
 /// One run of a hook.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookRun {
-    /// When it runs.
+    /// When the hook runs.
     pub point: HookPoint,
     /// The session that it belongs to.
     pub session: SessionId,
-    /// What runs, and for how long at most.
+    /// The command and its time limit.
     pub hook: Hook,
-    /// The attempt, and what its node is.
+    /// The attempt and its spec.
     pub request: NodeRequest,
     /// The lease that it runs on.
     pub lease: LeaseFacts,
-    /// How that is reached, where it is known.
+    /// Where the lease is reached, if that is known.
     pub endpoint: Endpoint,
 }
 
-/// What a look shows of the hook that was begun last on a lease.
+/// What an inspection shows of the most recently started hook on a lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HookSight {
-    /// The provider does not say; nothing follows from that.
+    /// The provider does not report hooks, so nothing can be concluded.
     #[default]
     Untold,
-    /// None was begun.
+    /// No hook was started.
     Nothing,
-    /// One was begun.
+    /// A hook was started.
     Begun {
-        /// The key of its request.
+        /// The idempotency key of its request.
         key: IdempotencyKey,
-        /// What became of it.
+        /// Its current state.
         state: HookState,
     },
 }
 
-/// What became of a hook that was begun.
+/// The state of a hook that was started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HookState {
-    /// It runs.
+    /// It is still running.
     Running,
-    /// It ended: well with status 0; with an unknown one, nobody saw how.
+    /// It has exited. Status 0 is success; an unknown status means that the exit was not observed.
     Ended {
-        /// How.
+        /// The exit status.
         status: ExitStatus,
-        /// Its last lines, cleaned.
+        /// The last lines of its output, redacted.
         tail: Redacted,
     },
 }

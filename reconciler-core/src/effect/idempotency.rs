@@ -1,4 +1,4 @@
-//! The keys by which a provider recognises a repeat of a request (D7).
+//! Computes the keys by which a provider recognises a repeated request.
 
 use alloc::{format, string::String};
 
@@ -11,7 +11,7 @@ use crate::{
     util::hex::uuid_digits,
 };
 
-/// The key of one command or hook for one attempt: a repeat of the same request has the same key (D7).
+/// The idempotency key of a command or hook for one attempt. A repeated request has the same key.
 ///
 /// It is the SHA-256 of the canonical object of `attempt`, `command` and `detail`.
 pub fn idempotency_key(attempt: Uuid, kind: impl Into<ActionKind>, detail: &str) -> IdempotencyKey {
@@ -27,7 +27,7 @@ pub fn idempotency_key(attempt: Uuid, kind: impl Into<ActionKind>, detail: &str)
     IdempotencyKey::of(text.as_bytes())
 }
 
-/// What SHA-256 begins with (FIPS 180-4, 5.3.3).
+/// The initial hash value of SHA-256 (FIPS 180-4, 5.3.3).
 const INITIAL: [u32; 8] = [
     0x6a09_e667,
     0xbb67_ae85,
@@ -39,7 +39,7 @@ const INITIAL: [u32; 8] = [
     0x5be0_cd19,
 ];
 
-/// The same without a detail, as nearly every step has it: its two blocks are written where they are hashed.
+/// Fast path for an empty `detail`, which nearly every step has: hashes two blocks on the stack.
 fn plain_key(attempt: Uuid, kind: ActionKind) -> IdempotencyKey {
     let mut text = [0; 128];
     let mut rest = text.as_mut_slice();
@@ -53,7 +53,7 @@ fn plain_key(attempt: Uuid, kind: ActionKind) -> IdempotencyKey {
     put(br#"","command":""#);
     put(kind.as_str().as_bytes());
     put(br#"","detail":""}"#);
-    // The padding: a one, noughts, and the length in bits (5.1.1).
+    // The padding: a one bit, zeros, and the length in bits (FIPS 180-4, 5.1.1).
     put(&[0x80]);
     let bits = 127_u64.saturating_sub(rest.len() as u64).saturating_mul(8);
     text[120..].copy_from_slice(&bits.to_be_bytes());
@@ -63,7 +63,7 @@ fn plain_key(attempt: Uuid, kind: ActionKind) -> IdempotencyKey {
     IdempotencyKey::from_bytes(key)
 }
 
-/// The key of one step about one session: the first start of an attempt is another request than its second.
+/// The key of a step in one session. Each start of an attempt is a different request.
 pub(crate) fn session_key(
     attempt: Uuid,
     kind: ActionKind,
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
     use crate::{desired::HookPoint, effect::manager_command::CommandKind};
 
-    /// D7: providers keep keys over an upgrade, so what is hashed never changes.
+    /// Providers keep keys across upgrades, so the hashed text must never change.
     #[test]
     fn a_key_is_the_digest_of_its_canonical_object() {
         let attempt = "00112233-4455-6677-8899-aabbccddeeff";

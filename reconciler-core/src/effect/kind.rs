@@ -1,4 +1,4 @@
-//! The kinds of a step by name: the six commands, and the hooks, which are none.
+//! The kind of a step's action, without its arguments.
 
 use alloc::{format, string::String};
 
@@ -11,36 +11,36 @@ use crate::{
     time::Millis,
 };
 
-/// The kind of a step; stored and shown by its name.
+/// The kind of an action. It is stored and displayed by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "&'static str", try_from = "String")]
 pub enum ActionKind {
-    /// A command of the node's manager.
+    /// A lifecycle command.
     Command(CommandKind),
-    /// The hook of that point.
+    /// The hook at this point.
     Hook(HookPoint),
 }
 
 impl ActionKind {
-    /// The kind of that name.
+    /// Parses the name from [`Self::as_str`].
     pub fn from_name(name: &str) -> Option<Self> {
         let hook = || HookPoint::ALL.into_iter().find(|point| hook_name(*point) == name);
         let command = CommandKind::from_name(name).map(Self::Command);
         command.or_else(|| hook().map(Self::Hook))
     }
 
-    /// How long it may take under `policy`.
+    /// The action's time limit under `policy`.
     pub fn timeout(self, policy: &Policy) -> Millis {
         match self {
             Self::Command(command) => command.timeout(policy),
             Self::Hook(point) => {
-                // One that is declared no more was bounded when it was.
+                // A hook that is no longer declared had at most the maximum timeout.
                 policy.hooks.at(point).map_or(limits::HOOK_TIMEOUT_MAX, Hook::effect_timeout)
             }
         }
     }
 
-    /// Its name.
+    /// The stable name of the kind.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Command(command) => command.as_str(),

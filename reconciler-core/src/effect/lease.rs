@@ -1,4 +1,4 @@
-//! What a provider gave: a lease, where it is reached, and what the provider needs to find it again.
+//! A lease, its endpoint, and the metadata that its provider needs to find it again.
 
 use alloc::{boxed::Box, collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 use core::fmt;
@@ -7,10 +7,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::id::Fence;
 
-/// Facts that a provider keeps about a thing of its own; opaque to everyone else.
+/// A provider's metadata as a map. Only the provider interprets it.
 pub type HandleFacts = BTreeMap<String, String>;
 
-/// The provider's own name for a lease.
+/// The provider's id for a lease.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LeaseId(Arc<str>);
@@ -33,38 +33,38 @@ impl fmt::Display for LeaseId {
     }
 }
 
-/// What a provider keeps about a lease or a workload of its own, shared and opaque.
+/// A provider's opaque metadata for a lease or a workload. Cloning shares it.
 ///
-/// A fleet holds some of these per node for as long as it lives, and they never change: a list in the order of its
-/// names takes a fraction of what a map with room for more does.
+/// Every node keeps some for its whole life and never changes it, so it is stored as a sorted list,
+/// which is much smaller than a map.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ProviderMetadata(Option<Arc<Vec<Named>>>);
+pub struct ProviderMetadata(Option<Arc<Vec<Entry>>>);
 
-/// A fact behind its name.
-type Named = (Box<str>, Box<str>);
+/// A name and its value.
+type Entry = (Box<str>, Box<str>);
 
 impl ProviderMetadata {
-    /// The one fact of a lease that others read: the mounts that it was made with, a line each.
+    /// The only entry that is read outside the provider: the lease's mounts, one per line.
     pub const MOUNTS: &str = "mounts";
 
-    /// Keeps a provider's facts.
+    /// Stores the entries of `facts`.
     pub fn new(facts: HandleFacts) -> Self {
         let facts = facts.into_iter().map(|(name, fact)| (name.into(), fact.into()));
         Self((facts.len() > 0).then(|| Arc::new(facts.collect())))
     }
 
-    /// One fact.
+    /// The value of one entry.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.iter().find_map(|(known, fact)| (known == name).then_some(fact))
     }
 
-    /// All facts, in the order of their names.
+    /// All entries, in name order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().flat_map(|facts| facts.iter()).map(|(name, fact)| (&**name, &**fact))
     }
 }
 
-/// As the map that it was made from.
+/// Serialises as a map.
 impl Serialize for ProviderMetadata {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.iter())
@@ -77,14 +77,14 @@ impl<'de> Deserialize<'de> for ProviderMetadata {
     }
 }
 
-/// What a provider gave for an attempt.
+/// The resources that a provider allocated for an attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseFacts {
-    /// The provider's id for it.
+    /// The provider's id for the lease.
     pub id: LeaseId,
-    /// The fence under which it was created; provenance, not a lock.
+    /// The fence under which the lease was created. It records the origin and is not a lock.
     pub fence: Fence,
-    /// What the provider needs to find it again.
+    /// The metadata that the provider needs to find the lease again.
     pub handle: ProviderMetadata,
 }
 
@@ -93,6 +93,6 @@ pub struct LeaseFacts {
 pub struct Endpoint {
     /// A host name or address.
     pub host: Arc<str>,
-    /// Its ports by name.
+    /// Port numbers by name.
     pub ports: Arc<BTreeMap<String, u16>>,
 }

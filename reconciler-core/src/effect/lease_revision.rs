@@ -1,7 +1,8 @@
-//! The revision that a lease was made of, as its provider keeps it.
+//! The revision that a lease was created from, as its provider stores it.
 //!
-//! An attempt's identity says nothing of its revision, so a journal that was put back or set aside may give one identity
-//! to two specs. A provider keeps no spec from which a digest could be made anew, so the version goes with it (C13).
+//! An attempt id does not depend on the revision, so a restored or discarded journal can give the
+//! same id to two different specs. A provider stores no spec from which to recompute the digest, so
+//! the digest's version is stored with it.
 
 use alloc::string::{String, ToString};
 use core::{fmt, str::FromStr};
@@ -10,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{desired::revision, id::RevisionDigest};
 
-/// A revision with the version of its digest; as text the digest, behind `VERSION-` unless that is the first.
+/// A revision digest with its version. The text form is `DIGEST` for version 1, else
+/// `VERSION-DIGEST`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct LeaseRevision {
@@ -18,18 +20,19 @@ pub struct LeaseRevision {
     digest: RevisionDigest,
 }
 
-/// A text that names no revision.
+/// A text is not a valid revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it is no revision")]
+#[error("not a valid revision")]
 pub struct NoRevision;
 
 impl LeaseRevision {
-    /// Of a digest that this program made.
+    /// Wraps a digest that this program computed.
     pub const fn new(digest: RevisionDigest) -> Self {
         Self { version: revision::VERSION, digest }
     }
 
-    /// True if it is proven not to be `wanted`; a digest of another version proves nothing (C13).
+    /// Whether this is known to differ from `wanted`. Digests of different versions cannot be
+    /// compared.
     pub fn is_other_than(&self, wanted: RevisionDigest) -> bool {
         self.version == revision::VERSION && self.digest != wanted
     }
@@ -49,16 +52,16 @@ impl FromStr for LeaseRevision {
 
     fn from_str(text: &str) -> Result<Self, NoRevision> {
         let (version, digest) = match text.split_once('-') {
-            Some((version, digest)) => (version.parse().map_err(|_odd| NoRevision)?, digest),
+            Some((version, digest)) => (version.parse().map_err(|_invalid| NoRevision)?, digest),
             None => (revision::first_version(), text),
         };
-        Ok(Self { version, digest: digest.parse().map_err(|_odd| NoRevision)? })
+        Ok(Self { version, digest: digest.parse().map_err(|_invalid| NoRevision)? })
     }
 }
 
 impl From<LeaseRevision> for String {
-    fn from(made_of: LeaseRevision) -> Self {
-        made_of.to_string()
+    fn from(revision: LeaseRevision) -> Self {
+        revision.to_string()
     }
 }
 

@@ -1,10 +1,10 @@
-//! The six commands by name; what each carries stands in `request`, and hooks, which are none, in `kind`.
+//! The kinds of the six commands, without their arguments.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{desired::Policy, limits, time::Millis};
 
-/// The kind of a command, without what it carries.
+/// The kind of a command, without its arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CommandKind {
     /// `CreateLease`.
@@ -22,7 +22,7 @@ pub enum CommandKind {
 }
 
 impl CommandKind {
-    /// All six.
+    /// Every kind.
     pub const ALL: [Self; 6] = [
         Self::CreateLease,
         Self::LookupEndpoint,
@@ -32,12 +32,12 @@ impl CommandKind {
         Self::DestroyLease,
     ];
 
-    /// The command of that name.
+    /// Parses the name from [`Self::as_str`].
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|known| known.as_str() == name)
     }
 
-    /// The command's name.
+    /// The stable name of the command.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::CreateLease => "CreateLease",
@@ -49,7 +49,7 @@ impl CommandKind {
         }
     }
 
-    /// How long it may take under `policy`.
+    /// The command's time limit under `policy`.
     pub const fn timeout(self, policy: &Policy) -> Millis {
         let timeouts = &policy.timeouts;
         match self {

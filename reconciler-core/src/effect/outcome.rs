@@ -1,4 +1,4 @@
-//! What a command becomes on its way to a provider, and what comes back.
+//! The intent of an effect, and the results, inspections and listings that a provider returns.
 
 use alloc::{boxed::Box, format, string::String, vec::Vec};
 use core::{fmt, str::FromStr};
@@ -30,33 +30,33 @@ use crate::{
     time::Millis,
 };
 
-/// One step's effect, as it is journaled before it happens.
+/// The effect of one step, as it is journaled before it is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Intent {
-    /// The operation that covers it.
+    /// The operation that the step belongs to.
     pub operation: OperationId,
     /// The step.
     pub step: StepId,
-    /// The fence under which it goes out.
+    /// The fence under which the effect is sent.
     pub fence: Fence,
     /// The slot.
     pub slot: LogicalNodeId,
     /// The attempt.
     pub attempt: AttemptId,
-    /// Who performs it.
+    /// The provider that performs the effect.
     pub provider: ProviderName,
-    /// What.
+    /// The command or hook.
     pub action: Action,
-    /// The key that a repeat of the same request carries.
+    /// The idempotency key, which a repeat of the request also carries.
     pub key: IdempotencyKey,
-    /// How long it may take.
+    /// The effect's time limit.
     pub timeout: Millis,
-    /// The evidence on which its provider had room for it, where what the provider has is declared.
+    /// The evidence that the lease fits, if the provider's capacity is declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admission: Option<Box<Admission>>,
 }
 
-/// What became of a dispatched intent.
+/// The result of a dispatched intent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EffectReport {
     /// The step.
@@ -65,45 +65,45 @@ pub struct EffectReport {
     pub slot: LogicalNodeId,
     /// The attempt.
     pub attempt: AttemptId,
-    /// Which command or hook.
+    /// The command or hook that was sent.
     pub command: ActionKind,
-    /// Its result.
+    /// The provider's response.
     pub result: EffectResult,
-    /// What a look right after it showed, where a look says more than the result.
+    /// An inspection made right after the effect, if the result alone is not conclusive.
     pub look: Option<Inspection>,
 }
 
-/// What a successful effect brought.
+/// The result of a successful effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// A tag of a whole word: behind a byte, what follows is copied from odd addresses.
+// A word-sized tag keeps the payload aligned, which makes it faster to copy.
 #[repr(u64)]
 pub enum EffectOutcome {
-    /// `CreateLease`: the lease, and the endpoint where it is known at once.
+    /// `CreateLease` succeeded.
     Leased {
         /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached.
+        /// The endpoint, if it is already known.
         endpoint: Option<Endpoint>,
     },
-    /// `LookupEndpoint`: the endpoint, or not yet.
+    /// `LookupEndpoint` returned the endpoint, or `None` if there is none yet.
     Endpoint(Option<Endpoint>),
-    /// `StartBootstrap`: the workload runs.
+    /// `StartBootstrap` started the workload.
     Started {
-        /// What the provider knows of it.
+        /// The provider's metadata for the workload.
         workload: ProviderMetadata,
     },
-    /// `BootstrapConvergenceObserved`: the session is closed.
+    /// `BootstrapConvergenceObserved` closed the session.
     Closed,
-    /// `CancelBootstrap`: session and workload are gone.
+    /// `CancelBootstrap` stopped the session and its workload.
     Cancelled,
-    /// `DestroyLease`: the lease is given back; absence is still to be seen.
+    /// `DestroyLease` was accepted. An inspection must still confirm that the lease is gone.
     Released,
-    /// A hook: it ended with status 0.
+    /// A hook exited with status 0.
     Hooked(HookPoint),
 }
 
 impl EffectOutcome {
-    /// The command or hook that it answers.
+    /// The command or hook that this outcome belongs to.
     pub const fn answers(&self) -> ActionKind {
         ActionKind::Command(match self {
             Self::Leased { .. } => CommandKind::CreateLease,
@@ -117,17 +117,17 @@ impl EffectOutcome {
     }
 }
 
-/// Whether the world may have changed although the effect failed.
+/// Whether a failed effect may have happened anyway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Certainty {
-    /// It surely did not happen.
+    /// It definitely did not happen.
     Definite,
     /// It may have happened.
     Ambiguous,
 }
 
-/// What kind of failure it was; policy follows this, never a message.
+/// The category of a failure. Retry decisions depend on this, never on the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FailureClass {
@@ -135,33 +135,34 @@ pub enum FailureClass {
     Auth,
     /// A quota is used up.
     Quota,
-    /// The provider has nothing to give at present.
+    /// The provider has no capacity at the moment.
     Capacity,
-    /// The provider asks for a pause.
+    /// The provider is rate limiting requests.
     RateLimited {
-        /// How long, in milliseconds.
+        /// How long to wait before the next request.
         retry_after: Millis,
     },
-    /// The thing is not there.
+    /// The resource does not exist.
     NotFound,
-    /// The request can never work.
+    /// The request can never succeed.
     Invalid,
-    /// The provider cannot be reached or broke off.
+    /// The provider is unreachable, or the connection was lost.
     Unavailable,
-    /// No answer in time.
+    /// There was no response in time.
     TimedOut,
     /// The provider's code or program crashed.
     Crashed,
     /// The workload, a verify command or a hook failed.
     Workload,
-    /// Somebody with a newer fence owns it.
+    /// A driver with a newer fence owns the resource.
     Fenced,
-    /// It was taken back before it began, because the controller stops; nobody's failure.
+    /// The effect was cancelled before it began because the driver is stopping. This is not a
+    /// fault.
     Withdrawn,
 }
 
 impl Certainty {
-    /// Its name in the journal.
+    /// The name in the journal.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Definite => "definite",
@@ -171,7 +172,7 @@ impl Certainty {
 }
 
 impl FailureClass {
-    /// Every class; the pause that a provider may ask for is none in this list.
+    /// Every class. `RateLimited` is listed with a delay of zero.
     pub const ALL: [Self; 12] = [
         Self::Auth,
         Self::Quota,
@@ -187,7 +188,7 @@ impl FailureClass {
         Self::Withdrawn,
     ];
 
-    /// Its name in the journal.
+    /// The name in the journal.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Auth => "auth",
@@ -206,12 +207,12 @@ impl FailureClass {
     }
 }
 
-/// What a failure was, without its words: noted with the step that failed, as `CLASS/CERTAINTY`.
+/// A failure without its message. It is stored with the failed step as `CLASS/CERTAINTY`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailureKind {
-    /// What kind.
+    /// The category of the failure.
     pub class: FailureClass,
-    /// May it have happened all the same?
+    /// Whether the effect may have happened anyway.
     pub certainty: Certainty,
 }
 
@@ -221,9 +222,9 @@ impl fmt::Display for FailureKind {
     }
 }
 
-/// A text that names no kind of failure.
+/// A text is not a valid [`FailureKind`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no kind of failure is called so")]
+#[error("unknown failure kind")]
 pub struct UnknownFailure;
 
 impl FromStr for FailureKind {
@@ -245,37 +246,37 @@ impl FromStr for FailureKind {
 /// A failed effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EffectFailure {
-    /// May it have happened all the same?
+    /// Whether the effect may have happened anyway.
     pub certainty: Certainty,
-    /// What kind.
+    /// The category of the failure.
     pub class: FailureClass,
-    /// What the provider said, cleaned.
+    /// The provider's message, redacted.
     pub message: Redacted,
 }
 
-/// What became of an effect.
+/// The result of an effect.
 pub type EffectResult = Result<EffectOutcome, EffectFailure>;
 
-/// What one look at one attempt by its id showed.
+/// The result of inspecting one attempt by its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Inspection {
-    /// It could not be seen; nothing follows from that.
+    /// The inspection failed, so nothing can be concluded.
     Unknown {
-        /// Why.
+        /// The reason.
         why: Redacted,
     },
-    /// The provider says by id that it does not exist: proof of absence.
+    /// The provider confirms that the attempt does not exist. This is proof of absence.
     Absent,
-    /// It exists.
+    /// The attempt exists.
     Present {
         /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached, if known.
+        /// The endpoint, if it is known.
         endpoint: Option<Endpoint>,
-        /// Its workload.
+        /// The state of the workload.
         workload: WorkloadState,
-        /// The hook that was begun last on it.
+        /// The most recently started hook.
         #[serde(default)]
         hook: HookSight,
     },
@@ -291,33 +292,33 @@ impl Inspection {
 /// One resource in a listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnedLease {
-    /// The slot that it says it is for.
+    /// The slot that the resource is labelled with.
     pub slot: LogicalNodeId,
-    /// The attempt that it says it is for.
+    /// The attempt that the resource is labelled with.
     pub attempt: Uuid,
-    /// The fence of its creation.
+    /// The fence under which it was created.
     pub fence: Fence,
-    /// The revision that it was made of, if its provider says so.
+    /// The revision that it was created from, if the provider reports that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<LeaseRevision>,
     /// The lease.
     pub lease: LeaseFacts,
-    /// Where it is reached, if the listing says so.
+    /// The endpoint, if the listing includes it.
     pub endpoint: Option<Endpoint>,
-    /// What runs on it, where the listing says so; `Unknown` elsewhere.
+    /// The state of the workload, or `Unknown` if the listing does not include it.
     pub workload: WorkloadState,
-    /// What a person is told who has to end it by hand.
+    /// Details for an operator who has to remove the resource by hand.
     #[serde(default)]
     pub site: Site,
 }
 
 impl OwnedLease {
-    /// True if it is proven to be made of another revision than `wanted`.
+    /// Whether the lease is known to have been created from a revision other than `wanted`.
     pub fn is_other_than(&self, wanted: RevisionDigest) -> bool {
-        self.revision.is_some_and(|made_of| made_of.is_other_than(wanted))
+        self.revision.is_some_and(|revision| revision.is_other_than(wanted))
     }
 
-    /// The name of the lease with where it is, in one line.
+    /// The id and location of the lease, in one line.
     pub fn description(&self) -> String {
         let id = identifier(self.lease.id.as_str());
         match self.site.place.as_str() {
@@ -327,25 +328,27 @@ impl OwnedLease {
     }
 }
 
-/// Where a lease is for a person, beyond its name.
+/// Where an operator finds a lease, and what else the provider knows about it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Site {
-    /// Where it stands at its provider and as what it runs; empty if its name says all.
+    /// The location at the provider, such as a process or container. Empty if the id is enough.
     pub place: Redacted,
-    /// True if its provider vouches that nothing runs there and that it takes nothing but its name.
+    /// Whether the provider guarantees that nothing runs there and that it occupies only its name.
     pub spent: bool,
-    /// True if only marks that a copy bears as well say whose it is: it is ours only where a record has its id (C4).
+    /// Whether ownership rests on labels that a copy would also carry.
+    ///
+    /// Such a lease counts as ours only if a record has its id.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub unproven: bool,
 }
 
-/// One listing of everything that a provider holds for this run.
+/// A listing of all the resources that a provider has for this run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Listing {
-    /// The provider vouches that nothing is missing.
+    /// The provider guarantees that nothing is missing.
     Complete(Vec<OwnedLease>),
-    /// Some may be missing: presence counts, absence does not.
+    /// Some resources may be missing, so only presence can be concluded, not absence.
     Partial(Vec<OwnedLease>, Redacted),
-    /// It could not be had; nothing follows from that.
+    /// The listing failed, so nothing can be concluded.
     Unknown(Redacted),
 }

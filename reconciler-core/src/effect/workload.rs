@@ -1,40 +1,40 @@
-//! What is known of a workload, and how one ended.
+//! The state and exit status of a workload.
 
 use serde::{Deserialize, Serialize};
 
 use super::lease::ProviderMetadata;
 use crate::redact::Redacted;
 
-/// How a workload ended.
+/// How a workload exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ExitStatus {
     /// It exited with this code.
     Code(i32),
-    /// A signal ended it.
+    /// It was killed by this signal.
     Signal(i32),
-    /// It is gone, and nobody saw how.
+    /// It is gone, and its exit was not observed.
     Unknown,
 }
 
-/// What is known of a workload.
+/// The state of a workload, as its provider reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WorkloadState {
-    /// None was started.
+    /// No workload was started.
     Absent,
-    /// It runs.
+    /// The workload is running.
     Running {
-        /// What the provider knows of it.
+        /// The provider's metadata for the workload.
         workload: ProviderMetadata,
     },
-    /// It ended.
+    /// The workload has exited.
     Exited {
-        /// How.
+        /// The exit status.
         status: ExitStatus,
-        /// Its last lines.
+        /// The last lines of its output.
         tail: Redacted,
     },
-    /// The provider cannot say.
+    /// The provider cannot tell.
     Unknown,
 }

@@ -1,6 +1,6 @@
-//! One newtype per noun, so that no number or string can stand in for another.
+//! One newtype per kind of id, so that they cannot be mixed up.
 //!
-//! Ids are parsed at the edge and only displayed afterwards. Slots and attempts stand in `slot.rs`.
+//! Ids are validated once, when they are parsed.
 
 use alloc::{borrow::ToOwned, format, string::String, sync::Arc};
 use core::{cmp::Ordering, fmt, str::FromStr};
@@ -14,11 +14,11 @@ use crate::{
     util::hex::{with_hex, with_uuid},
 };
 
-/// Why a text is not an id of the wanted kind.
+/// A text is not a valid id.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not a valid {what}: {rule}")]
 pub struct IdError {
-    /// The kind of id that was wanted.
+    /// The kind of id that was expected.
     pub what: &'static str,
     /// The text that was given.
     pub text: String,
@@ -30,7 +30,8 @@ pub(crate) fn fails(what: &'static str, text: &str, rule: &'static str) -> IdErr
     IdError { what, text: text.to_owned(), rule }
 }
 
-/// Checks the common rule of names: a letter first, then letters, digits and single hyphens, all lower case.
+/// Checks that a name starts with a letter and has only lower-case letters, digits and single inner
+/// hyphens.
 fn check_name(what: &'static str, text: &str) -> Result<(), IdError> {
     let legal = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     if text.is_empty() {
@@ -52,7 +53,7 @@ macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident, $what:literal) => {
         $(#[$doc])*
         #[derive(Clone, Debug, Eq)]
-        // One word and not two: every slot in every list has a name in it.
+        // `Arc<String>` is one word and `Arc<str>` two, and every slot id contains a name.
         pub struct $name(Arc<String>);
 
         impl PartialEq for $name {
@@ -69,7 +70,7 @@ macro_rules! name_type {
 
         impl Ord for $name {
             fn cmp(&self, other: &Self) -> Ordering {
-                // One name is mostly one allocation: records, specs and sets share it.
+                // Records, specs and sets usually share one allocation per name.
                 if Arc::ptr_eq(&self.0, &other.0) { Ordering::Equal } else { self.0.cmp(&other.0) }
             }
         }
@@ -125,11 +126,11 @@ macro_rules! text_serde {
 pub(crate) use text_serde;
 
 name_type!(
-    /// The name of a run: a named cluster under one driver.
+    /// The name of a run: one cluster, managed by one driver at a time.
     RunName, "run name"
 );
 name_type!(
-    /// The name of a declared set of like nodes.
+    /// The name of a group of identical nodes.
     GroupId, "group name"
 );
 name_type!(
@@ -164,7 +165,7 @@ macro_rules! number_type {
                 self.0
             }
 
-            /// The next one; the last one follows itself.
+            /// The next number, saturating at the maximum.
             #[must_use]
             pub const fn next(self) -> Self {
                 Self(self.0.saturating_add(1))
@@ -180,11 +181,11 @@ macro_rules! number_type {
 }
 
 number_type!(
-    /// The controller's epoch: strictly rising with every driver that takes a run.
+    /// A fencing token. It increases each time a driver takes over the run.
     Fence
 );
 number_type!(
-    /// The number of a desired shape; rises with its content.
+    /// The version of the desired shape. It increases whenever the content changes.
     Generation
 );
 number_type!(
@@ -192,7 +193,8 @@ number_type!(
     PassNumber
 );
 number_type!(
-    /// Which incarnation of a slot this is: 1 for the first, never reused while the slot has a record.
+    /// The number of an attempt within its slot, from 1. It is never reused while the slot has a
+    /// record.
     AttemptOrdinal
 );
 number_type!(
@@ -200,7 +202,7 @@ number_type!(
     OperationId
 );
 number_type!(
-    /// A step's number within the journal; unique over all operations.
+    /// A step's number within the journal, unique across operations.
     StepId
 );
 number_type!(
@@ -208,11 +210,11 @@ number_type!(
     SessionId
 );
 number_type!(
-    /// How many plans this journal has confirmed; part of every plan hash.
+    /// The number of plans confirmed in this journal. It is part of every plan hash.
     PlanSerial
 );
 
-/// Sixteen bytes that name a run or an attempt, written in the usual hyphenated form.
+/// The UUID of a run or an attempt, written in the usual hyphenated form.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Uuid([u8; 16]);
 
@@ -227,16 +229,16 @@ impl Uuid {
         &self.0
     }
 
-    /// Appends its text.
+    /// Appends the hyphenated text.
     pub(crate) fn push(&self, out: &mut String) {
         with_uuid(&self.0, |text| out.push_str(text));
     }
 
-    /// The UUID of an attempt, derived so that a dry run gives the same one as the real run (D2).
+    /// Derives the UUID of an attempt, so that a dry run gives the same one as the real run.
     ///
-    /// A slot that was reaped counts its attempts anew when it is wanted again; that is always in a later
-    /// generation, so with `born`, the generation in which the slot got its record, no UUID comes back. An attempt
-    /// of a record that was written without a birth has it at zero, and keeps the UUID that it was given.
+    /// A slot whose record was removed counts its attempts from 1 again. That always happens in a
+    /// later generation, so `born`, the generation in which the slot got its record, keeps the UUID
+    /// unique. Records stored without `born` have it at zero and keep their original UUIDs.
     pub fn of_attempt(
         run: Self,
         slot: &LogicalNodeId,
@@ -323,7 +325,7 @@ macro_rules! digest_type {
                 &self.0
             }
 
-            /// The first twelve hexadecimal digits, for people.
+            /// The first twelve hexadecimal digits, for display.
             pub fn short(&self) -> String {
                 format!("{self}").chars().take(12).collect()
             }
@@ -356,18 +358,19 @@ macro_rules! digest_type {
 }
 
 digest_type!(
-    /// The hash of everything that a plan was made from; it *is* the confirmation token (P3).
+    /// The hash of all the inputs of a plan. It is also the token that confirms the plan.
     PlanHash, "plan hash"
 );
 digest_type!(
-    /// The digest of the part of a spec whose change means replacement.
+    /// The digest of a node's spec. A node with an outdated digest is replaced.
     RevisionDigest, "revision"
 );
 digest_type!(
-    /// What tells the agent that joined from any other that shows its token: the hash of what only it knows.
-    AgentSeal, "seal of an agent"
+    /// The hash of a secret that only one agent knows. It distinguishes that agent from others with
+    /// the same join token.
+    AgentSeal, "agent seal"
 );
 digest_type!(
-    /// The key by which a provider recognises a request that it has seen.
+    /// The key by which a provider recognises a repeated request.
     IdempotencyKey, "idempotency key"
 );

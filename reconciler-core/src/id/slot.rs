@@ -1,6 +1,6 @@
-//! A slot and its attempts: what is wanted, and what it is made to be.
+//! The ids of slots and their attempts.
 //!
-//! `LogicalNodeId` orders by group, then by index *as a number*, so `web-9` comes before `web-10`.
+//! `LogicalNodeId` orders by group, then numerically by index, so `web-9` comes before `web-10`.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
@@ -13,9 +13,9 @@ use crate::canonical::push_num;
 /// A slot: the stable logical node `{group}-{index}`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogicalNodeId {
-    /// The group that it belongs to.
+    /// The slot's group.
     pub group: GroupId,
-    /// Its place in the group, from 0.
+    /// The slot's index in the group, from 0.
     pub index: u32,
 }
 
@@ -25,7 +25,7 @@ impl LogicalNodeId {
         Self { group, index }
     }
 
-    /// Appends its text.
+    /// Appends the text `{group}-{index}`.
     pub(crate) fn push(&self, out: &mut String) {
         out.push_str(self.group.as_str());
         out.push('-');
@@ -61,17 +61,19 @@ impl FromStr for LogicalNodeId {
 
 text_serde!(LogicalNodeId);
 
-/// One incarnation of a slot.
+/// The id of an attempt: one try at filling a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AttemptId {
-    /// Which incarnation it is.
+    /// The attempt's number within the slot.
     pub ordinal: AttemptOrdinal,
     /// The UUID under which providers know it.
     pub uuid: Uuid,
 }
 
 impl AttemptId {
-    /// The attempt `ordinal` of `slot`, which got its record in the generation `born` of the run `run`.
+    /// Derives the id of attempt `ordinal` of `slot` in the run `run`.
+    ///
+    /// `born` is the generation in which the slot got its record.
     pub fn derive(
         run: Uuid,
         slot: &LogicalNodeId,

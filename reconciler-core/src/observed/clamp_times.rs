@@ -1,7 +1,5 @@
-//! Times that were stored by a clock that went back are pulled in, so that none of them delays for longer than
-//! it could have when it was stored (D12, C8).
-//!
-//! That elapsed time saturates stands in [`time`](crate::time).
+//! Clamps stored times after the clock has gone back, so that no timer runs longer than it was set
+//! for.
 
 use alloc::sync::Arc;
 
@@ -11,7 +9,7 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// Brings every time of a record to where it can be by a clock that shows `now`.
+/// Clamps past events to `now`, and deadlines to `now` plus their full length.
 pub(super) fn pull_in(record: &mut NodeRecord, now: Timestamp) {
     if let Some(second) = &mut record.second {
         pull_in(&mut second.record, now);
@@ -29,8 +27,8 @@ pub(super) fn pull_in(record: &mut NodeRecord, now: Timestamp) {
     record.revived.iter_mut().for_each(past);
     record.retries.iter_mut().for_each(|retries| past(&mut retries.failed_at));
     if let Some(health) = &mut record.health {
-        for trial in [&mut health.startup, &mut health.liveness, &mut health.readiness] {
-            past(&mut trial.since);
+        for status in [&mut health.startup, &mut health.liveness, &mut health.readiness] {
+            past(&mut status.since);
         }
     }
     record.agent.iter_mut().filter_map(|agent| agent.lost_since.as_mut()).for_each(past);

@@ -1,6 +1,4 @@
-//! Time passes: what falls due is marked, and a clock that went back is noticed (D12, C8).
-//!
-//! How a record's times are pulled in then stands in `pull.rs`; what a time means is decided by the ladder.
+//! Advances time: marks the slots whose timers have expired, and detects a clock that went back.
 
 use alloc::vec::Vec;
 
@@ -13,7 +11,7 @@ use super::{
 use crate::time::Timestamp;
 
 impl ClusterState {
-    /// The slots that are due, taken off the index and marked as changed so that the next pass decides them.
+    /// Marks the slots whose timers have expired as changed, so that the next pass decides them.
     pub fn mark_due(&mut self, now: Timestamp) {
         while let Some((group, row)) = self.due.pop_due(now) {
             self.groups.change(&group, |state| {
@@ -27,7 +25,7 @@ impl ClusterState {
         self.notice_time(now);
     }
 
-    /// Takes note of the time of a pass. Costs nothing unless the clock went back.
+    /// Records the time of a pass. This is cheap unless the clock went back.
     fn notice_time(&mut self, now: Timestamp) {
         let before = core::mem::replace(&mut self.latest, now);
         if now < before {
@@ -42,12 +40,12 @@ impl ClusterState {
         }
         let records: Vec<_> = self.groups().flat_map(|(_, g)| g.records().cloned()).collect();
         for record in records {
-            let mut pulled = NodeRecord::clone(&record);
-            pull_in(&mut pulled, now);
-            if pulled != *record {
-                self.put(pulled, now);
+            let mut clamped = NodeRecord::clone(&record);
+            pull_in(&mut clamped, now);
+            if clamped != *record {
+                self.put(clamped, now);
             } else if next_due(&record, now) != record.due {
-                // What fell due by the old clock lies ahead again.
+                // A timer that had expired by the old clock is in the future again.
                 self.groups.change(&record.slot.group, |state| {
                     state
                         .fleet
@@ -72,13 +70,13 @@ impl ClusterState {
     }
 }
 
-/// Brings `calendar` up to date with a record that it has at `old`.
+/// Moves a record in `timers` from `old` to its next due time.
 fn reindex(
-    calendar: &mut Calendar,
+    timers: &mut Calendar,
     record: &mut NodeRecord,
     old: Option<Timestamp>,
     now: Timestamp,
 ) {
     record.due = next_due(record, now);
-    calendar.shift(&record.slot, old, record.due);
+    timers.shift(&record.slot, old, record.due);
 }

@@ -1,7 +1,6 @@
-//! Everything that is observed: the groups, their records, the providers, what is due and what changed.
+//! The observed state of a run: groups, records, providers, timers and change marks.
 //!
-//! One group stands in [`GroupState`]; what the passing of time does in `clock.rs`.
-//! Read-only outside [`fold`](crate::fold), which is the only writer.
+//! Callers change it by folding facts into it; see [`fold`](crate::fold).
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -35,21 +34,21 @@ use crate::{
     util::list::emplace,
 };
 
-/// One provider as observed.
+/// The observed state of one provider.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProviderState {
-    /// When it was last listed in full.
+    /// The time of the last complete listing.
     pub listed_at: Option<Timestamp>,
-    /// Why the last listing was not to be had, if so.
+    /// Why the last listing failed or was partial, if it did or was.
     pub trouble: Option<Redacted>,
-    /// True if the last listing showed a part: presence counts, absence does not.
+    /// Whether the last listing was partial, so that absence from it proves nothing.
     pub partial: bool,
-    /// Nothing is asked of it before this time (rate limit).
+    /// The provider is rate limited, and gets no requests before this time.
     pub paused_until: Option<Timestamp>,
 }
 
 impl ProviderState {
-    /// True if the last try to list it brought nothing at all.
+    /// Whether the last listing failed completely.
     pub const fn is_blind(&self) -> bool {
         self.trouble.is_some() && !self.partial
     }
@@ -60,7 +59,7 @@ impl ProviderState {
 pub struct ClusterState {
     pub(super) groups: Groups,
     pub(crate) providers: BTreeMap<ProviderName, ProviderState>,
-    /// What each provider says that it mounts into a node that is made now.
+    /// The mounts that each provider gives to new nodes.
     pub(crate) mounts: Arc<BTreeMap<ProviderName, Vec<String>>>,
     /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
     pub(super) retry_providers: Arc<RetryProviders>,
@@ -72,15 +71,15 @@ pub struct ClusterState {
     pub(super) dirty: Marks,
     dirty_groups: BTreeSet<GroupId>,
     pub(crate) dirty_rollouts: BTreeSet<GroupId>,
-    /// The latest time that was seen; shows that the clock went back.
+    /// The latest time seen, to detect a clock that went back.
     pub(crate) latest: Timestamp,
-    notes: Vec<Event>,
+    events: Vec<Event>,
     settled: Vec<Settlement>,
-    /// True for a predicted state: nobody will ask what its folds told.
+    /// Set in the state of a dry run, whose events nobody reads.
     pub(crate) quiet: bool,
-    /// Restored records that were brought to this version's form; they are to be journaled as they are now.
+    /// Restored records that were upgraded to the current format and must be journaled again.
     pub(super) migrated: BTreeSet<LogicalNodeId>,
-    /// What the digests of those records are now, by what they were.
+    /// Maps the old digests of those records to the new ones.
     pub(super) renamed: BTreeMap<RevisionDigest, RevisionDigest>,
 }
 
@@ -90,17 +89,17 @@ impl ClusterState {
         self.groups.iter()
     }
 
-    /// One group.
+    /// The group with this name.
     pub fn group(&self, group: &GroupId) -> Option<&Shared<GroupState>> {
         self.groups.get(group)
     }
 
-    /// Every group's name with what its records are in brief, in order.
+    /// The name and summary of every group, in name order.
     pub(crate) fn briefs(&self) -> impl Iterator<Item = (&GroupId, &Option<Brief>)> {
         self.groups.briefs()
     }
 
-    /// One slot's record.
+    /// The record of a slot.
     pub fn record(&self, slot: &LogicalNodeId) -> Option<&Shared<NodeRecord>> {
         self.groups.get(&slot.group)?.record(slot.index)
     }
@@ -111,33 +110,33 @@ impl ClusterState {
         known.flat_map(|(group, row)| row.filter_map(|index| group.record(index)))
     }
 
-    /// How many records there are in all.
+    /// The total number of records.
     pub fn len(&self) -> usize {
         self.groups().map(|(_, g)| g.len()).sum()
     }
 
-    /// True without any record.
+    /// Whether there are no records.
     pub fn is_empty(&self) -> bool {
         self.groups().all(|(_, g)| g.is_empty())
     }
 
-    /// What is known of the providers.
+    /// The observed state of each provider.
     pub const fn providers(&self) -> &BTreeMap<ProviderName, ProviderState> {
         &self.providers
     }
 
-    /// Until when nothing is asked of `provider`, if that lies ahead.
+    /// When the rate limit of `provider` ends, if that is after `now`.
     pub(crate) fn pause_of(&self, provider: &ProviderName, now: Timestamp) -> Option<Timestamp> {
         self.providers.get(provider)?.paused_until.filter(|until| *until > now)
     }
 
-    /// Takes note of what each provider mounts into a node that is made now; it bears on drift alone.
+    /// Sets the mounts that each provider gives to new nodes. They are used only to report drift.
     #[must_use]
     pub fn with_mounts(self, mounts: BTreeMap<ProviderName, Vec<String>>) -> Self {
         Self { mounts: Arc::new(mounts), ..self }
     }
 
-    /// The observed facts alone, to publish: no due index, no change marks. Costs next to nothing.
+    /// A cheap copy of the observed facts for publishing, without timers or change marks.
     #[must_use]
     pub fn snapshot(&self) -> Self {
         Self {
@@ -152,7 +151,7 @@ impl ClusterState {
             dirty_groups: BTreeSet::new(),
             dirty_rollouts: BTreeSet::new(),
             latest: self.latest,
-            notes: Vec::new(),
+            events: Vec::new(),
             settled: Vec::new(),
             quiet: false,
             migrated: BTreeSet::new(),
@@ -160,24 +159,25 @@ impl ClusterState {
         }
     }
 
-    /// Keeps what is worth telling of a fold.
+    /// Records an event.
     pub(crate) fn tell(&mut self, about: impl Into<About>, what: EventKind) {
         if !self.quiet {
-            emplace(&mut self.notes, || Event { about: about.into(), what });
+            emplace(&mut self.events, || Event { about: about.into(), what });
         }
     }
 
-    /// What is worth telling of the folds since the last call.
+    /// Takes the events recorded since the last call.
     pub fn take_notes(&mut self) -> Vec<Event> {
-        turn_over(&mut self.notes)
+        take_keeping_capacity(&mut self.events)
     }
 
-    /// How steps ended in the folds since the last call.
+    /// Takes the results of the steps that ended since the last call.
     pub fn take_settled(&mut self) -> Vec<Settlement> {
-        turn_over(&mut self.settled)
+        take_keeping_capacity(&mut self.settled)
     }
 
-    /// The facts with the due index of `slots`, for a projection; a pause of a provider is only a delay there.
+    /// A copy for a dry run, with timers only for `slots`. Rate limits and update deadlines are
+    /// dropped.
     pub(crate) fn predicted(&self, slots: &Slots) -> Self {
         let mut state = Self { quiet: true, ..self.snapshot() };
         for provider in state.providers.values_mut() {
@@ -192,7 +192,7 @@ impl ClusterState {
         state
     }
 
-    /// The earliest time at which some record or update needs a look.
+    /// The earliest timer of any record or update.
     pub fn next_due(&self) -> Option<Timestamp> {
         let record = self.due.first();
         if self.rollouts.is_empty() {
@@ -202,32 +202,32 @@ impl ClusterState {
         }
     }
 
-    /// True if some record changed since the change marks were last taken.
+    /// Whether any record changed since the last call of [`Self::take_dirty`].
     pub fn has_dirty(&self) -> bool {
         !self.dirty.is_empty()
     }
 
-    /// The slots whose record changed since the last call.
+    /// Takes the slots whose record changed since the last call.
     pub fn take_dirty(&mut self) -> Slots {
         self.dirty.take()
     }
 
-    /// The restored slots whose record was brought to this version's form, once.
+    /// Takes the slots whose restored record was upgraded to the current format.
     pub fn take_migrated(&mut self) -> BTreeSet<LogicalNodeId> {
         core::mem::take(&mut self.migrated)
     }
 
-    /// The groups whose hold changed since the last call.
+    /// Takes the groups whose hold changed since the last call.
     pub fn take_dirty_groups(&mut self) -> BTreeSet<GroupId> {
         core::mem::take(&mut self.dirty_groups)
     }
 
-    /// The groups whose update began, moved or ended since the last call.
+    /// Takes the groups whose update started, changed or ended since the last call.
     pub fn take_dirty_rollouts(&mut self) -> BTreeSet<GroupId> {
         core::mem::take(&mut self.dirty_rollouts)
     }
 
-    /// Takes back records and group holds as they were journaled.
+    /// Rebuilds the state from journaled records and group holds.
     pub fn restore(
         records: impl IntoIterator<Item = NodeRecord>,
         holds: impl IntoIterator<Item = (GroupId, Hold)>,
@@ -259,13 +259,13 @@ impl ClusterState {
         self.dirty_groups.insert(group.clone());
     }
 
-    /// One group, to change it; from now on it is known.
+    /// Mutable access to a group, which is created if necessary.
     pub(crate) fn group_mut(&mut self, group: &GroupId) -> Option<&mut GroupState> {
         self.groups.know(group);
         self.groups.get_mut(group)
     }
 
-    /// Puts a new record in place and marks it.
+    /// Inserts or replaces a record, and marks its slot as changed.
     #[inline]
     pub(crate) fn put(&mut self, record: NodeRecord, now: Timestamp) {
         let mut record = UniqueArc::new(record);
@@ -273,7 +273,7 @@ impl ClusterState {
         self.place(record);
     }
 
-    /// Puts a record in place whose derived parts are as they are to be.
+    /// Like `put`, for a record whose derived fields are already up to date.
     pub(crate) fn place(&mut self, mut record: UniqueArc<NodeRecord>) {
         let (slot, due) = (record.slot.clone(), record.due);
         self.groups.know(&slot.group);
@@ -296,7 +296,7 @@ impl ClusterState {
         self.dirty.mark(&slot.group, slot.index);
     }
 
-    /// Changes a record in place; `change` says whether it did, and may add to what is told.
+    /// Changes a record in place. `change` returns whether it changed anything, and may add events.
     pub(crate) fn change(
         &mut self,
         slot: &LogicalNodeId,
@@ -311,7 +311,7 @@ impl ClusterState {
             fleet.change(slot.index, |record| {
                 let (due, before) = (record.due, tally.counted(record));
                 let changed =
-                    change(record, (&mut self.notes, &mut self.settled), &self.retry_providers);
+                    change(record, (&mut self.events, &mut self.settled), &self.retry_providers);
                 tally.change(before, record);
                 record.settled = record.is_settled();
                 if changed {
@@ -326,7 +326,7 @@ impl ClusterState {
         true
     }
 
-    /// Takes a record away for good.
+    /// Removes a record.
     pub(crate) fn remove(&mut self, slot: &LogicalNodeId) -> bool {
         let taken = self.groups.change(&slot.group, |group| {
             let record = group.fleet.take(slot.index)?;
@@ -339,7 +339,7 @@ impl ClusterState {
         true
     }
 
-    /// Marks every slot of a group for decision, as when its hold or its shape changed.
+    /// Marks every slot of a group for the next pass, for example after its hold or spec changed.
     pub fn mark_group(&mut self, group: &GroupId, count: u32) {
         let beyond = self.groups.get(group).into_iter().flat_map(|g| g.records_from(count));
         for index in (0..count).chain(beyond.map(|record| record.slot.index)) {
@@ -348,7 +348,7 @@ impl ClusterState {
     }
 }
 
-/// Takes what is in `list` and leaves room for as much: one pass of a burst is about as large as the one before.
-fn turn_over<T>(list: &mut Vec<T>) -> Vec<T> {
+/// Takes the items and leaves the same capacity, since consecutive passes are of similar size.
+fn take_keeping_capacity<T>(list: &mut Vec<T>) -> Vec<T> {
     core::mem::replace(list, Vec::with_capacity(list.len()))
 }

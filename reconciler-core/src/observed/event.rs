@@ -1,4 +1,4 @@
-//! What a fold tells beyond the records: how steps ended, and what a person may want to know.
+//! The output of a fold besides changed records: step results, and events for the user.
 
 use alloc::{boxed::Box, string::String};
 use core::fmt;
@@ -16,24 +16,24 @@ use crate::{
 /// How a step ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepEnd {
-    /// Its effect was seen.
+    /// Its effect was observed.
     Verified,
-    /// It surely had no effect.
+    /// It definitely had no effect.
     NoEffect,
-    /// It was taken back before it began.
+    /// It was cancelled before it began.
     NotBegun,
-    /// The provider said that it was done, and a look showed that it was not.
+    /// The provider reported success, but an inspection showed otherwise.
     NotDone,
-    /// What it was confirmed against no longer holds: a newer controller has the run.
+    /// A newer driver has taken over the run.
     ContextStale,
-    /// It may have had one; looks decide.
+    /// The outcome is unknown until an inspection resolves it.
     Ambiguous,
-    /// It may have had one, and the driver that knew is gone; looks decide.
+    /// The outcome is unknown because the driver restarted, until an inspection resolves it.
     AmbiguousAfterResume,
 }
 
 impl StepEnd {
-    /// Every end.
+    /// Every variant.
     pub const ALL: [Self; 7] = [
         Self::Verified,
         Self::NoEffect,
@@ -44,7 +44,7 @@ impl StepEnd {
         Self::AmbiguousAfterResume,
     ];
 
-    /// Where a step forward stands that ended so.
+    /// The checkpoint mark of a forward step that ended this way.
     pub const fn mark(self) -> StepMark {
         match self {
             Self::Verified => StepMark::Verified,
@@ -57,7 +57,7 @@ impl StepEnd {
         }
     }
 
-    /// True while looks are still to decide what became of it.
+    /// Whether the outcome is still unknown.
     pub const fn is_open(self) -> bool {
         match self {
             Self::Ambiguous | Self::AmbiguousAfterResume => true,
@@ -70,20 +70,20 @@ impl StepEnd {
     }
 }
 
-/// One step's end.
+/// The result of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settlement {
     /// The step.
     pub step: StepId,
     /// How it ended.
     pub end: StepEnd,
-    /// What its failure was; nothing where no call of it failed.
+    /// The kind of failure, if a call failed.
     pub failure: Option<FailureKind>,
-    /// What was said, cleaned; empty on success.
+    /// The redacted message. It is empty on success.
     pub message: Redacted,
 }
 
-/// What a note is about.
+/// The subject of an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum About {
     /// A slot.
@@ -112,91 +112,96 @@ impl From<&ProviderName> for About {
     }
 }
 
-/// Something worth telling.
+/// Something that happened and is reported to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// What it is about.
+    /// The subject of the event.
     pub about: About,
     /// What happened.
     pub what: EventKind,
 }
 
-/// What happened.
+/// What happened. The `Display` text is the message in the event log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventKind {
-    /// A record appeared or moved.
+    /// A record was created or changed its stage.
     Stage {
-        /// From where, unless it is new.
+        /// The previous stage, or `None` for a new record.
         from: Option<StageName>,
-        /// To where.
+        /// The new stage.
         to: StageName,
     },
     /// An attempt or an effect failed.
     Failure {
-        /// Of which command or hook, if it was one's.
+        /// The command or hook that failed, if any.
         command: Option<ActionKind>,
-        /// What was said.
+        /// The error message.
         message: Redacted,
     },
     /// An effect's outcome is unknown.
     Ambiguous(ActionKind),
-    /// A thing of unknown fate was found and taken over.
+    /// An inspection found that an effect of unknown outcome had succeeded.
     Adopted(ActionKind),
-    /// A hook is done with.
+    /// A hook completed or was skipped.
     Hook {
-        /// Which.
+        /// The hook.
         point: HookPoint,
-        /// True if it completed, false if the stop goes on without it.
+        /// `true` if it completed, `false` if the stop continues without it.
         completed: bool,
     },
-    /// The agent of its workload joined, is not heard of, or is back.
+    /// The workload's agent joined, was lost, or reconnected.
     Agent(AgentNews),
-    /// What a probe has shown amounts to something else now.
+    /// The verdict of a probe changed.
     Probe {
-        /// Which.
+        /// The probe.
         kind: ProbeKind,
-        /// What.
+        /// The new verdict.
         verdict: ProbeVerdict,
-        /// What the last failure said; empty if it passes.
+        /// The message of the last failure. It is empty if the probe passes.
         said: Redacted,
     },
     /// A hold began.
     Held(HoldCode, Redacted),
     /// A hold ended.
     Released(HoldCode),
-    /// A resource without a record was seen: its lease, and where it is.
+    /// A resource without a record was found. The string describes its lease and location.
     Orphan(ProviderName, String),
-    /// A resource without a record is there no more, or is accounted for.
+    /// A resource without a record is gone or has been adopted.
     OrphanGone(ProviderName, String),
-    /// A provider cannot be observed.
+    /// A provider could not be listed.
     Blind(ProviderName, Redacted),
-    /// A provider asks for a pause.
+    /// A provider is rate limiting requests.
     Paused(ProviderName),
-    /// The workload of a job ended well.
+    /// The workload of a job exited successfully.
     Completed,
-    /// The record was reaped.
+    /// The record was removed.
     Reaped,
     /// An update began, failed or ended.
     Update(Redacted),
-    /// It happened to the attempt of this ordinal, which stands beside the present one.
+    /// The event concerns the slot's second attempt, which has this ordinal.
     Beside(AttemptOrdinal, Box<EventKind>),
-    /// A resource of an attempt of which nothing was left is there again.
+    /// The lease of an attempt that was believed gone has reappeared.
     CameBack(String),
-    /// An attempt took the place of another.
+    /// An attempt replaced another.
     Promoted {
-        /// The one that gave way.
+        /// The attempt that was replaced.
         from: AttemptOrdinal,
-        /// The one that serves now.
+        /// The attempt that now fills the slot.
         to: AttemptOrdinal,
     },
 }
 
-/// The end of what is told of a resource that no record accounts for, and of one that is there no more.
-const STRAY: &str = ", which no record accounts for; left alone";
-const NO_STRAY: &str = " as an orphan no more";
+// The parts of the orphan messages, which `read_orphan` parses from the journal.
+const ORPHAN_INFIX: &str = " lease ";
+const ORPHAN_FOUND: &str = " is an orphan that no node record tracks; leaving it alone";
+const ORPHAN_GONE: &str = " is no longer an orphan";
+
+/// The same parts as release 0.1 wrote them.
+const ORPHAN_PARTS_0_1: [&str; 3] =
+    [" holds ", ", which no record accounts for; left alone", " as an orphan no more"];
 
 impl EventKind {
-    /// True if it tells of a failure.
+    /// Whether the event reports a failure.
     pub fn is_failure(&self) -> bool {
         match self {
             Self::Failure { .. } => true,
@@ -221,21 +226,25 @@ impl EventKind {
         }
     }
 
-    /// The word of what is told of resources without a record.
+    /// The [kind](Self::word) of events about resources without a record.
     pub const ORPHAN: &str = "orphan";
 
-    /// What `text` tells of a resource without a record, if it is such a text: who holds it, and whether it was there
-    /// then. Whoever looks at a run that nobody drives knows of them from what was told alone.
+    /// Parses the message of an orphan event, as this version or release 0.1 wrote it.
+    ///
+    /// Without a running driver, the event log is the only source of orphans.
     pub fn read_orphan(text: &str) -> Option<Self> {
-        let read = |end| {
-            let (provider, lease) = text.strip_suffix(end)?.split_once(" holds ")?;
-            Some((provider.parse().ok()?, String::from(lease)))
-        };
-        let there = read(STRAY).map(|(provider, lease)| Self::Orphan(provider, lease));
-        there.or_else(|| read(NO_STRAY).map(|(provider, lease)| Self::OrphanGone(provider, lease)))
+        let forms = [[ORPHAN_INFIX, ORPHAN_FOUND, ORPHAN_GONE], ORPHAN_PARTS_0_1];
+        forms.into_iter().find_map(|[infix, found, gone]| {
+            let read = |suffix| {
+                let (provider, lease) = text.strip_suffix(suffix)?.split_once(infix)?;
+                Some((provider.parse().ok()?, String::from(lease)))
+            };
+            let found = read(found).map(|(provider, lease)| Self::Orphan(provider, lease));
+            found.or_else(|| read(gone).map(|(provider, lease)| Self::OrphanGone(provider, lease)))
+        })
     }
 
-    /// A stable word for the kind.
+    /// The stable name of the event's kind.
     pub const fn word(&self) -> &'static str {
         match self {
             Self::Stage { .. } | Self::Completed | Self::Reaped | Self::Promoted { .. } => "stage",
@@ -257,7 +266,7 @@ impl EventKind {
 impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stage { from: None, to } => write!(f, "begins as {}", to.as_str()),
+            Self::Stage { from: None, to } => write!(f, "created in stage {}", to.as_str()),
             Self::Stage { from: Some(from), to } => {
                 write!(f, "{} -> {}", from.as_str(), to.as_str())
             }
@@ -266,45 +275,45 @@ impl fmt::Display for EventKind {
             }
             Self::Failure { command: None, message } => write!(f, "failed: {message}"),
             Self::Ambiguous(command) => {
-                write!(f, "outcome of {} is unknown; looking", command.as_str())
+                write!(f, "the outcome of {} is unknown; inspecting the node", command.as_str())
             }
-            Self::Adopted(command) => write!(f, "found what {} had made", command.as_str()),
+            Self::Adopted(command) => write!(f, "an inspection confirmed that {} succeeded", command.as_str()),
             Self::Hook { point, completed: true } => {
                 write!(f, "the {} hook completed", point.as_str())
             }
             Self::Hook { point, completed: false } => {
-                write!(f, "goes on without its {} hook", point.as_str())
+                write!(f, "continuing without the {} hook", point.as_str())
             }
-            Self::Agent(AgentNews::Joined(_)) => f.write_str("its agent joined"),
+            Self::Agent(AgentNews::Joined(_)) => f.write_str("the agent joined"),
             Self::Agent(AgentNews::Lost) => {
-                f.write_str("its agent is not heard of; how its workload fares is not known")
+                f.write_str("lost contact with the agent; the state of the workload is unknown")
             }
-            Self::Agent(AgentNews::Back) => f.write_str("its agent is heard of again"),
+            Self::Agent(AgentNews::Back) => f.write_str("the agent reconnected"),
             Self::Probe { kind, verdict: ProbeVerdict::Failing, said } => {
-                write!(f, "the {} probe fails: {said}", kind.as_str())
+                write!(f, "the {} probe is failing: {said}", kind.as_str())
             }
             Self::Probe { kind, verdict: ProbeVerdict::Passing, .. } => {
-                write!(f, "the {} probe passes", kind.as_str())
+                write!(f, "the {} probe is passing", kind.as_str())
             }
             Self::Probe { kind, verdict: ProbeVerdict::Unproven, .. } => {
-                write!(f, "the {} probe is asked anew", kind.as_str())
+                write!(f, "the {} probe was reset; waiting for new results", kind.as_str())
             }
-            Self::Held(code, text) => write!(f, "held, {}: {text}", code.as_str()),
-            Self::Released(code) => write!(f, "no longer held ({})", code.as_str()),
-            Self::Orphan(provider, lease) => write!(f, "{provider} holds {lease}{STRAY}"),
-            Self::OrphanGone(provider, lease) => write!(f, "{provider} holds {lease}{NO_STRAY}"),
-            Self::Blind(provider, why) => write!(f, "{provider} could not be observed: {why}"),
-            Self::Paused(provider) => write!(f, "{provider} asks for a pause"),
+            Self::Held(code, text) => write!(f, "on hold ({}): {text}", code.as_str()),
+            Self::Released(code) => write!(f, "no longer on hold ({})", code.as_str()),
+            Self::Orphan(provider, lease) => write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_FOUND}"),
+            Self::OrphanGone(provider, lease) => write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_GONE}"),
+            Self::Blind(provider, why) => write!(f, "provider {provider} could not be listed: {why}"),
+            Self::Paused(provider) => write!(f, "provider {provider} is rate limiting; requests are paused"),
             Self::Completed => f.write_str("completed"),
-            Self::Reaped => f.write_str("gone"),
+            Self::Reaped => f.write_str("removed"),
             Self::Update(text) => text.fmt(f),
             Self::Beside(ordinal, what) => write!(f, "attempt {ordinal}: {what}"),
             Self::CameBack(lease) => {
                 let lease = crate::redact::identifier(lease);
-                write!(f, "{lease} is there again, and another attempt has its place: it goes")
+                write!(f, "lease {lease} reappeared after it was replaced; destroying it")
             }
             Self::Promoted { from, to } => {
-                write!(f, "attempt {to} takes the place of attempt {from}")
+                write!(f, "attempt {to} replaced attempt {from}")
             }
         }
     }

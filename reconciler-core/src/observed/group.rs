@@ -1,6 +1,7 @@
-//! One group as observed: its records, its hold, what nobody accounts for, and the counts over its records.
+//! The observed state of one group: its records, hold, orphans and counters.
 //!
-//! The counts are kept by [`ClusterState`](super::ClusterState), through which every change goes.
+//! Every change goes through [`ClusterState`](super::ClusterState), which keeps the counters
+//! current.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -28,36 +29,36 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// One group as observed.
+/// The observed state of one group.
 #[derive(Clone, Debug, Default)]
 pub struct GroupState {
     pub(crate) fleet: Fleet,
     pub(crate) hold: Option<Hold>,
     pub(crate) orphans: BTreeMap<ProviderName, Vec<OwnedLease>>,
-    /// When a record of this group was last reaped; a listing begun before that says nothing of its slots.
+    /// When a record was last removed. A listing that started earlier is ignored for this group.
     pub(crate) reaped_at: Timestamp,
-    /// When how many unproven signs were believed; kept for [`limits::MASS_WINDOW`] and recalled from what is journaled.
+    /// When, and how many, unproven failures were acted on within [`limits::MASS_WINDOW`].
     pub(crate) doubts: Vec<(Timestamp, u32)>,
     pub(crate) tally: Tally,
 }
 
 impl GroupState {
-    /// The record of one index.
+    /// The record of slot `index`.
     pub fn record(&self, index: u32) -> Option<&Shared<NodeRecord>> {
         self.fleet.get(index)
     }
 
-    /// Every record in order.
+    /// All records in index order.
     pub fn records(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.fleet.iter()
     }
 
-    /// Every record from one index on.
+    /// The records from `index` on.
     pub fn records_from(&self, index: u32) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.fleet.iter_from(index)
     }
 
-    /// Every record but those of blocks in which all are settled just as `wanted` says.
+    /// All records, except those in blocks that are entirely settled as `wanted` declares.
     pub(crate) fn unsettled_as(
         &self,
         wanted: &RunNodeGroupSpec,
@@ -66,7 +67,7 @@ impl GroupState {
         self.fleet.leaves().filter(open).flat_map(|(_, leaf)| leaf.records())
     }
 
-    /// Every record of another revision than `revision`; blocks that an update has left behind are not read.
+    /// The records of any revision other than `revision`. Fully updated blocks are skipped.
     pub(crate) fn others(
         &self,
         revision: RevisionDigest,
@@ -75,7 +76,7 @@ impl GroupState {
         mixed.flat_map(|(_, leaf)| leaf.records()).filter(move |it| it.revision != revision)
     }
 
-    /// Every record that at `now` has been ready for less than `span`.
+    /// The records that have been ready for less than `span`.
     pub(crate) fn newly_ready(
         &self,
         span: Millis,
@@ -87,22 +88,22 @@ impl GroupState {
         records.filter(move |record| new(record.ready_since()) && record.is_ready())
     }
 
-    /// In brief what all of its records are, if nothing else is to be known of the group to decide it.
+    /// The group's summary, if that alone is enough to decide it.
     pub(super) fn brief(&self) -> Option<Brief> {
         if self.orphans.is_empty() { self.fleet.brief() } else { None }
     }
 
-    /// True if its records are settled just as `wanted` says, and nothing is there beside them.
+    /// Whether all records are settled as `wanted` declares, and there are no orphans.
     pub(crate) fn is_settled_as(&self, wanted: &RunNodeGroupSpec) -> bool {
         self.orphans.is_empty() && self.fleet.is_settled_as(wanted)
     }
 
-    /// How many records there are.
+    /// The number of records.
     pub const fn len(&self) -> usize {
         self.fleet.len()
     }
 
-    /// True without records.
+    /// Whether there are no records.
     pub const fn is_empty(&self) -> bool {
         self.fleet.is_empty()
     }
@@ -112,13 +113,14 @@ impl GroupState {
         self.hold.as_ref()
     }
 
-    /// Owned resources of this group that no record accounts for (C4).
+    /// The group's resources that have no record.
     pub fn orphans(&self) -> impl Iterator<Item = (&ProviderName, &OwnedLease)> {
         self.orphans.iter().flat_map(|(provider, owned)| owned.iter().map(move |o| (provider, o)))
     }
 
-    /// How many owned resources without a record stand where a node of the first `count` slots should: more than the
-    /// slots that own nothing leave room for. What goes while there are any can not be followed (C4, C10).
+    /// How many orphans exceed the room left by the first `count` slots that own nothing.
+    ///
+    /// While there are any, a node that is removed could not be replaced.
     pub(crate) fn crowded(&self, count: u32) -> u32 {
         let orphans = self.strays();
         if orphans == 0 {
@@ -129,14 +131,17 @@ impl GroupState {
         orphans.saturating_sub(count.saturating_sub(owning))
     }
 
-    /// How many of those take a place: one that is spent takes nothing but its name.
+    /// The number of orphans that count towards the group's size. Exited ones occupy only their
+    /// name.
     pub fn strays(&self) -> u32 {
         let taking = self.orphans().filter(|(_, owned)| !owned.site.spent).count();
         u32::try_from(taking).unwrap_or(u32::MAX)
     }
 
-    /// What no record accounts for and stands under the name of the record's slot where that gets its leases. What is
-    /// the record's own attempt and revision is none: who asks for that gets it.
+    /// The orphan that occupies the name of the record's slot at its provider, if any.
+    ///
+    /// An orphan with the record's own attempt and revision does not count, because creating the
+    /// lease would adopt it.
     pub fn squatter(&self, record: &NodeRecord) -> Option<&OwnedLease> {
         let squats = |owned: &&OwnedLease| {
             owned.slot.index == record.slot.index
@@ -145,7 +150,8 @@ impl GroupState {
         self.orphans.get(&record.spec.provider)?.iter().find(squats)
     }
 
-    /// What `provider` holds of `attempt` without a record, if nothing else is proven to be of it (R160).
+    /// The orphan of `attempt` at `provider`, if it is the only one known to belong to that
+    /// attempt.
     pub(crate) fn made_before(
         &self,
         provider: &ProviderName,
@@ -157,14 +163,14 @@ impl GroupState {
         (at == provider && own.next().is_none()).then_some(owned)
     }
 
-    /// The indices of the records whose name is taken so, in order.
+    /// The indices of the records whose name an orphan occupies, in order.
     pub(crate) fn squatted(&self) -> impl Iterator<Item = u32> {
         let slots: BTreeSet<u32> = self.orphans().map(|(_, owned)| owned.slot.index).collect();
         let records = slots.into_iter().filter_map(|index| self.record(index));
         records.filter(|r| self.squatter(r).is_some()).map(|record| record.slot.index)
     }
 
-    /// How many slots have nothing yet, and cannot get it because their name is taken.
+    /// The number of new slots that cannot get a lease because an orphan occupies their name.
     pub fn occupied(&self) -> u32 {
         let records = self.squatted().filter_map(|index| self.record(index));
         let waits = records.filter(|record| matches!(record.stage, NodeStage::New)).count();
@@ -197,63 +203,65 @@ impl GroupState {
         self.tally.get(Count::Deleting)
     }
 
-    /// How many slots have an effect on its way or an unknown outcome.
+    /// How many slots have an effect in flight or of unknown outcome.
     pub fn busy(&self) -> u32 {
         self.tally.get(Count::Busy)
     }
 
-    /// How many slots have an attempt that failed, or that follows one that did and does not serve yet.
+    /// How many slots have failed and are not ready again yet.
     pub fn failing(&self) -> u32 {
         self.tally.get(Count::Failing)
     }
 
-    /// For how many attempts a provider may hold something: live, deleting and unresolved ones.
+    /// How many attempts may own a lease, including deleting and ambiguous ones.
     pub fn owning(&self) -> u32 {
         self.tally.get(Count::Owning).saturating_add(self.tally.get(Count::OwningSeconds))
     }
 
-    /// How many of those stand beside the present attempt of their slot.
+    /// How many second attempts may own a lease.
     pub fn owning_seconds(&self) -> u32 {
         self.tally.get(Count::OwningSeconds)
     }
 
-    /// How many slots have a second attempt: a candidate, or one that gave way.
+    /// How many slots have a second attempt: a candidate, or one that was replaced.
     pub fn seconds(&self) -> u32 {
         self.tally.get(Count::Seconds)
     }
 
-    /// How many nodes are in doubt: a listing lacked them, or said without proof that they ended, or their liveness
-    /// probe fails.
+    /// How many nodes are suspect: missing from a listing, reported as exited without proof, or
+    /// failing their liveness probe.
     pub fn doubted(&self) -> u32 {
         self.tally.get(Count::Doubted)
     }
 
-    /// How many unproven signs were believed within the window that ends at `now`.
+    /// How many unproven failures were acted on within the window that ends at `now`.
     pub(crate) fn recent_doubts_at(&self, now: Timestamp) -> u32 {
         let recent = self.doubts.iter().filter(|(at, _)| now.since(*at) < limits::MASS_WINDOW);
         recent.fold(0, |sum, (_, count)| sum.saturating_add(*count))
     }
 
-    /// The same; what is older is forgotten.
+    /// Like `recent_doubts_at`, and also drops older entries.
     pub(crate) fn recent_doubts(&mut self, now: Timestamp) -> u32 {
         self.doubts.retain(|(at, _)| now.since(*at) < limits::MASS_WINDOW);
         self.recent_doubts_at(now)
     }
 
-    /// Recalls the signs that an earlier driver believed (C9): one for each slot that its liveness probe lately got a new
-    /// node, and as many as may be where they had come to hold the group.
+    /// Reconstructs the unproven failures that an earlier driver acted on.
+    ///
+    /// Each slot with a recent liveness restart counts as one. If the group has a `health.mass`
+    /// hold, the count is filled up to the limit.
     pub(super) fn recall_doubts(&mut self, now: Timestamp) {
         let known = u32::try_from(self.len()).unwrap_or(u32::MAX);
         let most =
             self.records().next().map_or(0, |record| record.policy.mass_max(known).min(known));
         let recent = |at: &Timestamp| now.since(*at) < limits::MASS_WINDOW;
         let revived = self.records().filter_map(|it| it.revived.iter().copied().find(recent));
-        let brake = self.hold().filter(|hold| hold.code == HoldCode::MassUnhealthy);
-        let rest = brake.into_iter().map(|hold| hold.since).cycle();
+        let mass_hold = self.hold().filter(|hold| hold.code == HoldCode::MassUnhealthy);
+        let rest = mass_hold.into_iter().map(|hold| hold.since).cycle();
         self.doubts = revived.chain(rest).take(most as usize).map(|at| (at.min(now), 1)).collect();
     }
 
-    /// How many workloads were started, and run or ended well.
+    /// How many workloads are running or have completed.
     pub fn started(&self) -> u32 {
         self.tally.get(Count::Started)
     }
@@ -263,23 +271,24 @@ impl GroupState {
         self.tally.get(Count::Completed)
     }
 
-    /// True if the workload of some record is of an earlier round than it is to be.
+    /// Whether any workload has a restart pending.
     pub fn is_behind(&self, power: &DesiredRunState) -> bool {
         let least = power.least_round();
         let slot = |(index, round)| self.record(index).is_some_and(|record| record.round < round);
         self.tally.rounds().iter().any(|(round, _)| *round < least) || power.slot_rounds().any(slot)
     }
 
-    /// True if a workload may still run in a slot beyond the first `count`, and may still be ended.
+    /// Whether a workload may still run in a slot beyond the first `count`, and may be stopped.
     ///
-    /// Asks from the highest index down: what goes, goes from the lowest, so that the first answer is mostly the last.
+    /// Searches from the highest index. Slots are removed from the lowest, so the first one checked
+    /// usually decides.
     pub fn runs_beyond(&self, count: u32) -> bool {
         let beyond = self.fleet.iter_down().take_while(|record| record.slot.index >= count);
         let untouchable = |hold: &Hold| crate::hold::forbids_everything(hold.code);
         beyond.filter(|r| !r.hold.as_deref().is_some_and(untouchable)).any(|r| r.may_run())
     }
 
-    /// True if a workload that is switched off may still run, and no hold keeps it from being ended.
+    /// Whether a workload that should be stopped may still run, and no hold prevents stopping it.
     pub(crate) fn runs_though_off(&self, wanted: &RunNodeGroupSpec) -> bool {
         if self.hold().is_some_and(|hold| !hold.code.is_of_update()) {
             return false;
@@ -288,7 +297,7 @@ impl GroupState {
             record.blocking_hold().is_none() && record.is_live() && record.may_run()
         };
         if wanted.power.is_all_off() {
-            // The counts spare a group that rests the walk.
+            // The counters avoid scanning a group that is already stopped.
             let some = self.started() > self.completed() || self.busy() > 0;
             return some && self.fleet.iter_down().any(runs);
         }
@@ -310,17 +319,18 @@ impl GroupState {
         self.share(revision).map_or(0, |share| share.get(Count::Ready))
     }
 
-    /// How many of those have a liveness probe that does not pass.
+    /// How many ready nodes of `revision` have a liveness probe that does not pass.
     pub(crate) fn on_trial_at(&self, revision: RevisionDigest) -> u32 {
         self.share(revision).map_or(0, |share| share.get(Count::OnTrial))
     }
 
-    /// How many nodes of `revision` are ready and pass every probe: how far an update to it has come.
+    /// How many nodes of `revision` are ready and pass every probe. This measures an update's
+    /// progress.
     pub(crate) fn proven_at(&self, revision: RevisionDigest) -> u32 {
         self.ready_at(revision).saturating_sub(self.on_trial_at(revision))
     }
 
-    /// How many workloads of `revision` were started, and run or ended well.
+    /// How many workloads of `revision` are running or have completed.
     pub fn started_at(&self, revision: RevisionDigest) -> u32 {
         self.share(revision).map_or(0, |share| share.get(Count::Started))
     }
@@ -330,12 +340,13 @@ impl GroupState {
         self.share(revision).map_or(0, |share| share.get(Count::Completed))
     }
 
-    /// How many records implement another revision than `revision`, and how many of those are not destroyed yet.
+    /// How many records have a revision other than `revision`, and how many of those are not
+    /// destroyed yet.
     pub fn outdated(&self, revision: RevisionDigest) -> (u32, u32) {
         let others = self.tally.shares().iter().filter(|share| share.revision != revision);
         others.fold((0, 0), |(all, left), share| {
-            let standing = share.records.saturating_sub(share.get(Count::Gone));
-            (u32::saturating_add(all, share.records), u32::saturating_add(left, standing))
+            let remaining = share.records.saturating_sub(share.get(Count::Gone));
+            (u32::saturating_add(all, share.records), u32::saturating_add(left, remaining))
         })
     }
 

@@ -1,4 +1,4 @@
-//! What is: the record of each slot's present attempt, and the fleet of them.
+//! Observed state: a record for each slot, and the groups and providers that they belong to.
 
 mod clamp_times;
 mod clock;
@@ -23,7 +23,8 @@ pub use node::{
     facts::{MemberFacts, SessionFacts, SessionStage},
     health::{Health, ProbeAnswer, ProbeStatus, ProbeVerdict},
     hooks::{HookFacts, HookMark},
-    record::{Ambiguity, AttemptSide, Backoff, NodeRecord, Pending, Retry, SurgeAttempt},
+    effects::{Ambiguity, Backoff, Pending, Retry},
+    record::{AttemptSide, NodeRecord, SurgeAttempt},
     stage::{FailureFacts, NodeStage, Remains, StageName},
 };
 pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};

@@ -1,7 +1,4 @@
-//! An update under way: where it leads, how far it has come, and what served before it (R163, R171, R175).
-//!
-//! Where the updates of all groups are kept stands in `rollouts`; when one begins, fails and ends is decided in
-//! `reconcile/rollout.rs`.
+//! The state of a group's update: its target, its progress, and its rollback target.
 
 use alloc::sync::Arc;
 
@@ -15,45 +12,45 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// A revision that served, with what it takes to go back to it.
+/// A revision that has served, with everything needed to roll back to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prior {
     /// The digest of `spec`.
     pub revision: RevisionDigest,
-    /// What its nodes are.
+    /// The definition of its nodes.
     pub spec: Arc<NodeSpec>,
-    /// What was asked of them.
+    /// Its probes.
     #[serde(default, skip_serializing_if = "Probes::is_empty")]
     pub probes: Probes,
-    /// What ran around their starts and stops.
+    /// Its hooks.
     #[serde(default, skip_serializing_if = "Hooks::is_empty")]
     pub hooks: Hooks,
 }
 
-/// A hook that completed, or may have, while an update was under way: there is no way back past it (R138).
+/// A hook that completed, or may have, during an update. It prevents an automatic rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hooked {
-    /// Of which slot.
+    /// The slot on which the hook ran.
     pub slot: LogicalNodeId,
-    /// Which hook.
+    /// The hook.
     pub point: HookPoint,
 }
 
-/// An attempt of the new revision that failed in a way that turns the update back (D4).
+/// A failure on the new revision that fails the update.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failing {
-    /// Of which slot.
+    /// The slot that failed.
     pub slot: LogicalNodeId,
-    /// What went wrong, cleaned.
+    /// The error message, redacted.
     pub why: Redacted,
 }
 
-/// The time that is not counted against an update, because it could not move (R175).
+/// Tracks time that does not count towards an update's deadline, because it could not progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadlinePause {
-    /// What is left of its patience, while its clock stands.
+    /// The time left until the deadline, while its clock is stopped.
     pub left: Option<Millis>,
-    /// How many drivers took it over and gave it its patience anew, since it last came on.
+    /// How many new drivers have reset the deadline since the update last progressed.
     pub takeovers: u32,
 }
 
@@ -63,73 +60,77 @@ impl DeadlinePause {
     }
 }
 
-/// A group's update under way.
+/// An update in progress for one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollout {
-    /// The revision that it leads to.
+    /// The revision being rolled out.
     pub target: RevisionDigest,
-    /// The revision that served before it, if one did.
+    /// The revision that served before the update, if any.
     pub prior: Option<Prior>,
-    /// True if it goes back to what served before an update that failed; it is never reverted itself.
+    /// Whether this is the rollback of a failed update. A rollback is never rolled back itself.
     pub reverts: bool,
-    /// When it began.
+    /// When the update began.
     pub since: Timestamp,
-    /// The most nodes of the target revision that were ready at once.
+    /// The highest number of target-revision nodes that have been ready at once.
     pub done: u32,
-    /// How long it may go without a further one.
+    /// How long the update may go without one more ready node.
     pub patience: Millis,
-    /// When it has failed; never while it is paused, its clock stands, or its group was held for it.
+    /// When the update fails. `None` while it is paused, its clock is stopped, or its group is held
+    /// for it.
     pub deadline: Option<Timestamp>,
-    /// What is not counted against it.
+    /// Time that does not count towards the deadline.
     #[serde(default, skip_serializing_if = "DeadlinePause::is_none")]
     pub respite: DeadlinePause,
-    /// True while an operator lets no further node give way.
+    /// Whether an operator has paused the update.
     pub paused: bool,
-    /// The first hook of the group that completed since it began, if one did.
+    /// The first hook of the group that completed during the update, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hooked: Option<Hooked>,
-    /// The first attempt of the new revision whose failure turns it back, if one did.
+    /// The first failure on the new revision that fails the update, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing: Option<Failing>,
 }
 
-/// Why an update moves no node at present.
+/// Why an update is not replacing nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freeze {
-    /// An operator paused it: what it had begun goes on, and whatever begins anew does so at the revision it had.
+    /// An operator paused it. Replacements in progress continue, and restarted nodes keep their
+    /// revision.
     Paused,
-    /// It failed and is held, by this code: moreover nothing new is made of its revision.
+    /// It failed and is held with this code. In addition, no node of its revision is created.
     Stalled(HoldCode),
 }
 
 impl Freeze {
-    /// True where it failed and is held.
+    /// Whether the update has failed and is held.
     pub const fn is_stalled(self) -> bool {
         matches!(self, Self::Stalled(_))
     }
 }
 
-/// Why an update cannot be taken back.
+/// Why an update cannot be rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RollbackUnavailable {
-    /// It goes back already, and a way back is never reverted.
-    #[error("it goes back already to what served before")]
+    /// It is already a rollback.
+    #[error("it is already rolling back to the previous revision")]
     GoesBack,
     /// No other revision has served.
-    #[error("nothing served before it")]
+    #[error("there is no previous revision to roll back to")]
     NothingServed,
 }
 
 impl Rollout {
-    /// True if it leads back to what served: by itself, or from the next pass on, where that is what is declared.
+    /// Whether this is a rollback, or becomes one in the next pass because `declared` is the
+    /// previous revision.
     pub fn goes_back(&self, declared: RevisionDigest) -> bool {
         self.reverts || self.prior.as_ref().is_some_and(|prior| prior.revision == declared)
     }
 
-    /// What it is taken back to, where `declared` is the revision that its group is to be of.
+    /// The revision to roll back to. `declared` is the group's desired revision.
     ///
     /// # Errors
-    /// Says why there is no way back; a way back has none itself (C10).
+    ///
+    /// Fails if the update is already a rollback, or if no earlier revision has served.
     pub fn rollback_target(&self, declared: RevisionDigest) -> Result<&Prior, RollbackUnavailable> {
         if self.goes_back(declared) {
             return Err(RollbackUnavailable::GoesBack);
@@ -137,13 +138,13 @@ impl Rollout {
         self.prior.as_ref().ok_or(RollbackUnavailable::NothingServed)
     }
 
-    /// Gives it its whole patience again, unless it is paused.
+    /// Restarts the progress deadline, unless the update is paused.
     pub(crate) fn begin_patience(&mut self, now: Timestamp) {
         self.deadline = (!self.paused).then(|| now.after(self.patience));
         self.respite = DeadlinePause::default();
     }
 
-    /// It does not fail before it is given its patience again.
+    /// Clears the progress deadline until it is restarted.
     pub(crate) const fn end_patience(&mut self) {
         (self.deadline, self.respite.left) = (None, None);
     }

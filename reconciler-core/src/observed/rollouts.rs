@@ -1,4 +1,4 @@
-//! The updates under way, by group: which there are, when the first of them fails, and what serves beside one.
+//! Looks up, restores and times the updates in progress.
 
 use alloc::sync::Arc;
 
@@ -16,12 +16,12 @@ use crate::{
 };
 
 impl ClusterState {
-    /// The update of a group, if one is under way.
+    /// The update of a group, if one is in progress.
     pub fn rollout(&self, group: &GroupId) -> Option<&Rollout> {
         self.rollouts.get(group)
     }
 
-    /// Why no node of a group moves to `target` at present, although an update leads there.
+    /// Why the group's update to `target` is not replacing nodes, if it is not.
     pub fn freeze(&self, group: &GroupId, target: RevisionDigest) -> Option<Freeze> {
         let rollout = self.rollout(group).filter(|rollout| rollout.target == target)?;
         let hold = self.group(group).and_then(|state| state.hold());
@@ -31,8 +31,8 @@ impl ClusterState {
         rollout.paused.then_some(Freeze::Paused)
     }
 
-    /// True while the update of a group may fail yet although its nodes serve: it waits for a liveness probe, or for the
-    /// end of their observation.
+    /// Whether the group's update can still fail although its nodes are ready, because a liveness
+    /// probe or the observation window is pending.
     pub fn is_on_trial(&self, group: &GroupId) -> bool {
         let Some((rollout, state)) = self.rollout(group).zip(self.group(group)) else {
             return false;
@@ -42,12 +42,13 @@ impl ClusterState {
         state.on_trial_at(rollout.target) > 0 || (observes && state.ready_at(rollout.target) > 0)
     }
 
-    /// Every update under way, in the order of the groups.
+    /// Every update in progress, in group order.
     pub fn rollouts(&self) -> impl Iterator<Item = (&GroupId, &Rollout)> {
         self.rollouts.iter()
     }
 
-    /// Takes back updates as they were journaled; one with digests of another version is to be journaled anew (C13).
+    /// Restores journaled updates. Those with digests of another version are upgraded and marked as
+    /// changed.
     #[must_use]
     pub fn with_rollouts(
         mut self,
@@ -69,9 +70,10 @@ impl ClusterState {
         self
     }
 
-    /// Brings up the updates that lead to `stored`, the shape with its digests as they were journaled (C13).
+    /// Upgrades the target digests of updates from `stored`, the shape with its journaled digests.
     ///
-    /// Where no attempt is of an update's target, only that shape tells which spec is meant.
+    /// If no attempt has an update's target revision yet, only that shape has the spec to recompute
+    /// it from.
     #[must_use]
     pub fn with_targets_of(mut self, stored: Option<&ClusterShape>) -> Self {
         for (group, rollout) in &mut self.rollouts {
@@ -86,21 +88,21 @@ impl ClusterState {
         self
     }
 
-    /// When the first update fails, if nothing happens until then.
+    /// The earliest deadline of any update.
     pub(super) fn rollout_due(&self) -> Option<Timestamp> {
         let free = |name: &GroupId| self.group(name).is_none_or(|group| group.hold().is_none());
         let running = self.rollouts.iter().filter(|(name, _)| free(name));
         running.filter_map(|(_, rollout)| rollout.deadline).min()
     }
 
-    /// No update fails any more: in a projection time jumps, and every effect succeeds.
+    /// Clears all update deadlines for a dry run, in which time jumps and every effect succeeds.
     pub(crate) fn forget_deadlines(&mut self) {
         for rollout in self.rollouts.values_mut() {
             rollout.end_patience();
         }
     }
 
-    /// Brings the groups whose update ran out of time up for decision.
+    /// Marks the groups whose update has passed its deadline for the next pass.
     pub(super) fn mark_overdue(&mut self, now: Timestamp) {
         if self.rollout_due().is_none_or(|at| at > now) {
             return;
@@ -109,7 +111,7 @@ impl ClusterState {
         overdue.for_each(|(name, _)| self.dirty.mark(name, 0));
     }
 
-    /// No deadline lies further ahead than its whole patience (D12, C8).
+    /// Clamps each deadline to its full length after `now`, in case the clock went back.
     pub(super) fn pull_in_rollouts(&mut self, now: Timestamp) {
         for rollout in self.rollouts.values_mut() {
             let latest = now.after(rollout.patience);
@@ -120,8 +122,11 @@ impl ClusterState {
 }
 
 impl GroupState {
-    /// The revision that serves beside `target`: that of the first ready node of another one, or else of the first
-    /// that served until it was stopped or lost, or was stable before its readiness failed.
+    /// The revision to roll back to from `target`.
+    ///
+    /// This is the revision of the first ready node that has another one. Failing that, it is that
+    /// of the first node that served until it was stopped or lost, or was stable before it became
+    /// unready.
     pub fn serving_beside(&self, target: RevisionDigest) -> Option<Prior> {
         let others = || self.others(target);
         let served = |record: &&Shared<NodeRecord>| {

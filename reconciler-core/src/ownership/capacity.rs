@@ -1,6 +1,4 @@
-//! Capacity: what nodes ask of a provider, what it has, and whether one more fits (D16, R92).
-//!
-//! A provider whose capacity is declared gives nothing that is not declared: what nobody vouches for is not there.
+//! Tracks the use of each provider's declared capacity, and decides whether one more node fits.
 
 use alloc::{collections::BTreeMap, format, vec::Vec};
 use core::fmt;
@@ -12,39 +10,39 @@ use crate::{
     time::Timestamp,
 };
 
-/// Why one more does not fit: what is asked, what is free, and who holds the rest.
+/// A provider does not have enough capacity for a request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct Shortage {
-    /// Where.
+    /// The provider.
     pub provider: ProviderName,
-    /// Of what.
+    /// The resource that is short.
     pub resource: Resource,
-    /// How much is asked for.
+    /// The amount requested.
     pub asked: u64,
-    /// How much is there in all.
+    /// The provider's total amount.
     pub capacity: u64,
-    /// How much of it is taken.
+    /// The amount in use.
     pub used: u64,
-    /// By which groups, the largest first.
+    /// The groups that use it, largest first.
     pub holders: Vec<(GroupId, u64)>,
 }
 
 impl fmt::Display for Shortage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        /// Holders that are named; the number says the rest.
+        /// The number of groups to name; the rest are only counted.
         const NAMED: usize = 4;
         let Self { provider, resource, asked, capacity, used, holders } = self;
         let free = capacity.saturating_sub(*used);
         write!(
             f,
-            "provider {provider} has no capacity: {} {} asked for, {} of {} free",
+            "provider {provider} has no capacity: {} {} requested, {} of {} free",
             resource.text(*asked),
             resource.as_str(),
             resource.text(free),
             resource.text(*capacity),
         )?;
         for (n, (group, amount)) in holders.iter().take(NAMED).enumerate() {
-            let before = if n == 0 { "; held by" } else { "," };
+            let before = if n == 0 { "; used by" } else { "," };
             write!(f, "{before} {group} ({})", resource.text(*amount))?;
         }
         match holders.len().saturating_sub(NAMED) {
@@ -54,7 +52,7 @@ impl fmt::Display for Shortage {
     }
 }
 
-/// Everything that is taken of one provider.
+/// The resources in use at one provider.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     by: BTreeMap<GroupId, Demand>,
@@ -62,53 +60,55 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Takes `demand` for `group`.
+    /// Adds `demand` to the usage of `group`.
     pub fn add(&mut self, group: &GroupId, demand: Demand) {
         let held = self.by.entry(group.clone()).or_default();
         *held = held.and(demand);
         self.all = self.all.and(demand);
     }
 
-    /// Everything together.
+    /// The total usage.
     pub const fn all(&self) -> Demand {
         self.all
     }
 }
 
-/// What is declared and what is taken, by provider. Only providers whose capacity is declared are in it.
+/// The capacity and usage of each provider that declares a capacity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ledger {
     of: BTreeMap<ProviderName, (Capacity, Usage)>,
 }
 
 impl Ledger {
-    /// A ledger of providers of which nothing is taken.
+    /// Creates a ledger in which nothing is in use.
     pub fn new(declared: impl IntoIterator<Item = (ProviderName, Capacity)>) -> Self {
         let of = declared.into_iter().map(|(name, has)| (name, (has, Usage::default())));
         Self { of: of.collect() }
     }
 
-    /// True if no provider's capacity is declared: then everything fits, and nothing need be counted.
+    /// Whether no provider declares a capacity, so that everything fits.
     pub fn is_empty(&self) -> bool {
         self.of.is_empty()
     }
 
-    /// True if the capacity of `provider` is declared.
+    /// Whether `provider` declares a capacity.
     pub fn covers(&self, provider: &ProviderName) -> bool {
         self.of.contains_key(provider)
     }
 
-    /// Notes that `group` holds `demand` at `provider`, whether or not it fits.
+    /// Records that `group` uses `demand` at `provider`, whether or not it fits.
     pub fn hold(&mut self, provider: &ProviderName, group: &GroupId, demand: Demand) {
         if let Some((_, usage)) = self.of.get_mut(provider) {
             usage.add(group, demand);
         }
     }
 
-    /// Takes `demand` for `group` at `provider`, and gives the evidence; none where no capacity is declared.
+    /// Reserves `demand` for `group` at `provider` and returns the evidence, or `None` if the
+    /// provider declares no capacity.
     ///
     /// # Errors
-    /// Says what lacks, and takes nothing.
+    ///
+    /// Fails, and reserves nothing, if the demand does not fit.
     pub fn admit(
         &mut self,
         provider: &ProviderName,
@@ -130,10 +130,11 @@ impl Ledger {
         }))
     }
 
-    /// Whether `demand` fits at `provider` beside what is taken.
+    /// Checks that `demand` fits into the free capacity of `provider`.
     ///
     /// # Errors
-    /// Says what lacks.
+    ///
+    /// Names the first resource that is short.
     pub fn fits(&self, provider: &ProviderName, demand: Demand) -> Result<(), Shortage> {
         let Some((capacity, usage)) = self.of.get(provider) else { return Ok(()) };
         let Some(resource) = capacity.lacks(&usage.all, &demand) else { return Ok(()) };

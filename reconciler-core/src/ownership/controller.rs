@@ -1,4 +1,5 @@
-//! The lease of a controller on an operation: finite, renewed as it is written to, and nobody else's before its end (R143).
+//! A controller's lease on an operation. It is exclusive until it expires, and each write renews
+//! it.
 
 use alloc::{format, string::String, sync::Arc};
 use core::{fmt, str::FromStr};
@@ -11,12 +12,12 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// Who holds a lease: a process and its host, written `PID@HOST`, or a person who takes an operation over.
+/// The holder of a lease: a process, written `PID@HOST`, or a person who took an operation over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ControllerId(Arc<str>);
 
 impl ControllerId {
-    /// The controller that is process `pid` of `host`; what a name may not hold is written as a hyphen.
+    /// The id of process `pid` on `host`. Invalid characters are replaced with hyphens.
     pub fn of_process(pid: u32, host: &str) -> Self {
         let clean = |c: char| if is_legal(c) { c } else { '-' };
         let host = host.chars().take(limits::NAME_LEN_MAX).map(clean);
@@ -58,13 +59,13 @@ impl fmt::Display for ControllerId {
 
 text_serde!(ControllerId);
 
-/// How long a lease is: 1 s to 900 s.
+/// The duration of a lease, from 1 to 900 seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LeaseLength(Millis);
 
 impl LeaseLength {
-    /// A length of `secs` seconds; nothing outside 1 to 900.
+    /// A duration of `secs` seconds, or `None` if that is out of range.
     pub const fn from_secs(secs: u64) -> Option<Self> {
         let length = Millis::from_secs(secs);
         if secs == 0 || length.get() > limits::LEASE_LENGTH_MAX.get() {
@@ -73,7 +74,7 @@ impl LeaseLength {
         Some(Self(length))
     }
 
-    /// The length.
+    /// The duration.
     pub const fn get(self) -> Millis {
         self.0
     }
@@ -85,63 +86,64 @@ impl Default for LeaseLength {
     }
 }
 
-/// What is known of the process that holds a lease.
+/// Whether the process that holds a lease is known to have exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HolderLife {
-    /// It has ended: the lock that dies with it was free on the machine where it ran.
+    /// It has exited: its lock file was free on the machine where it ran.
     Gone,
-    /// Nobody knows: it ran elsewhere, or may be running still.
+    /// It ran on another machine, or may still be running.
     Unknown,
 }
 
-/// Somebody else holds the lease, and not long enough has passed.
+/// Another controller holds the lease, and it has not expired.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{owner} holds it under fence {fence}, for {left} ms more", left = .left.get())]
+#[error("{owner} holds it under fence {fence} for another {left} ms", left = .left.get())]
 pub struct LeaseConflict {
-    /// Who.
+    /// The holder.
     pub owner: ControllerId,
-    /// Under which fence.
+    /// The holder's fence.
     pub fence: Fence,
-    /// Until when.
+    /// When the lease expires.
     pub until: Timestamp,
-    /// How long that is from now on.
+    /// The time remaining.
     pub left: Millis,
 }
 
 /// A controller's lease on one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationLease {
-    /// Who holds it.
+    /// The holder.
     pub owner: ControllerId,
-    /// The fence under which it was taken.
+    /// The fence under which the lease was taken.
     pub fence: Fence,
-    /// When it ends.
+    /// When the lease expires.
     pub until: Timestamp,
-    /// How long it is.
+    /// The duration that each renewal grants.
     pub length: LeaseLength,
-    /// How often the operation was taken over from somebody who had it.
+    /// How often the operation has been taken over from another controller.
     pub handoffs: u32,
 }
 
 impl OperationLease {
-    /// The first lease on an operation.
+    /// Creates the first lease on an operation.
     pub fn begun(owner: ControllerId, fence: Fence, length: LeaseLength, now: Timestamp) -> Self {
         Self { owner, fence, until: now.after(length.get()), length, handoffs: 0 }
     }
 
-    /// When it ends as seen from `now`: a clock that went back lengthens no lease.
+    /// The expiry as seen from `now`. A clock that went back cannot extend it beyond the maximum
+    /// duration.
     pub fn ends(&self, now: Timestamp) -> Timestamp {
         self.until.min(now.after(limits::LEASE_LENGTH_MAX))
     }
 
-    /// True once nobody holds it any more; its last millisecond is still its owner's.
+    /// Whether the lease has expired. Its last millisecond still belongs to the owner.
     pub fn is_over(&self, now: Timestamp) -> bool {
         now > self.ends(now)
     }
 
-    /// The lease after a write of its owner; nothing while it is as good as new.
+    /// The lease renewed by a write of its owner, or `None` if it needs no renewal yet.
     ///
-    /// A tenth of it may pass first, so that a row that says nothing else is not written with every commit.
+    /// A tenth of the duration must pass first, so that the row is not rewritten with every commit.
     pub fn renewed(&self, now: Timestamp) -> Option<Self> {
         let fresh = now.after(self.length.get());
         let tenth = self.length.get().get().checked_div(10).unwrap_or_default();
@@ -149,17 +151,18 @@ impl OperationLease {
         (!is_new).then(|| Self { until: fresh, ..self.clone() })
     }
 
-    /// The lease as its owner leaves it: over with this moment.
+    /// The lease as released by its owner: already expired at `now`.
     #[must_use]
     pub fn given_back(&self, now: Timestamp) -> Self {
         let over = Timestamp::from_millis(now.as_millis().saturating_sub(1));
         Self { until: self.until.min(over), ..self.clone() }
     }
 
-    /// Whether somebody else may take it now.
+    /// Checks that another controller may take the lease now.
     ///
     /// # Errors
-    /// Names the holder while the lease is not over and the holder is not known to have ended.
+    ///
+    /// Names the holder, unless the lease has expired or the holder is known to have exited.
     pub fn may_be_taken(&self, life: HolderLife, now: Timestamp) -> Result<(), LeaseConflict> {
         if life == HolderLife::Gone || self.is_over(now) {
             return Ok(());

@@ -1,10 +1,11 @@
-//! The two finalizers of a deletion, in their order: first what depends on the lease, then the lease itself (R146, R148).
+//! The two finalizers of a deletion, in order: everything that depends on the lease, then the lease
+//! itself.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{hold::HoldCode, observed::NodeRecord, time::Timestamp};
 
-/// What has to be seen gone before an attempt's ownership ends.
+/// Something that must be confirmed gone before an attempt's ownership ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Finalizer {
     /// Sessions and workloads on the lease.
@@ -14,10 +15,10 @@ pub enum Finalizer {
 }
 
 impl Finalizer {
-    /// Both, in the order in which they are released.
+    /// Both finalizers, in the order in which they are released.
     pub const ALL: [Self; 2] = [Self::DependentResources, Self::RuntimeAbsence];
 
-    /// The stable text.
+    /// The stable name of the finalizer.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::DependentResources => "dependent.resources",
@@ -26,7 +27,7 @@ impl Finalizer {
     }
 }
 
-/// Where one finalizer stands.
+/// The state of one finalizer.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -35,11 +36,11 @@ pub enum FinalizerState {
     /// Nothing is being deleted.
     #[default]
     Active,
-    /// The deletion is intended and durable; its end was not seen yet.
+    /// The deletion is journaled, but not yet confirmed.
     Releasing,
-    /// It was seen gone.
+    /// The resource is confirmed gone.
     Released,
-    /// Whose it is, is in doubt: it is left alone until a person looked.
+    /// Ownership is in doubt, so the resource is left alone until an operator has checked it.
     Quarantined,
 }
 
@@ -47,7 +48,7 @@ impl FinalizerState {
     /// Every state.
     pub const ALL: [Self; 4] = [Self::Active, Self::Releasing, Self::Released, Self::Quarantined];
 
-    /// The stable text.
+    /// The stable name of the state.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Active => "active",
@@ -65,36 +66,36 @@ pub struct Finalizers {
     absence: FinalizerState,
 }
 
-/// What a record says of what its attempt owns.
+/// The state of an attempt's resources, according to its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResourceStatus {
-    /// It owns what it owns, and nothing is being deleted.
+    /// The resources exist, and nothing is being deleted.
     Active,
-    /// It is being deleted, and a workload may run on its lease.
+    /// They are being deleted, and a workload may still run on the lease.
     Ending {
-        /// Since when.
+        /// When the deletion began.
         since: Timestamp,
     },
-    /// It is being deleted, and nothing runs on its lease any more.
+    /// They are being deleted, and nothing runs on the lease any more.
     Idle {
-        /// Since when.
+        /// When the deletion began.
         since: Timestamp,
     },
-    /// Its absence was seen: nothing of it is left.
+    /// They are confirmed gone.
     Absent,
-    /// It cannot be told whose it is.
+    /// Their owner cannot be determined.
     Doubtful,
 }
 
-/// What `record`, one attempt, says of what it owns.
+/// The state of the resources of one attempt.
 ///
-/// A record comes to own nothing only in the fold, which demands proof of absence by identity (D6).
+/// `Absent` is reliable, because the fold drops a lease only with proof that it is gone.
 pub fn standing(record: &NodeRecord) -> ResourceStatus {
     let code = record.hold.as_ref().map(|hold| hold.code);
     if matches!(code, Some(HoldCode::NewerFence | HoldCode::DuplicateIdentity)) {
         return ResourceStatus::Doubtful;
     }
-    // A lease that was never asked for, one whose request is known to have done nothing, and one that was seen gone.
+    // The lease was never requested, the request definitely failed, or it is confirmed gone.
     if !record.may_own() && !record.is_open() {
         return ResourceStatus::Absent;
     }
@@ -105,13 +106,13 @@ pub fn standing(record: &NodeRecord) -> ResourceStatus {
     }
 }
 
-/// True if `record`, one attempt, holds what it takes of its provider.
+/// Whether the attempt uses capacity at its provider.
 pub fn holds(record: &NodeRecord) -> bool {
     standing(record) != ResourceStatus::Absent
 }
 
 impl Finalizers {
-    /// Both as they were written; nothing where the second stands before the first.
+    /// Rebuilds the finalizers from stored states. Returns `None` for an impossible combination.
     pub fn of_parts(dependents: FinalizerState, absence: FinalizerState) -> Option<Self> {
         use FinalizerState::{Active, Quarantined, Released, Releasing};
         let legal = matches!(
@@ -124,7 +125,7 @@ impl Finalizers {
         legal.then_some(Self { dependents, absence })
     }
 
-    /// Where `finalizer` stands.
+    /// The state of `finalizer`.
     pub const fn of(&self, finalizer: Finalizer) -> FinalizerState {
         match finalizer {
             Finalizer::DependentResources => self.dependents,
@@ -132,23 +133,26 @@ impl Finalizers {
         }
     }
 
-    /// True once both were seen gone.
+    /// Whether both are confirmed gone.
     pub const fn are_released(&self) -> bool {
         matches!(self.absence, FinalizerState::Released)
     }
 
-    /// True once the lease may be given back: the deletion is intended, and nothing depends on the lease.
+    /// Whether the lease may be destroyed: the deletion is journaled, and nothing depends on the
+    /// lease.
     pub const fn allow_destroy(&self) -> bool {
         matches!(self.dependents, FinalizerState::Released)
             && matches!(self.absence, FinalizerState::Releasing)
     }
 
-    /// Both after `standing` was seen. A deletion that was begun is never taken back (D8), and what was seen gone
-    /// does not come back: an identity is used once.
+    /// The finalizers after `status` was observed.
+    ///
+    /// A deletion is never cancelled. A resource that is confirmed gone stays gone, because attempt
+    /// ids are not reused.
     #[must_use]
-    pub const fn after(self, standing: ResourceStatus) -> Self {
+    pub const fn after(self, status: ResourceStatus) -> Self {
         use FinalizerState::{Quarantined, Released, Releasing};
-        match standing {
+        match status {
             ResourceStatus::Active => match self.dependents {
                 Quarantined => {
                     Self { dependents: FinalizerState::Active, absence: FinalizerState::Active }

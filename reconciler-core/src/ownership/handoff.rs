@@ -1,4 +1,5 @@
-//! Taking an operation from a controller that let its lease run out: exactly the one that was meant, or nothing (R144, R145).
+//! Takes over an operation whose lease has expired, provided that it is exactly the one that was
+//! named.
 
 use alloc::string::String;
 use core::{fmt, str::FromStr};
@@ -11,17 +12,17 @@ use crate::{
     time::Timestamp,
 };
 
-/// What the operation is handed over for.
+/// The purpose of a handoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HandoffTarget {
-    /// To go on with it.
+    /// Continue the operation.
     Resume,
-    /// To take it back.
+    /// Roll the operation back.
     Rollback,
 }
 
 impl HandoffTarget {
-    /// The stable text.
+    /// The stable name of the target.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Resume => "resume",
@@ -50,7 +51,7 @@ impl FromStr for HandoffTarget {
 
 text_serde!(HandoffTarget);
 
-/// Which operation in whose hands is meant; every part must be as it stands.
+/// Identifies an operation and its lease. Every field must match the current state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claimed {
     /// The operation.
@@ -61,26 +62,26 @@ pub struct Claimed {
     pub plan: PlanHash,
     /// The fence of the lease.
     pub fence: Fence,
-    /// Who holds the lease.
+    /// The holder of the lease.
     pub owner: ControllerId,
-    /// When it ends.
+    /// When the lease expires.
     pub until: Timestamp,
 }
 
-/// A part of the claim that is not as it stands.
+/// The field of a claim that does not match the current state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mismatch {
-    /// It is another operation.
+    /// The operation.
     Operation,
-    /// It is of another node group.
+    /// The node group.
     Group,
-    /// Another plan opened it.
+    /// The plan that opened the operation.
     Plan,
-    /// The lease has another fence.
+    /// The fence of the lease.
     Fence,
-    /// Somebody else holds it.
+    /// The holder of the lease.
     Owner,
-    /// It ends at another time.
+    /// The expiry of the lease.
     Until,
 }
 
@@ -97,60 +98,63 @@ impl fmt::Display for Mismatch {
     }
 }
 
-/// Why an operation stays in the hands that it is in.
+/// Why an operation cannot be taken over.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandoffRefusal {
-    /// Something moved since it was looked at.
-    #[error("its {0} is not the one that was named")]
+    /// The operation has changed since it was inspected.
+    #[error("its {0} does not match the one given")]
     Stale(Mismatch),
-    /// Its lease is not over.
-    #[error("its lease is not over: {0}")]
+    /// The lease has not expired.
+    #[error("its lease has not expired: {0}")]
     Held(#[from] LeaseConflict),
-    /// The new fence is not above the present one.
-    #[error("fence {given} does not rise above {present}")]
+    /// The new fence is not higher than the current one.
+    #[error("fence {given} is not higher than the current fence {present}")]
     Fence {
-        /// The one that was given.
+        /// The new fence.
         given: Fence,
-        /// The present one.
+        /// The current fence.
         present: Fence,
     },
 }
 
-/// The lease after somebody reclaimed an operation whose lease ran out.
+/// Returns the new lease for a controller that reclaims an operation.
 ///
 /// # Errors
-/// Refuses a claim that is not exactly what stands, and a lease that is not over; then nothing may be changed.
+///
+/// Fails if the claim does not match, if the lease has not expired and its holder may be alive, or
+/// if the fence does not increase. The caller must then change nothing.
 pub fn reclaim(
-    stands: (&Claimed, &OperationLease),
-    asked: &Claimed,
+    current: (&Claimed, &OperationLease),
+    claim: &Claimed,
     (owner, fence): (ControllerId, Fence),
     life: HolderLife,
     now: Timestamp,
 ) -> Result<OperationLease, HandoffRefusal> {
-    take(stands, asked, (owner, fence, LeaseLength::default()), life, now)
+    take(current, claim, (owner, fence, LeaseLength::default()), life, now)
 }
 
-/// The lease after an operation was handed to `owner`, whose lease has the length that was given.
+/// Returns the new lease for an operation that is handed to another controller.
 ///
 /// # Errors
-/// As [`reclaim`]; a holder that is known to have ended makes no difference here: a handoff waits for the expiry.
+///
+/// As [`reclaim`], except that a handoff waits for the expiry even if the holder has exited.
 pub fn hand_off(
-    stands: (&Claimed, &OperationLease),
-    asked: &Claimed,
+    current: (&Claimed, &OperationLease),
+    claim: &Claimed,
     to: (ControllerId, Fence, LeaseLength),
     now: Timestamp,
 ) -> Result<OperationLease, HandoffRefusal> {
-    take(stands, asked, to, HolderLife::Unknown, now)
+    take(current, claim, to, HolderLife::Unknown, now)
 }
 
 fn take(
-    (stands, lease): (&Claimed, &OperationLease),
-    asked: &Claimed,
+    (current, lease): (&Claimed, &OperationLease),
+    claim: &Claimed,
     (owner, fence, length): (ControllerId, Fence, LeaseLength),
     life: HolderLife,
     now: Timestamp,
 ) -> Result<OperationLease, HandoffRefusal> {
-    if let Some(part) = mismatch(stands, asked) {
+    if let Some(part) = mismatch(current, claim) {
         return Err(HandoffRefusal::Stale(part));
     }
     lease.may_be_taken(life, now)?;
@@ -161,16 +165,16 @@ fn take(
     Ok(OperationLease { handoffs, ..OperationLease::begun(owner, fence, length, now) })
 }
 
-/// The first part in which the two differ.
-fn mismatch(stands: &Claimed, asked: &Claimed) -> Option<Mismatch> {
-    let Claimed { operation, group, plan, fence, owner, until } = stands;
+/// The first field in which the two claims differ.
+fn mismatch(current: &Claimed, claim: &Claimed) -> Option<Mismatch> {
+    let Claimed { operation, group, plan, fence, owner, until } = current;
     let parts = [
-        (*operation == asked.operation, Mismatch::Operation),
-        (*group == asked.group, Mismatch::Group),
-        (*plan == asked.plan, Mismatch::Plan),
-        (*fence == asked.fence, Mismatch::Fence),
-        (*owner == asked.owner, Mismatch::Owner),
-        (*until == asked.until, Mismatch::Until),
+        (*operation == claim.operation, Mismatch::Operation),
+        (*group == claim.group, Mismatch::Group),
+        (*plan == claim.plan, Mismatch::Plan),
+        (*fence == claim.fence, Mismatch::Fence),
+        (*owner == claim.owner, Mismatch::Owner),
+        (*until == claim.until, Mismatch::Until),
     ];
     parts.into_iter().find(|(same, _)| !same).map(|(_, part)| part)
 }

@@ -1,4 +1,5 @@
-//! Who may act on what: the lease of a controller on an operation, and what an attempt owns until its absence is seen.
+//! Ownership: controllers' leases on operations, the resources that attempts own, and provider
+//! capacity.
 
 mod capacity;
 mod controller;

@@ -1,4 +1,5 @@
-//! What the journal knows of one attempt's property: whose it is, under which fence, and how far its deletion has come.
+//! The journal's ownership row of an attempt: its controller, its fence, and the progress of its
+//! deletion.
 
 use alloc::{boxed::Box, format};
 
@@ -16,20 +17,21 @@ use crate::{
     time::Timestamp,
 };
 
-/// By what a thing at a provider is known to be ours; never by its name or address alone. The attempt's UUID is derived
-/// from the run, so the run is part of it.
+/// Identifies a resource at a provider as ours; a name or address alone never does.
+///
+/// The attempt's UUID is derived from the run, so the identity includes the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
     /// The slot.
     pub slot: LogicalNodeId,
     /// The attempt.
     pub attempt: AttemptId,
-    /// Where its lease is.
+    /// The provider of the lease.
     pub provider: ProviderName,
 }
 
 impl Identity {
-    /// The digest of the whole identity under the fence that began it: what proves the ownership.
+    /// The proof of ownership: a digest of the identity and the fence under which ownership began.
     pub fn proof(&self, begun: Fence) -> IdempotencyKey {
         let Self { slot, attempt, provider } = self;
         let (uuid, ordinal) = (attempt.uuid, attempt.ordinal);
@@ -38,24 +40,24 @@ impl Identity {
     }
 }
 
-/// In whose hands an attempt is, and how far its deletion has come.
+/// The controller of an attempt, and the progress of its deletion.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnershipState {
-    /// The operation that it is attached to.
+    /// The operation that the attempt is attached to.
     pub operation: OperationId,
-    /// The controller that answers for it.
+    /// The controller that is responsible for it.
     pub controller: ControllerId,
     /// That controller's fence.
     pub fence: Fence,
-    /// The fence under which it was begun.
+    /// The fence under which ownership began.
     pub begun: Fence,
-    /// How often it was handed over.
+    /// How often it has been handed over.
     pub handoffs: u32,
-    /// When its deletion was intended, if it was.
+    /// When its deletion began, if it has.
     pub deleting_at: Option<Timestamp>,
-    /// How far the deletion has come.
+    /// The progress of the deletion.
     pub finalizers: Finalizers,
-    /// The evidence on which it was admitted, where the provider's capacity is declared.
+    /// The evidence that the lease fits, if the provider declares a capacity.
     pub admission: Option<Box<Admission>>,
 }
 
@@ -74,50 +76,51 @@ impl OwnershipState {
     }
 }
 
-/// One attempt's property, from before its first effect until its absence was seen.
+/// The ownership of one attempt's resources, from before its first effect until they are confirmed
+/// gone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ownership {
-    /// What is owned.
+    /// The attempt that is owned.
     pub identity: Identity,
-    /// What it takes of its provider.
+    /// The capacity that it uses.
     pub demand: Demand,
-    /// In whose hands it is.
+    /// Its controller and deletion progress.
     pub tenure: OwnershipState,
 }
 
-/// Why a write on somebody's property is refused.
+/// Why a change to an ownership row is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OwnershipError {
-    /// The identity is not the one that is owned.
-    #[error("the identity of {slot} is not the one that is owned: its {part} differs")]
+    /// The intent is for another identity than the row.
+    #[error("the step does not match the ownership record of {slot}: its {part} differs")]
     Identity {
         /// The slot.
         slot: LogicalNodeId,
-        /// What differs.
+        /// The field that differs.
         part: &'static str,
     },
-    /// A controller of an older fence than the owner's.
-    #[error("fence {found} is older than {present}, under which {slot} is owned")]
+    /// The controller's fence is older than the owner's.
+    #[error("cannot change {slot} under fence {found}: it is owned under the newer fence {present}")]
     Fence {
         /// The slot.
         slot: LogicalNodeId,
-        /// The one that was shown.
+        /// The controller's fence.
         found: Fence,
-        /// The owner's.
+        /// The owner's fence.
         present: Fence,
     },
-    /// Its lease may not be given back yet.
-    #[error("the lease of {slot} cannot be given back: `{}` is {}", .finalizer.as_str(), .state.as_str())]
+    /// The lease may not be destroyed yet.
+    #[error("cannot destroy the lease of {slot} yet: finalizer `{}` is {}", .finalizer.as_str(), .state.as_str())]
     NotFinal {
         /// The slot.
         slot: LogicalNodeId,
-        /// What comes first.
+        /// The finalizer that must be released first.
         finalizer: Finalizer,
-        /// Where that stands.
+        /// Its current state.
         state: FinalizerState,
     },
-    /// It would be forgotten although its absence was not seen.
-    #[error("attempt {} of {slot} would be forgotten, and its absence was not seen", .attempt.ordinal)]
+    /// The attempt would be forgotten before its resources are confirmed gone.
+    #[error("cannot forget attempt {} of {slot}: its lease is not confirmed gone", .attempt.ordinal)]
     StillOwned {
         /// The slot.
         slot: LogicalNodeId,
@@ -126,14 +129,14 @@ pub enum OwnershipError {
     },
 }
 
-/// True if `record` says nothing that a row of its slot could follow: up, alone, and not on its way out.
+/// Whether `record` cannot change an ownership row: it is active, not held, and has no second
+/// attempt.
 pub fn is_unremarkable(record: &NodeRecord) -> bool {
     record.second.is_none() && record.hold.is_none() && standing(record) == ResourceStatus::Active
 }
 
 impl Ownership {
-    /// What an attempt begins to own with the intent of its lease, before anything is sent (R96); nothing for the
-    /// intent of any other effect.
+    /// The row that a `CreateLease` intent creates before it is sent. `None` for any other effect.
     pub fn begun(intent: &Intent, controller: &ControllerId) -> Option<Self> {
         let Action::Command(NodeManagerCommand::CreateLease(request)) = &intent.action else {
             return None;
@@ -150,7 +153,7 @@ impl Ownership {
         })
     }
 
-    /// What a record of an older journal owns: its row was never written.
+    /// The row for a record from an older journal that had no ownership rows.
     pub fn found(record: &NodeRecord, controller: &ControllerId, fence: Fence) -> Option<Self> {
         let row = Self {
             identity: Identity {
@@ -164,7 +167,7 @@ impl Ownership {
         record.may_own().then(|| row.after(standing(record)))
     }
 
-    /// The digest that proves it.
+    /// The proof of ownership.
     pub fn proof(&self) -> IdempotencyKey {
         self.identity.proof(self.tenure.begun)
     }
@@ -172,7 +175,9 @@ impl Ownership {
     /// The row after the intent of another effect on the same attempt.
     ///
     /// # Errors
-    /// Refuses another identity, an older fence, and giving a lease back out of order.
+    ///
+    /// Fails for another identity, an older fence, or a `DestroyLease` that the finalizers do not
+    /// allow yet.
     pub fn intended(
         mut self,
         intent: &Intent,
@@ -209,20 +214,22 @@ impl Ownership {
         Ok(self)
     }
 
-    /// The row after its attempt was recorded as `standing`.
+    /// The row after its attempt was recorded with `status`.
     #[must_use]
-    pub fn after(mut self, standing: ResourceStatus) -> Self {
-        if let ResourceStatus::Ending { since } | ResourceStatus::Idle { since } = standing {
+    pub fn after(mut self, status: ResourceStatus) -> Self {
+        if let ResourceStatus::Ending { since } | ResourceStatus::Idle { since } = status {
             self.tenure.deleting_at = self.tenure.deleting_at.or(Some(since));
         }
-        self.tenure.finalizers = self.tenure.finalizers.after(standing);
+        self.tenure.finalizers = self.tenure.finalizers.after(status);
         self
     }
 
-    /// The row after its slot's record was written; nothing once its absence was seen.
+    /// The row after its slot's record was written, or `None` once the resources are confirmed
+    /// gone.
     ///
     /// # Errors
-    /// Refuses a record that does not have the attempt any more although its absence was never seen (R147).
+    ///
+    /// Fails if the record no longer has the attempt, although it was never confirmed gone.
     pub fn recorded(self, record: Option<&NodeRecord>) -> Result<Option<Self>, OwnershipError> {
         let attempt = self.identity.attempt;
         let Some(record) = record.and_then(|record| record.of_attempt(attempt)) else {
@@ -233,7 +240,7 @@ impl Ownership {
         Ok((!row.tenure.finalizers.are_released()).then_some(row))
     }
 
-    /// The row after its operation went to another controller.
+    /// The row after its operation was handed to another controller.
     #[must_use]
     pub fn handed_to(mut self, controller: &ControllerId, fence: Fence) -> Self {
         self.tenure.controller = controller.clone();

@@ -1,4 +1,4 @@
-//! What an operation is taken back to, written when it is opened, and whether its steps can be taken back as written.
+//! The rollback target of an operation, and a check of the inverse steps in its journal.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -15,20 +15,20 @@ use crate::{
     plan::inverse,
 };
 
-/// What a group is taken back to: the group as it was declared before, of the revision that served.
+/// The rollback target of a group: its previous declaration, at the revision that last served.
 ///
-/// It is precomputed and stands in the journal with the intent of its operation, so that going back needs nothing
-/// that could be lost meanwhile (R93).
+/// It is journaled when the operation is opened, so that a rollback depends on nothing that could
+/// be lost in between.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Compensation {
-    /// The group before; nothing if it was not declared.
+    /// The previous declaration, or `None` if the group was not declared.
     pub before: Option<Arc<RunNodeGroupSpec>>,
 }
 
 impl Compensation {
-    /// What an operation that leaves `live` takes `group` back to.
+    /// The rollback target of `group` for an operation that starts from the shape `live`.
     ///
-    /// Where an update is under way, what it leads to never served: the way back leads to what did.
+    /// If an update is in progress, its target has never served, so the revision before it is used.
     pub fn of(group: &GroupId, live: &ClusterShape, observed: &ClusterState) -> Self {
         let before = live.group(group).map(|declared| {
             let rollout = observed.rollout(group).filter(|r| r.target == declared.revision);
@@ -43,11 +43,15 @@ impl Compensation {
         Self { before }
     }
 
-    /// The shape in which `group` is what it was before; how nodes are treated stays as it is declared now, but
-    /// another revision comes back with its probes and hooks.
+    /// The shape with `group` rolled back.
+    ///
+    /// The current policy is kept, except that a previous revision returns with its own probes and
+    /// hooks.
     ///
     /// # Errors
-    /// Refuses to take away what another group waits for, and to bring back what waits for a group that is gone.
+    ///
+    /// Fails if another group depends on a group that would be removed, or if the restored group
+    /// depends on one that is gone.
     pub fn restored(
         &self,
         group: &GroupId,
@@ -68,26 +72,26 @@ impl Compensation {
     }
 }
 
-/// A step as the journal has it, as far as taking it back asks.
+/// The parts of a journaled step that a rollback needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WrittenStep {
-    /// Which one.
+    /// The step.
     pub step: StepId,
-    /// What it does.
+    /// The step's action.
     pub action: ActionKind,
-    /// What was written as its inverse; nothing says that there is none.
+    /// The inverse that was journaled with it, if any.
     pub inverse: Option<CommandKind>,
 }
 
-/// A step whose inverse is not the one that undoes it.
+/// A step was journaled with the wrong inverse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the inverse of step {step} is written as {}, and it is {}", name(*written), name(*known))]
+#[error("the journal gives the inverse of step {step} as {}, but it should be {}", name(*written), name(*known))]
 pub struct BrokenRecord {
-    /// Which step.
+    /// The step.
     pub step: StepId,
-    /// What is written.
+    /// The inverse in the journal.
     pub written: Option<CommandKind>,
-    /// What undoes it.
+    /// The correct inverse.
     pub known: Option<CommandKind>,
 }
 
@@ -95,10 +99,11 @@ fn name(inverse: Option<CommandKind>) -> &'static str {
     inverse.map_or("none", CommandKind::as_str)
 }
 
-/// Checks that every step carries the inverse that undoes it.
+/// Checks that every step was journaled with its correct inverse.
 ///
 /// # Errors
-/// Names the first step that does not: what was written elsewhere or by chance is not gone by.
+///
+/// Names the first step that was not. Such a journal cannot be trusted for a rollback.
 pub fn audit(steps: impl IntoIterator<Item = WrittenStep>) -> Result<(), BrokenRecord> {
     let mut known = BTreeMap::new();
     for WrittenStep { step, action, inverse: written } in steps {

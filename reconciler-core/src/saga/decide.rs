@@ -1,18 +1,19 @@
-//! The saga's table: what an answer and the look after it come to, for one step and for a wave of them.
+//! The saga's decision table: maps a provider's response and the following inspection to a
+//! decision.
 
 use crate::{effect::FailureClass, limits};
 
-/// What came back of an effect.
+/// A provider's response to an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Answer {
-    /// The provider said yes.
+    /// The provider reported success.
     Accepted,
-    /// The provider said no, or nothing at all.
+    /// The provider reported a failure, or did not respond.
     Failed {
-        /// True if the same may be asked again after a look.
+        /// Whether the effect may be retried after an inspection.
         retry_safe: bool,
     },
-    /// It was taken back, because its controller stops.
+    /// The effect was cancelled because its controller is stopping.
     Cancelled,
 }
 
@@ -25,7 +26,7 @@ impl Answer {
         Self::Cancelled,
     ];
 
-    /// What a failure of `class` is.
+    /// The answer for a failure of `class`.
     pub const fn failed(class: FailureClass) -> Self {
         if matches!(class, FailureClass::Withdrawn) {
             return Self::Cancelled;
@@ -34,7 +35,7 @@ impl Answer {
     }
 }
 
-/// True if a failure of `class` may be gone when the same is asked again; a fresh attempt counts as the same.
+/// Whether a failure of `class` may go away on a retry, either of the effect or with a new attempt.
 pub const fn is_retry_safe(class: FailureClass) -> bool {
     match class {
         FailureClass::Quota
@@ -50,52 +51,53 @@ pub const fn is_retry_safe(class: FailureClass) -> bool {
     }
 }
 
-/// What a look showed of the effect.
+/// What an inspection showed of an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EffectEvidence {
-    /// What it was to bring about is there.
+    /// The postcondition holds.
     Satisfied,
-    /// Nothing of it is there.
+    /// The effect did not happen.
     NoEffect,
-    /// It happened, and what it was to bring about is not there.
+    /// The effect happened, but the postcondition does not hold.
     Unmet,
-    /// Nobody can say.
+    /// The inspection was inconclusive.
     Ambiguous,
 }
 
 impl EffectEvidence {
-    /// Every sight.
+    /// Every variant.
     pub const ALL: [Self; 4] = [Self::Satisfied, Self::NoEffect, Self::Unmet, Self::Ambiguous];
 }
 
-/// Which doubt a hold is for.
+/// The reason for a hold in the decision table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HoldMark {
-    /// The provider said yes, and nothing is there.
+    /// The provider reported success, but the effect did not happen.
     AcceptedWithoutEffect,
-    /// Nobody can say whether it happened.
+    /// The outcome of the effect is unknown.
     AmbiguousEffect,
 }
 
-/// What follows for the operation; orders by priority within a wave, the weakest first.
+/// The consequence for the operation. Decisions are ordered by priority within a wave, lowest
+/// first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Decision {
     /// The step succeeded.
     Verified,
-    /// The step is tried again.
+    /// Retry the step.
     Retry,
-    /// The operation is broken off as it stands, and goes on another time.
+    /// Interrupt the operation, to be resumed later.
     Interrupt,
-    /// What was done before is taken back; this step did nothing.
+    /// Roll back the earlier steps. This step had no effect.
     CompensateEarlier,
-    /// This step and what was done before are taken back.
+    /// Roll back this step and the earlier ones.
     CompensateThis,
-    /// Nothing is done before the doubt is gone.
+    /// Do nothing until the uncertainty is resolved.
     Hold(HoldMark),
 }
 
 impl Decision {
-    /// True if the operation turns back.
+    /// Whether the operation is rolled back.
     pub const fn turns_back(self) -> bool {
         match self {
             Self::CompensateEarlier | Self::CompensateThis => true,
@@ -104,9 +106,9 @@ impl Decision {
     }
 }
 
-/// What follows from an answer and a look, for the `nth` try of a step (from 1).
-pub const fn decide(answer: Answer, sight: EffectEvidence, nth: u32) -> Decision {
-    match (sight, answer) {
+/// Decides the `nth` try of a step, counted from 1.
+pub const fn decide(answer: Answer, evidence: EffectEvidence, nth: u32) -> Decision {
+    match (evidence, answer) {
         (EffectEvidence::Satisfied, _) => Decision::Verified,
         (EffectEvidence::Unmet, _) => Decision::CompensateThis,
         (EffectEvidence::Ambiguous, _) => Decision::Hold(HoldMark::AmbiguousEffect),
@@ -123,9 +125,9 @@ pub const fn decide(answer: Answer, sight: EffectEvidence, nth: u32) -> Decision
     }
 }
 
-/// What follows for the whole where steps of one wave came to different decisions; nothing for no step.
+/// The decision with the highest priority among the steps of a wave, or `None` for an empty wave.
 ///
-/// A doubt outranks an effect that is there, that a definite failure, that a cancelled step, and that a retry.
+/// From the highest: a hold, an unmet postcondition, a definite failure, a cancellation, a retry.
 pub fn of_wave(decisions: impl IntoIterator<Item = Decision>) -> Option<Decision> {
     decisions.into_iter().max()
 }

@@ -1,5 +1,4 @@
-//! What was handed over to be taken back: what is looked at before, and what a driver leaves to a person (R129, R138,
-//! R145).
+//! The checks before an operation that was handed over is rolled back.
 
 use alloc::{
     format,
@@ -11,16 +10,16 @@ use crate::{
     observed::{GroupState, NodeRecord, Rollout},
 };
 
-/// Why a driver does not take the operation of a group back by itself.
+/// Why a driver will not roll a group's operation back automatically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManualRecoveryReason {
-    /// The hold under which the group waits for one.
+    /// The hold under which the group waits for an operator.
     pub code: HoldCode,
-    /// What stands in the way, for people.
+    /// An explanation for the user.
     pub text: String,
 }
 
-/// The attempts of a group that are looked at before its operation is taken back: of each it is in doubt what is there.
+/// The attempts whose state is uncertain, and which must be inspected before a rollback.
 pub fn doubtful(group: Option<&GroupState>) -> impl Iterator<Item = &NodeRecord> {
     let is_doubtful = |one: &&NodeRecord| {
         one.ambiguity.is_some()
@@ -31,8 +30,10 @@ pub fn doubtful(group: Option<&GroupState>) -> impl Iterator<Item = &NodeRecord>
     records.flat_map(|record| record.attempts()).filter(is_doubtful)
 }
 
-/// What a driver does not decide by itself: a hold that says something else, a slot whose ownership or history is in
-/// doubt, a hook that has completed.
+/// Why the group needs manual recovery, if it does.
+///
+/// The reasons are another hold on the group, a slot whose owner or history is uncertain, or a
+/// completed hook.
 pub fn manual_recovery_reason(
     group: Option<&GroupState>,
     rollout: Option<&Rollout>,
@@ -43,14 +44,14 @@ pub fn manual_recovery_reason(
     }
     let in_doubt = doubtful(group).find_map(|one| {
         let hold = one.hold.as_ref().filter(|hold| hold.code.is_doubt())?;
-        Some(format!("{} is held: {}", one.slot, hold.code.as_str()))
+        Some(format!("{} is on hold ({})", one.slot, hold.code.as_str()))
     });
     if let Some(text) = in_doubt {
         return Some(ManualRecoveryReason { code: HoldCode::HandedOver, text });
     }
     let hooked = rollout.and_then(|rollout| rollout.hooked.as_ref())?;
     let text = format!(
-        "the {} hook of {} completed, and nothing takes back what it did",
+        "the {} hook of {} completed, and its effects cannot be rolled back",
         hooked.point.as_str(),
         hooked.slot
     );

@@ -1,12 +1,12 @@
-//! The saga of an operation: what the end of an effect means for the whole, and what is taken back (D4, spec B).
+//! The saga rules: how the result of one effect affects its whole operation, and how an operation
+//! is rolled back.
 //!
-//! `decide` is the table of answer and sight, and the priority within a wave; `compensation` says what an operation
-//! is taken back to, and whether the inverses that were written with its steps can be relied on; `cover` says when a
-//! confirmed plan opens one; `counsel` says what follows from the kind of one failure; `handover` says what a driver that
-//! takes over leaves to a person.
+//! - [`decide()`] is the decision table for a step, and [`of_wave`] combines several steps.
+//! - [`Compensation`] is the rollback target, and [`audit`] checks the journaled inverse steps.
+//! - [`Touched`] decides whether a confirmed plan opens an operation.
+//! - [`Retry`] and [`Remedy`] describe the response to a failure.
 //!
-//! Not here: going back itself, which is the decider's work towards the restored shape (`reconcile`), and writing it
-//! down (`checkpoint`, `driver`).
+//! A rollback itself is ordinary reconciliation towards the restored shape.
 
 mod compensation;
 mod decide;

@@ -1,44 +1,43 @@
-//! Whether a confirmed plan opens an operation for a group that it touches (D3, R95, R130).
-//!
-//! Which steps need an operation, and writing it down, is the driver's.
+//! Decides whether a confirmed plan opens an operation for a group that it affects.
 
 use crate::{checkpoint::Direction, hold::HoldCode};
 
-/// A group as a confirmed plan finds it.
+/// A group that a confirmed plan affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Touched {
-    /// Which way its open operation goes, if it has one.
+    /// The direction of the group's open operation, if it has one.
     pub open: Option<Direction>,
-    /// True if the plan takes the group back, so that its operation was turned by this very plan.
+    /// Whether this plan is the one that rolls the group back.
     pub taken_back: bool,
-    /// True if the plan declares the group otherwise than it was.
+    /// Whether the plan changes the group's declaration.
     pub anew: bool,
-    /// What holds the group as a whole.
+    /// The hold on the whole group, if any.
     pub hold: Option<HoldCode>,
-    /// True if the plan leaves the group without nodes.
+    /// Whether the plan leaves the group without nodes.
     pub goes: bool,
 }
 
-/// What follows for the operation of a group.
+/// The effect of a plan on a group's operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cover {
-    /// The one that is open covers the plan as well, and keeps its own way back.
+    /// The open operation also covers this plan, and keeps its rollback target.
     GoesOn,
-    /// None is opened: what stands in the journal comes first, and nobody can read it.
+    /// No operation is opened, because the journal has an unreadable one that must be resolved
+    /// first.
     Withheld,
-    /// The plan opens one; one that was open gives way to it.
+    /// A new operation is opened, and supersedes any open one.
     Opens,
 }
 
 impl Touched {
     /// Decides whether the plan opens an operation.
     ///
-    /// What is under way goes on as it is, unless its group is declared anew; what goes back is declared anew by the
-    /// very plan that turned it. An operation that nobody can read stays what the group waits for until a person ends
-    /// it, or the group goes altogether.
+    /// An open operation continues unless the group's declaration changes. The plan that starts a
+    /// rollback does change it, but continues the operation. An unreadable operation blocks the
+    /// group until an operator ends it or the group is emptied.
     pub const fn cover(self) -> Cover {
-        let turned = self.taken_back && matches!(self.open, Some(Direction::Rollback));
-        if self.open.is_some() && (!self.anew || turned) {
+        let starts_rollback = self.taken_back && matches!(self.open, Some(Direction::Rollback));
+        if self.open.is_some() && (!self.anew || starts_rollback) {
             return Cover::GoesOn;
         }
         let unreadable = match self.hold {

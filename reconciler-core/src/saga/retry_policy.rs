@@ -1,37 +1,38 @@
-//! What follows from the kind of a failure: whether the same is asked again, and what brings its operation on.
+//! Describes the response to a failure: whether the effect is retried, and how its operation
+//! proceeds.
 //!
-//! Both are functions of the class and the certainty that the journal keeps with a step (R102, R103): they are
-//! derived where they are shown, so that no row can say something else than what is done.
+//! Both are derived from the class and certainty that the journal stores with a step, so what is
+//! shown cannot disagree with what is done.
 
 use super::is_retry_safe;
 use crate::effect::{Certainty, FailureClass, FailureKind};
 
-/// Whether the same is asked again.
+/// Whether a failed effect is retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
-    /// It would fail again.
+    /// Never, because it would fail again.
     Never,
-    /// Once a look has shown that nothing of it is there.
+    /// Once an inspection has shown that it had no effect.
     SafeAfterObservation,
-    /// It was taken back before it began: whoever drives next asks for it.
+    /// By the next driver, because it was cancelled before it began.
     ResumeFromCheckpoint,
 }
 
-/// What brings the operation of a failed step on.
+/// How the operation of a failed step proceeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remedy {
-    /// Nothing but the retry.
+    /// Only the retry is needed.
     None,
-    /// A look by id: it may have happened.
+    /// Inspect the attempt, because the effect may have happened.
     Reobserve,
-    /// Going on from where it stands.
+    /// Resume from the checkpoint.
     Resume,
-    /// Taking back what came before it.
+    /// Roll back the earlier steps.
     Compensate,
 }
 
 impl Retry {
-    /// Its word.
+    /// The stable name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Never => "never",
@@ -42,7 +43,7 @@ impl Retry {
 }
 
 impl Remedy {
-    /// Its word.
+    /// The stable name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::None => "none",
@@ -54,7 +55,7 @@ impl Remedy {
 }
 
 impl FailureKind {
-    /// Whether the same is asked again.
+    /// Whether the effect is retried.
     pub const fn retry(self) -> Retry {
         if matches!(self.class, FailureClass::Withdrawn) {
             Retry::ResumeFromCheckpoint
@@ -65,7 +66,8 @@ impl FailureKind {
         }
     }
 
-    /// What brings its operation on. A doubt is looked into before anything else, whatever caused it.
+    /// How the operation proceeds. An ambiguous failure is always inspected first, whatever its
+    /// class.
     pub const fn remedy(self) -> Remedy {
         match (self.certainty, self.retry()) {
             (Certainty::Ambiguous, _) => Remedy::Reobserve,
@@ -83,10 +85,9 @@ mod tests {
     use super::*;
     use crate::saga::{Answer, Decision, EffectEvidence, decide};
 
-    /// R102, R103: what is shown of a failure is what the table does with it: retried only where the table retries, looked
-    /// into wherever it is in doubt.
+    /// A retry is shown only where the table retries, and an ambiguous failure is always inspected.
     #[test]
-    fn counsel_says_what_the_table_does() {
+    fn the_remedy_matches_the_decision_table() {
         for class in FailureClass::ALL {
             let kind = FailureKind { class, certainty: Certainty::Definite };
             let decided = decide(Answer::failed(class), EffectEvidence::NoEffect, 1);
@@ -97,9 +98,9 @@ mod tests {
         }
     }
 
-    /// What the journal wrote is read back as it was, but for how long a provider asked to be left alone.
+    /// Only the delay of a rate limit is lost.
     #[test]
-    fn a_kind_is_read_as_it_was_written() {
+    fn a_failure_kind_round_trips_through_text() {
         for class in FailureClass::ALL {
             for certainty in [Certainty::Definite, Certainty::Ambiguous] {
                 let kind = FailureKind { class, certainty };

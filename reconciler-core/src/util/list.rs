@@ -1,11 +1,11 @@
-//! Appending to the lists that get an entry for every node of a burst.
+//! A faster `Vec::push` for lists that get an entry for every node.
 
 use alloc::vec::Vec;
 
-/// Appends what `make` gives, once there is room for it.
+/// Appends the result of `make`, which is called after the capacity has been reserved.
 ///
-/// `push` has its item before it has the room, so the item is written to the stack field by field and read back in
-/// whole words, for which a processor has to wait.
+/// `push` builds its item first, so the item is written to the stack field by field and read back
+/// in whole words, which stalls the CPU.
 #[inline]
 pub(crate) fn emplace<T>(list: &mut Vec<T>, make: impl FnOnce() -> T) {
     list.extend(core::iter::once_with(make));

@@ -1,7 +1,8 @@
-//! Group settings that change how nodes are treated and never replace one.
+//! Group settings that change how nodes are managed and never replace one.
 //!
-//! [`Policy`](crate::desired::Policy) and [`Probe`](crate::desired::Probe) cannot gain fields without breaking callers, so newer
-//! settings are kept here, beside the groups of a [`ClusterShape`](crate::desired::ClusterShape).
+//! [`Policy`](crate::desired::Policy) and [`Probe`](crate::desired::Probe) cannot gain fields
+//! without breaking callers, so newer settings are kept here, beside the groups of a
+//! [`ClusterShape`](crate::desired::ClusterShape).
 
 use alloc::{collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
 

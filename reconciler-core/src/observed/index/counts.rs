@@ -1,4 +1,4 @@
-//! Counts over a group's records, kept up to date by each change.
+//! Counters over a group's records, updated on every change.
 
 use alloc::vec::Vec;
 
@@ -11,46 +11,45 @@ use crate::{
     },
 };
 
-/// What is counted of a record beside its stage.
+/// A property of a record that is counted in addition to its stage.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(crate) enum Count {
-    /// It serves.
+    /// The node is ready.
     Ready,
     /// An attempt of the slot is held.
     Held,
     /// An attempt of the slot is being deleted.
     Deleting,
-    /// An effect is on its way, or its outcome is unknown.
+    /// An effect is in flight, or its outcome is unknown.
     Busy,
-    /// It failed, and what followed does not serve yet.
+    /// The slot has failed and is not ready again yet.
     Failing,
-    /// A provider may hold something for the present attempt.
+    /// The current attempt may own a lease.
     Owning,
-    /// A listing lacked it, or said without proof that it ended, or its liveness probe fails.
+    /// The node is missing from a listing, reported as exited without proof, or failing liveness.
     Doubted,
-    /// Its workload was started, and runs or ended well.
+    /// The workload is running or has completed.
     Started,
-    /// It is a job's, and its workload ended well.
+    /// The job's workload exited successfully.
     Completed,
     /// The slot has a second attempt.
     Seconds,
-    /// A provider may hold something for the second attempt.
+    /// The second attempt may own a lease.
     OwningSeconds,
     /// The second attempt is held because it failed too often or was refused.
     StuckSeconds,
-    /// It serves, and its liveness probe does not pass.
+    /// The node is ready, but its liveness probe does not pass.
     OnTrial,
-    /// Nothing of the present attempt is left.
+    /// The current attempt is destroyed.
     Gone,
-    /// The present attempt is held because it failed too often or was refused.
+    /// The current attempt is held because it failed too often or was refused.
     Stuck,
 }
 
-/// How many counts there are.
 const COUNTS: usize = Count::Stuck as usize + 1;
 
-/// What a slot counts as, a bit for each [`Count`].
+/// The properties of a slot, one bit per [`Count`].
 fn bits(record: &NodeRecord) -> u16 {
     let own = own_bits(record);
     let Some(second) = record.side(AttemptSide::Second) else { return own };
@@ -66,7 +65,7 @@ const fn bit(count: Count, if_so: bool) -> u16 {
     (if_so as u16) << (count as u8)
 }
 
-/// What an attempt by itself counts as.
+/// The properties of a single attempt.
 #[inline]
 fn own_bits(record: &NodeRecord) -> u16 {
     let mut bits = bit(Count::Deleting, record.deletion.is_some())
@@ -87,7 +86,7 @@ fn own_bits(record: &NodeRecord) -> u16 {
     bits
 }
 
-/// What serves again, or did what it was for, fails no more; its failures are forgotten only once it is stable.
+/// A ready or completed node is not failing, although its failure count is kept until it is stable.
 fn is_failing(record: &NodeRecord) -> bool {
     record.backoff.failures > 0 && !record.is_ready() && !record.is_completed()
 }
@@ -97,17 +96,17 @@ fn is_doubted(record: &NodeRecord) -> bool {
     unseen || record.gives_up() == Some(ProbeKind::Liveness)
 }
 
-/// Counts over a group's records.
+/// Counters over a group's records.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     stages: [u32; StageName::ALL.len()],
-    /// Few: the wanted round, and those that are behind it.
+    /// Records per restart round. There are few rounds at a time.
     rounds: Vec<(u32, u32)>,
-    /// Few: the wanted revision, and those that give way to it.
+    /// Counters per revision. There are few revisions at a time.
     revisions: Vec<Share>,
 }
 
-/// The slots whose present attempt is of one revision.
+/// Counters over the slots whose current attempt has one revision.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Share {
     pub(crate) revision: RevisionDigest,
@@ -116,7 +115,6 @@ pub(crate) struct Share {
 }
 
 impl Share {
-    /// How many of its records count as `count`.
     pub(crate) fn get(&self, count: Count) -> u32 {
         self.counts.get(count as usize).copied().unwrap_or(0)
     }
@@ -131,7 +129,7 @@ impl Share {
     }
 }
 
-/// What a record counted as before a change, and in which of the shares.
+/// How a record was counted before a change, and the index of its revision.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Counted {
     stage: StageName,
@@ -140,11 +138,11 @@ pub(crate) struct Counted {
     share: usize,
 }
 
-/// One up, or one down.
+/// Increments or decrements a counter.
 type Step = fn(u32, u32) -> u32;
 
 impl Tally {
-    /// Counts a record in.
+    /// Adds a record to the counters.
     pub(crate) fn add(&mut self, record: &mut NodeRecord) {
         record.counted = bits(record);
         let counted = self.counted(record);
@@ -155,12 +153,12 @@ impl Tally {
         self.step(counted, u32::saturating_add);
     }
 
-    /// Counts a record out.
+    /// Removes a record from the counters.
     pub(crate) fn take(&mut self, record: &NodeRecord) {
         self.step(self.counted(record), u32::saturating_sub);
     }
 
-    /// What a record counts as; a revision that is new has its share behind the others.
+    /// How a record is counted now. A new revision gets the next free index.
     #[inline]
     pub(crate) fn counted(&self, record: &NodeRecord) -> Counted {
         let share = self.revisions.iter().take_while(|it| it.revision != record.revision).count();
@@ -168,7 +166,7 @@ impl Tally {
         Counted { stage: record.stage.name(), round: record.round, bits: record.counted, share }
     }
 
-    /// Counts a record as what it is now.
+    /// Updates the counters after a record changed.
     pub(crate) fn change(&mut self, before: Counted, record: &mut NodeRecord) {
         let same = |it: &&mut Share| it.revision == record.revision && before.round == record.round;
         let Some(share) = self.revisions.get_mut(before.share).filter(same) else {
@@ -184,14 +182,14 @@ impl Tally {
         }
     }
 
-    fn step(&mut self, Counted { stage, round, bits, share: place }: Counted, step: Step) {
+    fn step(&mut self, Counted { stage, round, bits, share: position }: Counted, step: Step) {
         self.step_stage(stage, step);
-        tell(&mut self.rounds, round, step);
-        let Some(share) = self.revisions.get_mut(place) else { return };
+        step_key(&mut self.rounds, round, step);
+        let Some(share) = self.revisions.get_mut(position) else { return };
         share.records = step(share.records, 1);
         share.step(bits, step);
         if share.records == 0 {
-            self.revisions.swap_remove(place);
+            self.revisions.swap_remove(position);
         }
     }
 
@@ -201,35 +199,33 @@ impl Tally {
         }
     }
 
-    /// How many records are in `stage`.
     pub(crate) fn in_stage(&self, stage: StageName) -> u32 {
         self.stages.get(stage as usize).copied().unwrap_or(0)
     }
 
-    /// How many records count as `count`.
     pub(crate) fn get(&self, count: Count) -> u32 {
         self.revisions.iter().map(|share| share.get(count)).fold(0, u32::saturating_add)
     }
 
-    /// The rounds that there are, each with how many records are of it.
+    /// Each restart round, with its number of records.
     pub(crate) fn rounds(&self) -> &[(u32, u32)] {
         &self.rounds
     }
 
-    /// The revisions that there are.
+    /// The counters of each revision.
     pub(crate) fn shares(&self) -> &[Share] {
         &self.revisions
     }
 }
 
-/// Counts one up or down among few.
-fn tell<K: PartialEq>(counts: &mut Vec<(K, u32)>, of: K, step: Step) {
-    let Some(place) = counts.iter().position(|(known, _)| *known == of) else {
+/// Steps the counter of one key in a short list, and drops the key at zero.
+fn step_key<K: PartialEq>(counts: &mut Vec<(K, u32)>, of: K, step: Step) {
+    let Some(position) = counts.iter().position(|(known, _)| *known == of) else {
         return counts.push((of, step(0, 1)));
     };
-    let Some((_, n)) = counts.get_mut(place) else { return };
+    let Some((_, n)) = counts.get_mut(position) else { return };
     *n = step(*n, 1);
     if *n == 0 {
-        counts.swap_remove(place);
+        counts.swap_remove(position);
     }
 }

@@ -1,19 +1,20 @@
-//! The groups of a run in shared blocks: a snapshot is a handful of reference counts, a change copies one block
-//! of them, however many groups there are.
+//! A copy-on-write map of groups, stored in shared blocks.
+//!
+//! A snapshot costs a few reference counts, and a change copies one block.
 
 use alloc::{sync::Arc, vec::Vec};
 
 use super::shared::{Shared, own};
 use crate::{desired::Brief, id::GroupId, observed::group::GroupState};
 
-/// Groups of a block.
+/// The number of groups per block.
 const WIDTH: usize = 32;
 
-/// Some groups in the order of their names.
+/// Consecutive groups in name order.
 #[derive(Clone, Debug, Default)]
 struct Block {
     states: Vec<Shared<GroupState>>,
-    /// What the records of each are in brief; nothing where that is not known, and then they are read.
+    /// The summary of each group, or `None` if a pass must read its records.
     briefs: Vec<Option<Brief>>,
 }
 
@@ -32,15 +33,15 @@ impl FromIterator<Shared<GroupState>> for Block {
     }
 }
 
-/// Every group by its name, in the order of names.
+/// All groups, in name order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Groups {
-    /// The names in order; changes only when a group comes to be known.
+    /// The sorted names. They change only when a group is added.
     names: Arc<Vec<GroupId>>,
-    /// The states at the places of their names.
+    /// The states, at the positions of their names.
     blocks: Vec<Shared<Block>>,
-    /// The place of the group that was changed last: slots come group by group, so the next one asked for is
-    /// mostly this one.
+    /// The position of the group that was changed last. Slots come group by group, so this usually
+    /// saves a search.
     latest: usize,
 }
 
@@ -50,49 +51,48 @@ impl Groups {
         self.names.iter().zip(self.blocks.iter().flat_map(|block| block.states.iter()))
     }
 
-    /// Every group's name with what its records are in brief, in order.
+    /// The name and summary of every group, in name order.
     pub(crate) fn briefs(&self) -> impl Iterator<Item = (&GroupId, &Option<Brief>)> {
         self.names.iter().zip(self.blocks.iter().flat_map(|block| block.briefs.iter()))
     }
 
-    /// One group.
     pub(crate) fn get(&self, group: &GroupId) -> Option<&Shared<GroupState>> {
-        let place = self.place(group).ok()?;
-        self.blocks.get(place / WIDTH)?.states.get(place % WIDTH)
+        let position = self.position(group).ok()?;
+        self.blocks.get(position / WIDTH)?.states.get(position % WIDTH)
     }
 
-    /// One group, to change what stands beside its records.
+    /// Mutable access to a group, for fields other than its records.
     pub(crate) fn get_mut(&mut self, group: &GroupId) -> Option<&mut GroupState> {
-        let (state, brief) = self.place_mut(group)?;
-        // Whoever changes a record all the same only makes a pass read it.
+        let (state, brief) = self.entry_mut(group)?;
+        // Dropping the summary is always safe: it only makes a pass read the records.
         *brief = None;
         Some(state)
     }
 
-    /// Changes the records of one group.
+    /// Changes the records of one group and updates its summary.
     pub(crate) fn change<T>(
         &mut self,
         group: &GroupId,
         change: impl FnOnce(&mut GroupState) -> T,
     ) -> Option<T> {
-        let (state, brief) = self.place_mut(group)?;
+        let (state, brief) = self.entry_mut(group)?;
         let done = change(state);
         *brief = state.brief();
         Some(done)
     }
 
     #[inline]
-    fn place_mut(&mut self, group: &GroupId) -> Option<(&mut GroupState, &mut Option<Brief>)> {
-        let place = self.place(group).ok()?;
-        self.latest = place;
-        let block = own(self.blocks.get_mut(place / WIDTH)?)?;
-        let state = block.states.get_mut(place % WIDTH).and_then(own)?;
-        Some((state, block.briefs.get_mut(place % WIDTH)?))
+    fn entry_mut(&mut self, group: &GroupId) -> Option<(&mut GroupState, &mut Option<Brief>)> {
+        let position = self.position(group).ok()?;
+        self.latest = position;
+        let block = own(self.blocks.get_mut(position / WIDTH)?)?;
+        let state = block.states.get_mut(position % WIDTH).and_then(own)?;
+        Some((state, block.briefs.get_mut(position % WIDTH)?))
     }
 
-    /// The place of a group, or the one that it would have.
+    /// The position of a group, or where it would be inserted.
     #[inline]
-    fn place(&self, group: &GroupId) -> Result<usize, usize> {
+    fn position(&self, group: &GroupId) -> Result<usize, usize> {
         if self.names.get(self.latest).is_some_and(|name| name == group) {
             return Ok(self.latest);
         }
@@ -104,11 +104,11 @@ impl Groups {
         self.names.binary_search(group)
     }
 
-    /// Makes a group known, if it is not.
+    /// Adds an empty group unless it exists.
     pub(crate) fn know(&mut self, group: &GroupId) {
-        let Err(place) = self.place(group) else { return };
-        if place == self.names.len() {
-            if place.is_multiple_of(WIDTH) {
+        let Err(position) = self.position(group) else { return };
+        if position == self.names.len() {
+            if position.is_multiple_of(WIDTH) {
                 self.blocks.push(Shared::default());
             }
             if let Some(last) = self.blocks.last_mut() {
@@ -116,11 +116,11 @@ impl Groups {
             }
         } else {
             let mut all: Vec<_> = self.iter().map(|(_, state)| Shared::clone(state)).collect();
-            all.insert(place, Shared::default());
+            all.insert(position, Shared::default());
             let block =
                 |states: &[Shared<GroupState>]| Shared::new(states.iter().cloned().collect());
             self.blocks = all.chunks(WIDTH).map(block).collect();
         }
-        Arc::make_mut(&mut self.names).insert(place, group.clone());
+        Arc::make_mut(&mut self.names).insert(position, group.clone());
     }
 }

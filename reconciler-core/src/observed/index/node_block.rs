@@ -1,4 +1,4 @@
-//! A block of records, and which of them ask for nothing: a pass over a steady fleet reads blocks, not records.
+//! A block of 64 records with a bitmap of the settled ones, so that a pass can skip whole blocks.
 
 use alloc::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::{
     time::Timestamp,
 };
 
-/// What records implement and how they are treated.
+/// The revision and policy that a set of records share.
 #[derive(Clone, Debug)]
 pub(crate) struct Kind {
     revision: RevisionDigest,
@@ -22,27 +22,29 @@ impl Kind {
         self.revision == revision && (Arc::ptr_eq(&self.policy, policy) || self.policy == *policy)
     }
 
-    /// In brief, of `count` records.
+    /// The summary of `count` records of this kind.
     pub(crate) fn brief(&self, count: usize) -> Brief {
         Brief::new(self.revision, &self.policy, count)
     }
 
-    /// True if it is just what `wanted` says; of a group with power of its own each record is read to know.
+    /// Whether this matches `wanted`. Never true for a group with stopped or restarted workloads.
     pub(crate) fn is_as(&self, wanted: &RunNodeGroupSpec) -> bool {
         wanted.power.is_plain() && self.is(wanted.revision, &wanted.policy)
     }
 }
 
-/// The records of 64 indices in a row.
+/// The records of 64 consecutive indices.
 #[derive(Clone, Debug)]
 pub(crate) struct Leaf {
-    /// The records, by a bit each, that are settled and of `kind`. A record without its bit is read to know.
+    /// One bit per record that is settled and of `kind`. A pass must read the others.
     settled: u64,
-    /// What the records with a bit are.
+    /// The kind of the settled records.
     kind: Option<Kind>,
-    /// The revision of all its records, where that is known to be one: an update need not read them.
+    /// The revision of all records, if they are known to share one. An update can then skip the
+    /// block.
     revision: Option<RevisionDigest>,
-    /// None of its records became ready later than this: an update observes nobody in a block that is older.
+    /// No record became ready after this time. It lets an update skip blocks outside its
+    /// observation window.
     pub(crate) last_ready: Option<Timestamp>,
     cells: [Option<Shared<NodeRecord>>; Leaf::WIDTH],
 }
@@ -60,30 +62,28 @@ impl Default for Leaf {
 }
 
 impl Leaf {
-    /// How many records it has at most: a bit each.
+    /// The capacity: one record per bit of `settled`.
     pub(crate) const WIDTH: usize = 64;
 
-    /// The record at a place.
     pub(crate) fn get(&self, at: usize) -> Option<&Shared<NodeRecord>> {
         self.cells.get(at)?.as_ref()
     }
 
-    /// The records that are there.
     pub(crate) fn records(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.cells.iter().flatten()
     }
 
-    /// The records that are there, from the last one.
+    /// The records in reverse order.
     pub(crate) fn records_down(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.cells.iter().rev().flatten()
     }
 
-    /// Every place with what is there.
+    /// Every position, with its record if it has one.
     pub(crate) fn cells(&self) -> impl Iterator<Item = Option<&Shared<NodeRecord>>> {
         self.cells.iter().map(Option::as_ref)
     }
 
-    /// The records, by a bit each, that are settled just as `wanted` says.
+    /// The bitmap of the records that are settled as `wanted` declares.
     pub(crate) fn settled_as(&self, wanted: &RunNodeGroupSpec) -> u64 {
         if self.kind.as_ref().is_some_and(|kind| kind.is_as(wanted)) { self.settled } else { 0 }
     }
@@ -94,12 +94,12 @@ impl Leaf {
         if same { self.settled.count_ones() as usize } else { 0 }
     }
 
-    /// What its settled records are, if it has any.
+    /// The kind of the settled records, if there are any.
     pub(crate) fn kind(&self) -> Option<&Kind> {
         self.kind.as_ref().filter(|_| self.settled != 0)
     }
 
-    /// One behind the last place that has a record.
+    /// One past the last position that has a record.
     pub(crate) fn end(&self) -> usize {
         let last = self.cells.iter().rposition(Option::is_some);
         last.map_or(0, |at| at.saturating_add(1))
@@ -109,17 +109,16 @@ impl Leaf {
         self.cells.iter().all(Option::is_none)
     }
 
-    /// Puts a record in its place; true if there was none.
+    /// Stores a record, and returns whether the position was empty.
     pub(crate) fn put(&mut self, at: usize, record: Shared<NodeRecord>) -> bool {
         let Some(cell) = self.cells.get_mut(at) else { return false };
         let revision = record.revision;
         let is_new = cell.replace(record).is_none();
-        self.note_revision(revision);
-        self.note(at);
+        self.refresh_revision(revision);
+        self.refresh(at);
         is_new
     }
 
-    /// Changes the record of a place.
     pub(crate) fn change<T>(
         &mut self,
         at: usize,
@@ -130,16 +129,15 @@ impl Leaf {
         let changed = change(record);
         if record.revision != before {
             let after = record.revision;
-            self.note_revision(after);
+            self.refresh_revision(after);
         }
-        self.note(at);
+        self.refresh(at);
         Some(changed)
     }
 
-    /// Takes a record out.
     pub(crate) fn take(&mut self, at: usize) -> Option<Shared<NodeRecord>> {
         let taken = self.cells.get_mut(at)?.take();
-        self.note(at);
+        self.refresh(at);
         taken
     }
 
@@ -148,24 +146,24 @@ impl Leaf {
         self.revision == Some(revision)
     }
 
-    /// Notes that one of its records has come to implement `revision`.
-    fn note_revision(&mut self, revision: RevisionDigest) {
+    /// Updates the shared revision after one record changed to `revision`.
+    fn refresh_revision(&mut self, revision: RevisionDigest) {
         let all = self.is_all_of(revision) || self.records_down().all(|r| r.revision == revision);
         self.revision = all.then_some(revision);
     }
 
-    /// Brings what is known of a place up to date.
+    /// Updates the bitmap for one position.
     #[inline]
-    fn note(&mut self, at: usize) {
+    fn refresh(&mut self, at: usize) {
         let bit = u32::try_from(at).ok().and_then(|at| 1_u64.checked_shl(at)).unwrap_or(0);
         self.settled &= !bit;
         if self.get(at).is_some_and(|record| record.stage.is_ready()) {
-            self.note_ready(at, bit);
+            self.refresh_ready(at, bit);
         }
     }
 
     #[inline(never)]
-    fn note_ready(&mut self, at: usize, bit: u64) {
+    fn refresh_ready(&mut self, at: usize, bit: u64) {
         let Some(record) = self.cells.get(at).and_then(Option::as_ref) else { return };
         self.last_ready = self.last_ready.max(record.ready_since());
         if !record.settled {
@@ -176,7 +174,7 @@ impl Leaf {
             let (revision, policy) = (record.revision, Arc::clone(&record.policy));
             self.kind = Some(Kind { revision, policy });
         }
-        // While a block has nodes of two kinds, those of the newer one are read one by one.
+        // While a block has nodes of two kinds, those of the newer kind are read one by one.
         if same || self.settled == 0 {
             self.settled |= bit;
         }

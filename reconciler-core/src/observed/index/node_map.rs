@@ -1,5 +1,6 @@
-//! The records of one group in shared blocks: a snapshot is a handful of reference counts, a change copies
-//! one path of the tree and nothing that grows with the group.
+//! A copy-on-write tree of one group's records.
+//!
+//! A snapshot costs a few reference counts, and a change copies one path of the tree.
 
 use alloc::vec::Vec;
 
@@ -12,7 +13,7 @@ use crate::{
     observed::node::record::NodeRecord,
 };
 
-/// Leaves of a branch.
+/// The number of blocks per branch.
 const WIDTH: usize = Leaf::WIDTH;
 
 type Branch = Vec<Option<Shared<Leaf>>>;
@@ -22,45 +23,45 @@ type Branch = Vec<Option<Shared<Leaf>>>;
 pub struct Fleet {
     branches: Vec<Shared<Branch>>,
     len: usize,
-    /// One behind the last index that has a record.
+    /// One past the highest index that has a record.
     end: usize,
-    /// How many records are settled and of `kind`: if that is all of them, a pass need not look at any.
+    /// How many records are settled and of `kind`. If all are, a pass need not read any.
     settled: usize,
     kind: Option<Kind>,
 }
 
-struct Place {
+struct Position {
     branch: usize,
     leaf: usize,
     at: usize,
 }
 
-const fn place(index: u32) -> Place {
+const fn position(index: u32) -> Position {
     let index = index as usize;
-    Place { branch: index / (WIDTH * WIDTH), leaf: (index / WIDTH) % WIDTH, at: index % WIDTH }
+    Position { branch: index / (WIDTH * WIDTH), leaf: (index / WIDTH) % WIDTH, at: index % WIDTH }
 }
 
 impl Fleet {
-    /// How many indices a block has.
+    /// The number of indices per block.
     pub(crate) const LEAF: u32 = 64;
 
-    /// How many records there are.
+    /// The number of records.
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// True without any record.
+    /// Whether there are no records.
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The record of one index.
+    /// The record of slot `index`.
     pub fn get(&self, index: u32) -> Option<&Shared<NodeRecord>> {
-        let p = place(index);
+        let p = position(index);
         self.branches.get(p.branch)?.get(p.leaf)?.as_ref()?.get(p.at)
     }
 
-    /// Every record in order of its index.
+    /// All records in index order.
     pub fn iter(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         self.branches
             .iter()
@@ -79,14 +80,15 @@ impl Fleet {
         })
     }
 
-    /// True if every wanted index has a record, no other has, and all are settled just as `wanted` says.
+    /// Whether exactly the desired slots have records, all settled as `wanted` declares.
     pub(crate) fn is_settled_as(&self, wanted: &RunNodeGroupSpec) -> bool {
         let count = wanted.count as usize;
         let dense = self.len == count && self.end == count;
         dense && self.settled == count && self.kind.as_ref().is_some_and(|kind| kind.is_as(wanted))
     }
 
-    /// In brief what all of its records are, if they are the first ones and all settled just the same.
+    /// The summary of the records, if their indices have no gaps and all are settled and of one
+    /// kind.
     pub(crate) fn brief(&self) -> Option<Brief> {
         if self.settled != self.len || self.len != self.end {
             return None;
@@ -109,9 +111,9 @@ impl Fleet {
         leaves.flat_map(|leaf| leaf.records_down())
     }
 
-    /// Every record from one index on; costs what stands there.
+    /// The records from `index` on. Earlier blocks are skipped.
     pub fn iter_from(&self, index: u32) -> impl Iterator<Item = &Shared<NodeRecord>> {
-        let p = place(index);
+        let p = position(index);
         let first = if (index as usize) < self.end { p.branch } else { self.branches.len() };
         let branches = self.branches.iter().enumerate().skip(first);
         let leaves = branches.flat_map(move |(at, branch)| {
@@ -121,9 +123,9 @@ impl Fleet {
         leaves.flat_map(|leaf| leaf.records()).filter(move |r| r.slot.index >= index)
     }
 
-    /// Puts a record in its place.
+    /// Inserts or replaces a record.
     pub(crate) fn put(&mut self, index: u32, record: Shared<NodeRecord>) {
-        let p = place(index);
+        let p = position(index);
         while self.branches.len() <= p.branch {
             self.branches.push(Shared::default());
         }
@@ -141,13 +143,12 @@ impl Fleet {
         self.count(before, after, kind);
     }
 
-    /// Changes the record of one index.
     pub(crate) fn change<T>(
         &mut self,
         index: u32,
         change: impl FnOnce(&mut NodeRecord) -> T,
     ) -> Option<T> {
-        let p = place(index);
+        let p = position(index);
         let branch = own(self.branches.get_mut(p.branch)?)?;
         let leaf = own(branch.get_mut(p.leaf)?.as_mut()?)?;
         let before = settled_of(leaf, self.kind.as_ref());
@@ -161,9 +162,9 @@ impl Fleet {
         changed
     }
 
-    /// Takes a record out, and the empty space behind it.
+    /// Removes a record, and drops blocks and branches that become empty.
     pub(crate) fn take(&mut self, index: u32) -> Option<Shared<NodeRecord>> {
-        let p = place(index);
+        let p = position(index);
         self.get(index)?;
         let branch = own(self.branches.get_mut(p.branch)?)?;
         let slot = branch.get_mut(p.leaf)?;
@@ -189,7 +190,7 @@ impl Fleet {
         taken
     }
 
-    /// Keeps the count of the settled records after a block went from `before` to `after` of them.
+    /// Updates the number of settled records after that of one block went from `before` to `after`.
     #[inline]
     fn count(&mut self, before: usize, after: usize, kind: Option<Kind>) {
         self.settled = self.settled.saturating_sub(before).saturating_add(after);
@@ -205,7 +206,7 @@ impl Fleet {
     }
 }
 
-/// What counts from now on, if none is `left` of what counted so far.
+/// The kind to count from now on, if no record of the previous kind is `left`.
 fn new_kind(leaf: &Leaf, left: usize) -> Option<Kind> {
     if left == 0 { leaf.kind().cloned() } else { None }
 }

@@ -1,12 +1,12 @@
-//! What a state has in common with its snapshots until one of them changes it.
+//! The copy-on-write pointer through which a state shares data with its snapshots.
 
 /// A part of the observed state that is copied on write.
 ///
-/// There are no weak references to it, so that a plain read tells whether it is shared. A fold asks that at five
-/// levels, and the standard `Arc` takes a locked instruction for each (ADR 0032).
+/// It has no weak references, so a plain load tells whether it is shared. A fold checks that at
+/// five levels, and the standard `Arc` would need a locked instruction for each.
 pub type Shared<T> = triomphe::Arc<T>;
 
-/// `part`, to change it; a copy takes its place if a snapshot has it too.
+/// Mutable access to `part`, which is copied first if a snapshot shares it.
 #[inline]
 pub(crate) fn own<T: Clone>(part: &mut Shared<T>) -> Option<&mut T> {
     if !part.is_unique() {
@@ -15,7 +15,7 @@ pub(crate) fn own<T: Clone>(part: &mut Shared<T>) -> Option<&mut T> {
     Shared::get_mut(part)
 }
 
-/// Apart from [`own`], whose callers would otherwise each hold the code and the stack for a copy.
+/// Kept out of [`own`], so that its callers do not each inline the code and stack space for a copy.
 #[cold]
 fn copy<T: Clone>(part: &mut Shared<T>) {
     *part = Shared::new(T::clone(part));

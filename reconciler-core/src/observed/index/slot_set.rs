@@ -1,23 +1,24 @@
-//! Sets of slots, a bit each: neighbours mostly move together, and a burst is a few words.
+//! Sets of slots as bitmaps. Neighbouring slots usually change together, so a burst takes a few
+//! words.
 
 use alloc::collections::BTreeMap;
 use core::{iter, ops::Bound};
 
 use crate::id::{GroupId, LogicalNodeId};
 
-/// A set of slots in their order: the worklist of a pass.
+/// An ordered set of slots, such as the work list of a pass.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Slots {
-    /// 64 indices in a row under the first of them; no row is empty.
+    /// Bitmaps of 64 consecutive indices, keyed by the first. No row is empty.
     rows: BTreeMap<LogicalNodeId, u64>,
 }
 
-/// The first index of the row of `index`, and its bit there.
+/// The first index of the row that contains `index`, and its bit in that row.
 pub(crate) const fn row_of(index: u32) -> (u32, u64) {
     (index & !(u64::BITS - 1), 1 << (index % u64::BITS))
 }
 
-/// The indices that the row from `first` has.
+/// The indices that are set in the row starting at `first`.
 pub(crate) fn indices(first: u32, mut bits: u64) -> impl Iterator<Item = u32> {
     iter::from_fn(move || {
         let index = first.saturating_add(bits.trailing_zeros());
@@ -27,29 +28,29 @@ pub(crate) fn indices(first: u32, mut bits: u64) -> impl Iterator<Item = u32> {
 }
 
 impl Slots {
-    /// How many there are.
+    /// The number of slots.
     pub fn len(&self) -> usize {
         self.rows.values().map(|bits| bits.count_ones() as usize).sum()
     }
 
-    /// True without any.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// True if `slot` is among them.
+    /// Whether the set contains `slot`.
     pub fn contains(&self, slot: &LogicalNodeId) -> bool {
         let (first, bit) = row_of(slot.index);
         let row = self.rows.get(&LogicalNodeId::new(slot.group.clone(), first));
         row.is_some_and(|bits| bits & bit != 0)
     }
 
-    /// All of them in order.
+    /// The slots in order.
     pub fn iter(&self) -> impl Iterator<Item = LogicalNodeId> {
         self.rows().flat_map(|(group, row)| row.map(|at| LogicalNodeId::new(group.clone(), at)))
     }
 
-    /// Adds all of `others`; costs the smaller of the two.
+    /// Adds all of `others`, in time proportional to the smaller set.
     pub fn merge(&mut self, mut others: Self) {
         if others.rows.len() > self.rows.len() {
             core::mem::swap(self, &mut others);
@@ -57,12 +58,12 @@ impl Slots {
         others.rows.into_iter().for_each(|row| self.add(row));
     }
 
-    /// The indices in order, some of one group at a time.
+    /// The indices in order, one row at a time.
     pub(crate) fn rows(&self) -> impl Iterator<Item = (&GroupId, impl Iterator<Item = u32>)> {
         self.rows.iter().map(|(first, bits)| (&first.group, indices(first.index, *bits)))
     }
 
-    /// The groups that have any, in order.
+    /// The groups that have a slot in the set, in order.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &GroupId> {
         let firsts = iter::successors(self.rows.keys().next(), |known| {
             let last = LogicalNodeId::new(known.group.clone(), u32::MAX);
@@ -102,7 +103,7 @@ impl<const N: usize> From<[LogicalNodeId; N]> for Slots {
     }
 }
 
-/// A set of slots in the making: the row that was marked last stays at hand.
+/// Builds a set of slots. The last row is cached, because consecutive marks usually fall into it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Marks {
     earlier: Slots,
@@ -119,18 +120,18 @@ impl Marks {
         let (first, bit) = row_of(index);
         match &mut self.last {
             Some((row, bits)) if row.index == first && row.group == *group => *bits |= bit,
-            Some(_) | None => self.turn_to(Some((LogicalNodeId::new(group.clone(), first), bit))),
+            Some(_) | None => self.switch_row(Some((LogicalNodeId::new(group.clone(), first), bit))),
         }
     }
 
-    /// What was marked; nothing is from now on.
+    /// Takes the marked slots and leaves the set empty.
     pub(crate) fn take(&mut self) -> Slots {
-        self.turn_to(None);
+        self.switch_row(None);
         core::mem::take(&mut self.earlier)
     }
 
     #[cold]
-    fn turn_to(&mut self, next: Option<(LogicalNodeId, u64)>) {
+    fn switch_row(&mut self, next: Option<(LogicalNodeId, u64)>) {
         if let Some(row) = core::mem::replace(&mut self.last, next) {
             self.earlier.add(row);
         }

@@ -1,4 +1,4 @@
-//! The moments at which slots fall due, the earliest first. When a record is due is decided in `due.rs`.
+//! A priority queue of slot timers, earliest first.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -8,36 +8,35 @@ use crate::{
     time::Timestamp,
 };
 
-/// Slots by the moment at which they fall due.
+/// Slots by the time at which they are due.
 ///
-/// Of a group many fall due at once: under their moment and name, 64 indices in a row are the bits of one word.
+/// Many slots of a group are due at once, so 64 consecutive indices share one bitmap.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calendar {
     rows: BTreeMap<Row, u64>,
-    /// The rows that were written last, taken out of the others and maybe empty: neighbours go from one moment to the
-    /// next together.
+    /// A cache of the rows written last, which may be empty and are not in `rows`. Neighbouring
+    /// slots move from one time to the next together.
     open: Vec<(Row, u64)>,
 }
 
-/// A moment, a group, and the first of 64 indices.
+/// A time, a group, and the first of 64 indices.
 type Row = (Timestamp, GroupId, u32);
 
-/// Rows that stay open: the moments before an effect, during it and after it, and one to spare.
+/// The size of the cache: one row each for before, during and after an effect, and a spare.
 const OPEN_MAX: usize = 4;
 
 impl Calendar {
-    /// The earliest moment.
+    /// The earliest time.
     pub(crate) fn first(&self) -> Option<Timestamp> {
         let open = self.open.iter().filter(|(_, bits)| *bits != 0).map(|(row, _)| row);
         open.chain(self.rows.keys().next()).map(|(at, ..)| *at).min()
     }
 
-    /// Notes that a slot falls due.
     pub(crate) fn insert(&mut self, at: Timestamp, slot: &LogicalNodeId) {
         self.write(at, slot, |bits, bit| bits | bit);
     }
 
-    /// Notes that a slot falls due at `next` and no longer at `old`.
+    /// Moves a slot's timer from `old` to `next`.
     #[inline]
     pub(crate) fn shift(
         &mut self,
@@ -62,8 +61,8 @@ impl Calendar {
 
     fn write(&mut self, at: Timestamp, slot: &LogicalNodeId, change: impl FnOnce(u64, u64) -> u64) {
         let (first, bit) = row_of(slot.index);
-        let is_its = |row: &Row| (row.0, row.2, &row.1) == (at, first, &slot.group);
-        if let Some((_, bits)) = self.open.iter_mut().rfind(|(row, _)| is_its(row)) {
+        let matches_row = |row: &Row| (row.0, row.2, &row.1) == (at, first, &slot.group);
+        if let Some((_, bits)) = self.open.iter_mut().rfind(|(row, _)| matches_row(row)) {
             *bits = change(*bits, bit);
             return;
         }
@@ -83,7 +82,7 @@ impl Calendar {
         self.rows.extend(self.open.drain(..).filter(|(_, bits)| *bits != 0));
     }
 
-    /// Takes out some of the earliest slots, if they are due at `now`.
+    /// Removes the earliest row of slots, if it is due at `now`.
     pub(crate) fn pop_due(
         &mut self,
         now: Timestamp,
@@ -102,23 +101,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_a_set_of_moments_and_slots_whichever_rows_are_open() {
-        let (mut calendar, mut plain) = (Calendar::default(), BTreeSet::new());
+    fn it_behaves_as_a_sorted_set_whichever_rows_are_cached() {
+        let (mut queue, mut plain) = (Calendar::default(), BTreeSet::new());
         for n in 0..3_000_u32 {
             let group = if n % 31 < 9 { "db" } else { "web" };
             let slot = LogicalNodeId::new(group.parse().unwrap(), n % 200);
             let at = Timestamp::from_millis((n / 7 % 3).into());
             if n % 11 < 4 {
-                calendar.remove(at, &slot);
+                queue.remove(at, &slot);
                 plain.remove(&(at, slot));
             } else {
-                calendar.insert(at, &slot);
+                queue.insert(at, &slot);
                 plain.insert((at, slot));
             }
-            assert_eq!(calendar.first(), plain.first().map(|(at, _)| *at));
-            assert!(calendar.open.len() <= OPEN_MAX);
+            assert_eq!(queue.first(), plain.first().map(|(at, _)| *at));
+            assert!(queue.open.len() <= OPEN_MAX);
         }
-        let due = core::iter::from_fn(|| calendar.pop_due(Timestamp::MAX));
+        let due = core::iter::from_fn(|| queue.pop_due(Timestamp::MAX));
         let due =
             due.flat_map(|(group, row)| row.map(move |at| LogicalNodeId::new(group.clone(), at)));
         assert!(due.eq(plain.into_iter().map(|(_, slot)| slot)));

@@ -1,4 +1,4 @@
-//! The agent of a workload, as far as it is kept. That it is not heard of says nothing of its workload.
+//! The stored state of a workload's agent. Losing the agent says nothing about the workload.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,22 +10,22 @@ use crate::{
 /// The agent that joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentFacts {
-    /// The session of the workload that it runs.
+    /// The session of the workload that the agent runs.
     pub session: SessionId,
-    /// What tells it from any other.
+    /// Distinguishes this agent from any other with the same token.
     pub seal: AgentSeal,
-    /// Since when it is not heard of, if it is not.
+    /// When contact was lost, if it currently is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_since: Option<Timestamp>,
 }
 
-/// What is told of an agent.
+/// A change in an agent's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AgentNews {
-    /// It showed its token, and has this seal.
+    /// The agent presented its token, and has this seal.
     Joined(AgentSeal),
-    /// Nothing was heard of it for longer than its heartbeats are apart.
+    /// The agent has missed its heartbeats.
     Lost,
-    /// It is heard of again.
+    /// The agent has reconnected.
     Back,
 }

@@ -1,7 +1,7 @@
-//! Who is let in as the agent of a workload.
+//! Decides whether an agent may join a node.
 //!
-//! Who shows a token is not yet the agent that it was made for: the first one that shows it in a session is, and whoever
-//! shows it later must be the same.
+//! A token alone does not identify an agent. The first agent to present it in a session is
+//! accepted, and later connections must come from that same agent.
 
 use super::{facts::SessionStage, record::NodeRecord, stage::NodeStage};
 use crate::{
@@ -11,28 +11,30 @@ use crate::{
     time::Timestamp,
 };
 
-/// What becomes of an agent that shows a token of an attempt.
+/// The response to an agent that presents the token of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// It is the agent of this session.
+    /// The agent is accepted for this session.
     Welcome(SessionId),
-    /// Its start is still under way: it is to ask again.
+    /// The workload is still being started, so the agent should try again.
     Later,
-    /// It is not let in, for this reason.
+    /// The agent is rejected for this reason.
     Refused(&'static str),
 }
 
 impl NodeRecord {
-    /// Whether an agent with `seal` is let in that shows the token of this attempt; `resumed` is the session that it
-    /// says it joined before. `seated` was let in, with its session, and may not be folded yet.
+    /// Decides whether to accept an agent with `seal` that presents this attempt's token.
+    ///
+    /// `resumed` is the session that the agent claims to have joined before. `connected` is an
+    /// agent that was already accepted but may not have been folded into the record yet.
     pub fn admits(
         &self,
         seal: AgentSeal,
         resumed: Option<SessionId>,
-        seated: Option<(SessionId, AgentSeal)>,
+        connected: Option<(SessionId, AgentSeal)>,
     ) -> Admission {
         if self.spec.join != JoinMode::Agent {
-            return Admission::Refused("the node does not join by an agent");
+            return Admission::Refused("the node is not configured to join through an agent");
         }
         let Some(session) = self.stage.session() else {
             if resumed.is_none() && self.is_under_way(CommandKind::StartBootstrap) {
@@ -41,14 +43,15 @@ impl NodeRecord {
             return Admission::Refused("the attempt has no workload");
         };
         let folded = self.agent.as_ref().map(|agent| (agent.session, agent.seal));
-        let known = folded.into_iter().chain(seated).find(|(of, _)| *of == session);
+        let known = folded.into_iter().chain(connected).find(|(of, _)| *of == session);
         match (known, resumed) {
             (Some((_, used_by)), _) if used_by != seal => {
                 Admission::Refused("the token was used by another agent")
             }
-            // A higher number was given by a journal that is lost: the workload was adopted under this one.
+            // A higher number comes from a lost journal; the workload was adopted under this
+            // session.
             (_, Some(before)) if before < session => {
-                Admission::Refused("the session that it joined is over")
+                Admission::Refused("the agent's session has ended")
             }
             (None, None) if self.deletion.is_some() => {
                 Admission::Refused("the attempt is being deleted")
@@ -57,7 +60,7 @@ impl NodeRecord {
         }
     }
 
-    /// True if its agent has not joined, or has not said that the workload runs, and that is waited for.
+    /// Whether the node is waiting for its agent to join or to report the workload running.
     pub fn awaits_agent(&self) -> bool {
         let NodeStage::BootstrapRunning { session, .. } = &self.stage else { return false };
         let joined = self.agent.as_ref().is_some_and(|agent| agent.session == session.id);
@@ -65,17 +68,18 @@ impl NodeRecord {
         self.spec.join == JoinMode::Agent && !runs && self.deletion.is_none()
     }
 
-    /// True if the agent of its present workload joined, and is not heard of any more (C9).
+    /// Whether contact with the agent of the current workload has been lost.
     pub fn misses_agent(&self) -> bool {
         let lost = self.agent.as_ref().filter(|agent| agent.lost_since.is_some());
         lost.is_some_and(|agent| Some(agent.session) == self.stage.session())
     }
 
-    /// The session in which its workload is to join, of which no last lines are known yet, and until when it has time to.
+    /// The session and join deadline of a starting workload whose log tail has not been fetched
+    /// yet.
     pub fn awaits_log_tail(&self) -> Option<(SessionId, Timestamp)> {
         let NodeStage::BootstrapRunning { session, .. } = &self.stage else { return None };
         let until = self.since.after(self.policy.timeouts.bootstrap);
-        let asks = self.deletion.is_none() && self.said.is_none();
-        asks.then_some((session.id, until))
+        let needed = self.deletion.is_none() && self.said.is_none();
+        needed.then_some((session.id, until))
     }
 }

@@ -1,4 +1,4 @@
-//! A deletion under way, and why it is.
+//! The deletion of an attempt, and its reason.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,23 +8,23 @@ use crate::time::Timestamp;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DeleteReason {
-    /// The slot is no longer wanted.
+    /// The slot is no longer desired.
     Undesired,
-    /// Another revision is wanted.
+    /// The group has another revision.
     Replaced,
-    /// It failed.
+    /// The attempt failed.
     Failed,
-    /// Its workload ended, and is to run again from the start.
+    /// The workload has exited and must run again from the start.
     Rerun,
-    /// It is there again although another attempt took its place.
+    /// The attempt reappeared after another one replaced it.
     Superseded,
 }
 
-/// A deletion under way; never cancelled (D8).
+/// A deletion in progress. It is never cancelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deletion {
-    /// Why.
+    /// Why the attempt is being deleted.
     pub reason: DeleteReason,
-    /// Since when.
+    /// When the deletion began.
     pub since: Timestamp,
 }

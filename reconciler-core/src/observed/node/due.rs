@@ -1,11 +1,11 @@
-//! When a record next needs a look by itself, without any event.
+//! Computes when a record must next be decided even if no event arrives.
 
 use super::{record::NodeRecord, stage::NodeStage};
 use crate::time::{Millis, Timestamp};
 
-/// The earliest time after `now` at which something about this record falls due.
+/// The record's earliest timer after `now`.
 ///
-/// Every time that a decision compares with stands here; one too many only costs a look.
+/// Every time that a rule compares with `now` must be listed here. An extra one only costs a pass.
 pub fn next_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
     let mut due = Earliest { now, first: None };
     own_times(record, &mut due);
@@ -16,7 +16,7 @@ pub fn next_due(record: &NodeRecord, now: Timestamp) -> Option<Timestamp> {
     due.first
 }
 
-/// The first of some times that lies ahead.
+/// Accumulates the earliest time after `now`.
 struct Earliest {
     now: Timestamp,
     first: Option<Timestamp>,
@@ -35,13 +35,13 @@ impl Earliest {
 #[inline]
 fn own_times(record: &NodeRecord, due: &mut Earliest) {
     let observation = record.policy.update.observation;
-    // What does not serve proves nothing by waiting: an answer of its probe is what changes that.
+    // Waiting cannot help an unready node; only a probe result can.
     let serves = || !record.is_unready();
     if observation > Millis::ZERO && serves() {
         due.or(record.ready_since().map(|since| since.after(observation)));
     }
     match &record.stage {
-        // A cleanup compares with none of its stage's times.
+        // A deletion does not use the timers of its stage.
         _ if record.deletion.is_some() => {}
         NodeStage::LeaseCreated { probe_at, endpoint: None, .. } => {
             due.or(*probe_at);
@@ -72,7 +72,7 @@ fn own_times(record: &NodeRecord, due: &mut Earliest) {
 }
 
 impl NodeRecord {
-    /// Brings up to date what follows from the rest of the record.
+    /// Recomputes the derived fields.
     pub(crate) fn derive(&mut self, now: Timestamp) {
         self.due = next_due(self, now);
         self.settled = self.is_settled();

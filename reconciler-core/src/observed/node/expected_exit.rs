@@ -1,16 +1,18 @@
-//! Whether the end of a workload is news: what is being stopped ends because it is asked to.
+//! Distinguishes unexpected exits from those of workloads that are being stopped.
 
 use super::record::NodeRecord;
 use crate::{id::SessionId, observed::ProviderMetadata};
 
 impl NodeRecord {
-    /// True if the end of its workload is its own: the end of one that is being stopped is the stop's business.
+    /// Whether an exit of the workload would be unexpected, because nothing is stopping it.
     pub fn ends_by_itself(&self) -> bool {
         self.deletion.is_none() && !self.is_stopping()
     }
 
-    /// The workload that ended, where its agent says in `session` that it did; `None` if that says nothing new: the
-    /// session is over, or its workload is being stopped.
+    /// The workload that an agent's exit report in `session` refers to.
+    ///
+    /// Returns `None` if the report should be ignored, because the session is over or the workload
+    /// is being stopped.
     pub fn exited_workload(&self, session: SessionId) -> Option<&ProviderMetadata> {
         let counts = self.stage.session() == Some(session) && self.ends_by_itself();
         self.stage.workload().filter(|_| counts)

@@ -1,10 +1,10 @@
-//! The facts that a stage may own beside its lease and endpoint: session and member.
+//! The session and member facts that some stages carry.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{effect::lease::ProviderMetadata, id::SessionId, time::Timestamp};
 
-/// How far a bootstrap session has come.
+/// The progress of a bootstrap session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SessionStage {
@@ -12,52 +12,52 @@ pub enum SessionStage {
     Created,
     /// Its output is being read.
     StdoutStreaming,
-    /// A verify command runs.
+    /// A verify command is running.
     BootChecking,
     /// The workload is being started.
     SwactorStarting,
-    /// It runs, and has not joined yet.
+    /// The workload is running and has not joined yet.
     WaitingForSwactorJoin,
-    /// It joined.
+    /// The workload has joined.
     Converged,
     /// The session is over.
     Closed,
     /// A verify command failed.
     BootCheckFailed,
-    /// The workload could not be started, or ended too soon.
+    /// The workload could not be started, or exited too soon.
     StartFailed,
-    /// It did not join in time.
+    /// The workload did not join in time.
     SwactorJoinFailed,
-    /// Its output could not be read.
+    /// The workload's output could not be read.
     StreamError,
-    /// It was cancelled.
+    /// The session was cancelled.
     Cancelled,
 }
 
 /// A running bootstrap session and its workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionFacts {
-    /// Its number within the attempt.
+    /// The session's number within the attempt.
     pub id: SessionId,
     /// The last stage that it reported.
     pub stage: SessionStage,
-    /// The last sequence number that it reported; never moves back.
+    /// The last sequence number that it reported. It never decreases.
     pub seq: u64,
     /// When its workload was started.
     pub started_at: Timestamp,
-    /// What the provider knows of the workload.
+    /// The provider's metadata for the workload.
     pub workload: ProviderMetadata,
 }
 
-/// A member: the remote side after it joined.
+/// A node that has joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberFacts {
-    /// The session through which it joined; closed since.
+    /// The session through which it joined, which has since been closed.
     pub session: SessionId,
     /// When it joined.
     pub joined_at: Timestamp,
     /// When it became ready.
     pub ready_at: Timestamp,
-    /// What the provider knows of its workload.
+    /// The provider's metadata for the workload.
     pub workload: ProviderMetadata,
 }

@@ -1,6 +1,6 @@
-//! What the probes of a workload have shown: pure counting, so that what a probe means is the same wherever it is run.
+//! Turns probe results into verdicts, independently of how the probes are run.
 //!
-//! Nothing is kept of an answer that tells nothing new: a fleet that is well writes nothing, however often it is asked.
+//! A result that changes nothing is not stored, so a healthy fleet causes no journal writes.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,24 +11,24 @@ use crate::{
     time::Timestamp,
 };
 
-/// What the answers so far amount to.
+/// The conclusion from a probe's results so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProbeVerdict {
-    /// Too few answers.
+    /// There are too few results.
     #[default]
     Unproven,
-    /// As many passes in a row as are asked for, and never since as many failures.
+    /// The success threshold was reached more recently than the failure threshold.
     Passing,
-    /// As many failures in a row as are asked for, and never since as many passes.
+    /// The failure threshold was reached more recently than the success threshold.
     Failing,
 }
 
 impl ProbeVerdict {
-    /// All three.
+    /// Every verdict.
     pub const ALL: [Self; 3] = [Self::Unproven, Self::Passing, Self::Failing];
 
-    /// The word for it in messages and in texts of fleets.
+    /// The name in messages and fixtures.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Unproven => "unproven",
@@ -38,38 +38,38 @@ impl ProbeVerdict {
     }
 }
 
-/// What came of asking once.
+/// The result of running a probe once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProbeAnswer {
     /// It passed.
     Passed,
-    /// It failed, or gave no answer in time.
+    /// It failed or timed out.
     Failed(Redacted),
-    /// It could not be asked; that says nothing of the workload.
+    /// It could not be run, which says nothing about the workload.
     Unknown(Redacted),
 }
 
-/// What one probe has shown in one session.
+/// The state of one probe in one session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ProbeStatus {
-    /// What the answers amount to.
+    /// The current verdict.
     pub verdict: ProbeVerdict,
-    /// Since when.
+    /// When the verdict was reached.
     pub since: Timestamp,
-    /// Passes in a row that speak against it.
+    /// Consecutive successes while the verdict is not `Passing`.
     pub passes: u32,
-    /// Failures in a row that speak against it.
+    /// Consecutive failures while the verdict is not `Failing`.
     pub failures: u32,
-    /// What the last failure that counted said, cleaned.
+    /// The message of the last failure, redacted.
     pub said: Redacted,
-    /// Why it could not be asked, if the last try told nothing.
+    /// Why the probe could not be run, if the last try was inconclusive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<Redacted>,
 }
 
 impl ProbeStatus {
-    /// Counts `answer`; true if anything is known now that was not.
+    /// Counts `answer`, and returns whether anything changed.
     pub(crate) fn count(&mut self, answer: ProbeAnswer, probe: &Probe, now: Timestamp) -> bool {
         let mut new_reason = false;
         let passed = match answer {
@@ -81,24 +81,24 @@ impl ProbeStatus {
                 false
             }
         };
-        let heard = self.trouble.take().is_some();
-        let (counts, against, verdict, wanted) = if passed {
+        let recovered = self.trouble.take().is_some();
+        let (counts, opposite, verdict, threshold) = if passed {
             (&mut self.passes, &mut self.failures, ProbeVerdict::Passing, probe.successes)
         } else {
             (&mut self.failures, &mut self.passes, ProbeVerdict::Failing, probe.failures)
         };
-        let broken = core::mem::take(against) > 0;
+        let streak_ended = core::mem::take(opposite) > 0;
         if self.verdict == verdict {
-            return broken || heard || new_reason;
+            return streak_ended || recovered || new_reason;
         }
         *counts = counts.saturating_add(1);
-        if *counts >= wanted {
+        if *counts >= threshold {
             *self = Self { verdict, since: now, said: self.said.clone(), ..Self::default() };
         }
         true
     }
 
-    /// True if `answer` would change no count.
+    /// Whether `answer` would change no counter.
     pub const fn knows(&self, answer: &ProbeAnswer) -> bool {
         match answer {
             ProbeAnswer::Unknown(_) => self.trouble.is_some(),
@@ -115,7 +115,7 @@ impl ProbeStatus {
         }
     }
 
-    /// True if `answer` changes neither the counts nor the reason that is shown.
+    /// Whether `answer` would change neither the counters nor the displayed reason.
     pub fn is_unchanged_by(&self, answer: &ProbeAnswer) -> bool {
         self.knows(answer)
             && match answer {
@@ -125,34 +125,34 @@ impl ProbeStatus {
             }
     }
 
-    /// What was proven before the probe was another stands until the new one says otherwise.
+    /// A passing status for a probe that was changed, which holds until the new probe fails.
     pub(crate) fn vouched(since: Timestamp) -> Self {
         Self { verdict: ProbeVerdict::Passing, since, ..Self::default() }
     }
 }
 
-/// What the probes of one session have shown.
+/// The state of all probes in one session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Health {
-    /// Whose.
+    /// The session.
     pub session: SessionId,
-    /// What the startup probe has shown.
+    /// The state of the startup probe.
     pub startup: ProbeStatus,
-    /// What the liveness probe has shown.
+    /// The state of the liveness probe.
     pub liveness: ProbeStatus,
-    /// What the readiness probe has shown.
+    /// The state of the readiness probe.
     pub readiness: ProbeStatus,
-    /// True once a person said that the failing liveness probe is to be believed (C9).
+    /// Whether an operator has confirmed that the failing liveness probe should be acted on.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub believed: bool,
-    /// True while the liveness probe fails and has never passed.
+    /// Whether the liveness probe is failing and has never passed.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub never_passed: bool,
 }
 
 impl Health {
-    /// What the probe of `kind` has shown.
+    /// The state of the probe of `kind`.
     pub const fn of(&self, kind: ProbeKind) -> &ProbeStatus {
         match kind {
             ProbeKind::Startup => &self.startup,
@@ -161,7 +161,6 @@ impl Health {
         }
     }
 
-    /// The same, to be counted on.
     pub(crate) const fn of_mut(&mut self, kind: ProbeKind) -> &mut ProbeStatus {
         match kind {
             ProbeKind::Startup => &mut self.startup,

@@ -1,4 +1,4 @@
-//! What the hooks of an attempt have done: which is done with, which completed, which is in doubt.
+//! Tracks the progress of an attempt's hooks.
 
 use core::fmt;
 
@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{desired::HookPoint, id::SessionId};
 
-/// One hook of one session. Orders as they run within an attempt.
+/// One hook of one session. Marks are ordered as the hooks run within an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HookMark {
     /// The session.
     pub session: SessionId,
-    /// When in the session.
+    /// The point in the session.
     pub point: HookPoint,
 }
 
@@ -21,17 +21,17 @@ impl fmt::Display for HookMark {
     }
 }
 
-/// What the hooks of an attempt have done.
+/// The progress of an attempt's hooks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HookFacts {
-    /// The last that is done with: it completed, or a stop went on without it.
+    /// The last hook that completed, or that a stop continued without.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub passed: Option<HookMark>,
-    /// The last that completed: what it did cannot be taken back (R138).
+    /// The last hook that completed. Its effects cannot be rolled back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub completed: Option<HookMark>,
-    /// The one that was begun and whose end nobody saw; a person says what became of it.
+    /// A hook that was started and whose outcome is unknown. An operator must resolve it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub doubt: Option<HookMark>,
     /// The session that was stopped and whose post-stop hook has yet to run.
@@ -40,17 +40,17 @@ pub struct HookFacts {
 }
 
 impl HookFacts {
-    /// True if nothing is known of any hook.
+    /// Whether no hook progress is recorded.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// True if the hook of `mark` is still to run; one in doubt is never repeated blind.
+    /// Whether the hook of `mark` has yet to run. A hook of unknown outcome is never repeated.
     pub fn awaits(&self, mark: HookMark) -> bool {
         self.passed < Some(mark) && self.doubt != Some(mark)
     }
 
-    /// The hook of `mark` is done with.
+    /// Records that the hook of `mark` completed or was skipped.
     pub(crate) fn pass(&mut self, mark: HookMark) {
         self.passed = self.passed.max(Some(mark));
         if mark.point == HookPoint::PostStop {

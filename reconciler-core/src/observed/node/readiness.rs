@@ -1,4 +1,4 @@
-//! What the probes of a node show of it: whether it serves, which one ends its attempt, and what is asked when.
+//! Derives a node's readiness and liveness from its probes, and schedules them.
 
 use alloc::sync::Arc;
 
@@ -14,18 +14,18 @@ use crate::{
 };
 
 impl NodeRecord {
-    /// What the probe of `kind` has shown of the workload that runs.
+    /// The state of the probe of `kind` for the current workload.
     pub fn probe_status(&self, kind: ProbeKind) -> Option<&ProbeStatus> {
         let health = self.health.as_deref()?;
         (self.stage.session() == Some(health.session)).then(|| health.of(kind))
     }
 
-    /// What the answers of the probe of `kind` amount to.
+    /// The verdict of the probe of `kind`.
     pub fn verdict(&self, kind: ProbeKind) -> ProbeVerdict {
-        self.probe_status(kind).map_or(ProbeVerdict::Unproven, |trial| trial.verdict)
+        self.probe_status(kind).map_or(ProbeVerdict::Unproven, |status| status.verdict)
     }
 
-    /// True if no probe of `kind` is declared, or it passes.
+    /// Whether the probe of `kind` passes or is not declared.
     pub fn passes(&self, kind: ProbeKind) -> bool {
         self.policy.probes.of(kind).is_none() || self.verdict(kind) == ProbeVerdict::Passing
     }
@@ -35,17 +35,19 @@ impl NodeRecord {
         ProbeKind::ALL.into_iter().find(|kind| !self.passes(*kind))
     }
 
-    /// True if it joined, and its readiness probe does not pass. A job that ended well is asked nothing more.
+    /// Whether the node has joined but its readiness probe does not pass. A completed job is never
+    /// unready.
     pub fn is_unready(&self) -> bool {
         self.stage.is_ready() && !self.stage.is_completed() && !self.passes(ProbeKind::Readiness)
     }
 
-    /// True if it serves, and its liveness probe does not pass: an update does not count on it (R172).
+    /// Whether the node is ready but its liveness probe does not pass. An update does not count
+    /// such a node.
     pub(crate) fn is_on_trial(&self) -> bool {
         !self.passes(ProbeKind::Liveness) && self.is_ready() && !self.stage.is_completed()
     }
 
-    /// True if it has a liveness probe that its workload has never passed.
+    /// Whether the node has a liveness probe that has never passed.
     pub(crate) fn never_lived(&self) -> bool {
         self.policy.probes.liveness.is_some()
             && match self.verdict(ProbeKind::Liveness) {
@@ -55,11 +57,11 @@ impl NodeRecord {
             }
     }
 
-    /// Since when the node serves, in the stages in which it does.
+    /// When the node became ready, in the stages after it has joined.
     pub fn ready_since(&self) -> Option<Timestamp> {
         match &self.stage {
             NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, .. } => {
-                let passes = self.probe_status(ProbeKind::Readiness).map(|trial| trial.since);
+                let passes = self.probe_status(ProbeKind::Readiness).map(|status| status.since);
                 Some(passes.map_or(member.ready_at, |since| member.ready_at.max(since)))
             }
             NodeStage::New
@@ -73,7 +75,7 @@ impl NodeRecord {
         }
     }
 
-    /// The probe whose failure ends the attempt.
+    /// The failing startup or liveness probe that ends the attempt, if any.
     #[inline]
     pub fn gives_up(&self) -> Option<ProbeKind> {
         self.health.as_ref()?;
@@ -83,15 +85,16 @@ impl NodeRecord {
         [ProbeKind::Startup, ProbeKind::Liveness].into_iter().find(ends)
     }
 
-    /// What is to be asked of the workload now, and when it may be asked first: the startup probe until it passed,
-    /// then the others.
+    /// The probes to run now, each with the time of its first check.
+    ///
+    /// This is the startup probe until it has passed, and then the others.
     pub fn probes(&self) -> impl Iterator<Item = (ProbeKind, &Arc<Probe>, Timestamp)> {
         let started = self.started_at();
         let probes = &self.policy.probes;
         let up = match (&probes.startup, self.probe_status(ProbeKind::Startup)) {
             (None, _) => started,
-            (Some(_), Some(trial)) if trial.verdict == ProbeVerdict::Passing => {
-                started.map(|at| at.max(trial.since))
+            (Some(_), Some(status)) if status.verdict == ProbeVerdict::Passing => {
+                started.map(|at| at.max(status.since))
             }
             (Some(_), _) => None,
         };
@@ -106,7 +109,8 @@ impl NodeRecord {
         all.map(|(kind, probe, from)| (kind, probe, from.after(probe.initial_delay)))
     }
 
-    /// When the workload that is to be asked was started, or joined where that is not known any more.
+    /// When the workload to probe was started, or when it joined if the start time is no longer
+    /// stored.
     fn started_at(&self) -> Option<Timestamp> {
         if self.deletion.is_some() || self.is_stopping() {
             return None;
@@ -126,14 +130,15 @@ impl NodeRecord {
         }
     }
 
-    /// How often its slot was given a new node for a failing liveness probe within the window of the budget.
+    /// The number of liveness restarts of the slot within the budget's window.
     pub fn revived_within(&self, now: Timestamp) -> u32 {
         let window = self.policy.probes.budget.window;
         let recent = self.revived.iter().filter(|at| now.since(**at) < window).count();
         u32::try_from(recent).unwrap_or(u32::MAX)
     }
 
-    /// True if its slot counted as a sign of many broken nodes lately: one that fails over and over is one sign.
+    /// Whether the slot already counts towards a mass failure. Repeated failures of one slot count
+    /// once.
     pub(crate) fn is_known_sign(&self, now: Timestamp) -> bool {
         self.revived.iter().any(|at| now.since(*at) < limits::MASS_WINDOW)
     }

@@ -1,4 +1,4 @@
-//! The ten stages, each with exactly the facts that are legal there.
+//! The ten lifecycle stages. Each carries exactly the facts that are valid in it.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,106 +13,107 @@ use crate::{
     time::Timestamp,
 };
 
-/// Where an attempt is in its life.
+/// The lifecycle stage of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "name", rename_all = "kebab-case")]
-// A tag of its own and fields in their order: the stage is one word to read, and a lease stays where it is.
+// With an explicit tag and fields in order, the stage is one word to read and the lease never
+// moves.
 #[repr(u64)]
 pub enum NodeStage {
-    /// Entered when the attempt is made, and when its lease is gone during deletion. Leaves by `CreateLease`.
+    /// The attempt has no lease: it is new, or its lease was destroyed. `CreateLease` comes next.
     New,
-    /// Entered when `CreateLease` is on its way. Leaves with its outcome, or when a look finds the lease.
+    /// `CreateLease` was sent. The stage ends with its result, or when an inspection finds the
+    /// lease.
     LeaseRequested,
-    /// Entered with a lease. Leaves by `LookupEndpoint`, or by `StartBootstrap` if the endpoint came with it.
+    /// The lease exists. `LookupEndpoint` comes next, or `StartBootstrap` if the endpoint is known.
     LeaseCreated {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached, if the provider said so at once.
+        /// The endpoint, if the provider returned it with the lease.
         endpoint: Option<Endpoint>,
-        /// When to look for the endpoint again.
+        /// When to look up the endpoint again.
         probe_at: Option<Timestamp>,
     },
-    /// Entered when the endpoint is known, and when a session was cancelled. Leaves by `StartBootstrap`.
+    /// The endpoint is known, or the workload was stopped. `StartBootstrap` comes next.
     EndpointKnown {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached.
+        /// Where the node is reached.
         endpoint: Endpoint,
     },
-    /// Entered when the workload was started. Leaves when it joins, exits, or runs out of time.
+    /// The workload was started. The stage ends when it joins, exits, or times out.
     BootstrapRunning {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached.
+        /// Where the node is reached.
         endpoint: Endpoint,
-        /// The session that brings it up.
+        /// The bootstrap session.
         session: SessionFacts,
-        /// When a workload that still runs counts as joined.
+        /// When the workload counts as joined if it is still running.
         settle_at: Timestamp,
     },
-    /// Entered when it joined. Leaves by `BootstrapConvergenceObserved`.
+    /// The workload has joined. `BootstrapConvergenceObserved` comes next.
     SwactorJoined {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached.
+        /// Where the node is reached.
         endpoint: Endpoint,
         /// The session, still open.
         session: SessionFacts,
-        /// When it joined.
+        /// When the workload joined.
         joined_at: Timestamp,
     },
-    /// Entered when the session is closed: ready, not yet stable. Leaves at `stable_at`.
+    /// The session is closed. The node is ready, and becomes stable at `stable_at`.
     HandedOff {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached.
+        /// Where the node is reached.
         endpoint: Endpoint,
-        /// The remote side.
+        /// The node that joined.
         member: MemberFacts,
-        /// When it counts as stable.
+        /// When the node counts as stable.
         stable_at: Timestamp,
     },
-    /// Entered when it was ready for the stable interval, and when the workload of a job ended well. Steady: nothing
-    /// is scheduled.
+    /// The steady state: the node has been ready for the stable interval, or its job has completed.
     Dormant {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
-        /// Where it is reached.
+        /// Where the node is reached.
         endpoint: Endpoint,
-        /// The remote side.
+        /// The node that joined.
         member: MemberFacts,
-        /// When the workload of a job ended well, if it did.
+        /// When the job's workload exited successfully, if it has.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         completed: Option<Timestamp>,
     },
-    /// Entered on a definite failure or a proven loss. Leaves through deletion: what remains is cleaned up first.
+    /// The attempt definitely failed or was confirmed lost. Its remains are cleaned up next.
     Failed {
-        /// What went wrong.
+        /// The failure.
         failure: FailureFacts,
-        /// What is still to be cleaned up.
+        /// The resources that still need cleaning up.
         remains: Remains,
     },
-    /// Entered when nothing of it is left. Leaves by a fresh attempt or by being reaped.
+    /// Nothing of the attempt is left. A new attempt follows, or the record is removed.
     Destroyed {
-        /// When.
+        /// When the attempt was destroyed.
         at: Timestamp,
-        /// What had gone wrong, if anything.
+        /// The failure that ended it, if any.
         failure: Option<FailureFacts>,
     },
 }
 
-/// What went wrong.
+/// The failure of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureFacts {
-    /// When.
+    /// When it failed.
     pub at: Timestamp,
-    /// What kind.
+    /// The category of the failure.
     pub class: FailureClass,
-    /// What was said, cleaned.
+    /// The error message, redacted.
     pub message: Redacted,
 }
 
-/// What a failed attempt still owns.
+/// The resources that a failed attempt still owns.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Remains {
@@ -120,12 +121,12 @@ pub enum Remains {
     Nothing,
     /// A lease without a workload.
     Lease {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
     },
     /// A lease and a session whose workload may still run.
     Session {
-        /// What the provider gave.
+        /// The lease.
         lease: LeaseFacts,
         /// The session.
         session: SessionFacts,
@@ -159,7 +160,7 @@ pub enum StageName {
 }
 
 impl StageName {
-    /// All ten, in the order of a life.
+    /// Every stage, in lifecycle order.
     pub const ALL: [Self; 10] = [
         Self::New,
         Self::LeaseRequested,
@@ -191,15 +192,15 @@ impl StageName {
 }
 
 impl StageName {
-    /// The stage as a plan has it. Ready is ready: that a node becomes stable changes no step, and must not make
-    /// a plan stale.
+    /// The stage as a plan records it. Becoming stable changes no step, so it must not make a plan
+    /// stale.
     pub(crate) const fn as_planned(self) -> Self {
         if matches!(self, Self::HandedOff) { Self::Dormant } else { self }
     }
 }
 
 impl NodeStage {
-    /// Which of the ten it is.
+    /// The stage without its facts.
     pub const fn name(&self) -> StageName {
         match self {
             Self::New => StageName::New,
@@ -215,17 +216,17 @@ impl NodeStage {
         }
     }
 
-    /// True where the node serves: its session is closed and nothing is wrong with it.
+    /// Whether the node has joined and its session is closed.
     pub const fn is_ready(&self) -> bool {
         matches!(self, Self::HandedOff { .. } | Self::Dormant { .. })
     }
 
-    /// True where the workload of a job ended well.
+    /// Whether the workload of a job has exited successfully.
     pub const fn is_completed(&self) -> bool {
         matches!(self, Self::Dormant { completed: Some(_), .. })
     }
 
-    /// True where a workload was started that is not known to have ended.
+    /// Whether a workload was started and is not known to have exited.
     pub const fn has_workload(&self) -> bool {
         match self {
             Self::BootstrapRunning { .. }
@@ -243,7 +244,7 @@ impl NodeStage {
         }
     }
 
-    /// What the provider knows of the workload, in the stages of a live attempt that have one.
+    /// The provider's metadata for the workload, in the stages of a live attempt that have one.
     pub const fn workload(&self) -> Option<&ProviderMetadata> {
         match self {
             Self::BootstrapRunning { session, .. } | Self::SwactorJoined { session, .. } => {

@@ -1,4 +1,4 @@
-//! What a listing leaves open, so that a first observation is whole only with a look by id at each (C1, D6).
+//! Finds the attempts whose state a listing does not confirm, and which must be inspected by id.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -10,7 +10,8 @@ use crate::{
 };
 
 impl NodeRecord {
-    /// The session that comes next, if it has a lease on which it knows of no workload, and nothing else is the matter.
+    /// The next session, if the attempt has a lease but no known workload, and nothing else is
+    /// pending.
     pub fn idle_before(&self) -> Option<SessionId> {
         let bare =
             matches!(self.stage, NodeStage::LeaseCreated { .. } | NodeStage::EndpointKnown { .. });
@@ -24,11 +25,12 @@ impl NodeRecord {
         matches!(self.stage, NodeStage::Failed { .. }) || (replaces && !self.stage.is_ready())
     }
 
-    /// True if a look by id is to follow any listing that says `listed` of its workload.
+    /// Whether the attempt must be inspected after a listing reports its workload as `listed`.
     pub fn needs_inspection(&self, listed: &WorkloadState) -> bool {
         match (listed, self.idle_before()) {
             (WorkloadState::Running { .. }, idle) => idle.is_some(),
-            // Of a lease that was adopted and never started from here, nothing says what runs on it.
+            // The lease was adopted and never started by this journal, so anything may be running
+            // on it.
             (WorkloadState::Unknown, Some(next)) => self.begun.is_none() && next.get() == 1,
             (WorkloadState::Unknown, None) => self.stage.has_workload() && !self.is_open(),
             (WorkloadState::Absent | WorkloadState::Exited { .. }, _) => false,
@@ -37,8 +39,10 @@ impl NodeRecord {
 }
 
 impl ClusterState {
-    /// The attempts at `provider` whose lease `listing` lacks, whose workload it does not show running, or that are idle
-    /// where it does not rule a workload out.
+    /// The attempts at `provider` that `listing` does not confirm.
+    ///
+    /// These are attempts whose lease is missing, whose workload is not shown as running, or that
+    /// should be idle but may have a workload.
     pub fn unconfirmed_by_listing(
         &self,
         provider: &ProviderName,
@@ -49,9 +53,9 @@ impl ClusterState {
         };
         let shown: BTreeMap<_, _> =
             owned.iter().map(|one| ((one.attempt, one.lease.id.as_str()), &one.workload)).collect();
-        let is_left_open = |one: &&NodeRecord| {
-            let rests = !one.is_open() && one.deletion.is_none() && !one.is_completed();
-            let Some(lease) = one.stage.lease().filter(|_| rests) else { return false };
+        let is_unconfirmed = |one: &&NodeRecord| {
+            let steady = !one.is_open() && one.deletion.is_none() && !one.is_completed();
+            let Some(lease) = one.stage.lease().filter(|_| steady) else { return false };
             shown.get(&(one.attempt.uuid, lease.id.as_str())).is_none_or(|workload| {
                 let (runs, idle) = (one.stage.has_workload(), one.idle_before().is_some());
                 match workload {
@@ -64,6 +68,6 @@ impl ClusterState {
         let records = self.groups().flat_map(|(_, group)| group.records());
         let attempts = records.flat_map(|record| record.attempts());
         let here = attempts.filter(|one| one.spec.provider == *provider);
-        here.filter(is_left_open).map(|one| (one.slot.clone(), one.attempt)).collect()
+        here.filter(is_unconfirmed).map(|one| (one.slot.clone(), one.attempt)).collect()
     }
 }

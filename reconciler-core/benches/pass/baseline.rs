@@ -1,4 +1,4 @@
-//! The floors: what an ordered map costs that does the least that a reconciler must.
+//! Baselines: the cost of the least that any reconciler target do, on a plain ordered map.
 
 use std::{collections::BTreeMap, hint::black_box};
 
@@ -26,12 +26,13 @@ fn map(names: &[String]) -> BTreeMap<String, Record> {
     names.iter().map(|name| (name.clone(), record.clone())).collect()
 }
 
-/// An ordered map of `n` names with a small record each: the least memory that a fleet takes.
+/// An ordered map of `n` names with a small record each: the baseline for memory.
 pub(crate) fn named(n: u32) -> impl Sized {
     map(&names(n))
 }
 
-/// Nanoseconds per entry of a merge of wanted names with an ordered map, four fields read per match.
+/// Nanoseconds per entry to merge the desired names with an ordered map, reading four fields per
+/// match.
 pub(crate) fn merge(n: u32, rounds: usize) -> f64 {
     let wanted = names(n);
     let known = map(&wanted);
