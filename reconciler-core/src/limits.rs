@@ -2,7 +2,8 @@
 
 use crate::time::Millis;
 
-/// Longest run, group or provider name: the length of a DNS label, so that every provider can carry it.
+/// Longest run, group or provider name: the length of a DNS label, so that every provider can carry
+/// it.
 pub const NAME_LEN_MAX: usize = 63;
 /// Most nodes in one group. A larger count is probably a typo.
 pub const GROUP_COUNT_MAX: u32 = 100_000;
@@ -32,9 +33,11 @@ pub const PARALLELISM_MAX: u32 = 32;
 pub const PARALLELISM_DEFAULT: u32 = 16;
 /// Consecutive failures without reaching `Dormant` before a crash-loop hold.
 pub const RESTART_ATTEMPTS_DEFAULT: u32 = 5;
-/// A service that exits with status 0 after running this long is restarted without counting a failure.
+/// A service that exits with status 0 after running this long is restarted without counting a
+/// failure.
 ///
-/// The rule is one second. A start is recorded slightly after it happens, so the measured time gets some tolerance.
+/// The rule is one second. A start is recorded slightly after it happens, so the measured time gets
+/// some tolerance.
 pub(crate) const CLEAN_RUN: Millis = Millis::new(800);
 /// First delay of the backoff.
 pub const BACKOFF_INITIAL: Millis = Millis::from_secs(1);

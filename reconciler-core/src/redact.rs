@@ -102,8 +102,8 @@ impl Redacted {
 
 /// Prepares a lease id for use in free text, so that redaction leaves it whole.
 ///
-/// Most ids are returned as they are. One that looks like a credential, such as `arn:aws:secretsmanager:vm-1`, is put in
-/// double angle brackets.
+/// Most ids are returned as they are. One that looks like a credential, such as
+/// `arn:aws:secretsmanager:vm-1`, is put in double angle brackets.
 pub(crate) fn identifier(id: &str) -> String {
     let in_text = format!("{id} x");
     if Redacted::new(&in_text).as_str() == in_text {

@@ -67,7 +67,7 @@ pub(crate) async fn list(
     let (mut open, mut listed) = (BTreeSet::new(), Vec::new());
     for ((name, provider), listing) in providers.iter().zip(listings.await) {
         let listing = options.secrets.listing(listing);
-        open.extend(state.cluster().unvouched(name, &listing));
+        open.extend(state.cluster().unconfirmed_by_listing(name, &listing));
         open.extend(unsaid(state.cluster(), &listing));
         if let Listing::Complete(owned) | Listing::Partial(owned, _) = &listing {
             listed.extend(owned.iter().map(|lease| lease.slot.clone()));

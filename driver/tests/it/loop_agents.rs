@@ -129,7 +129,7 @@ fn entering() -> (Stand, Valve, Run, Agent) {
 
 fn has_joined(run: &Run) {
     run.until("its agent is folded", |view| {
-        view.events.iter().any(|event| event.text == "its agent joined")
+        view.events.iter().any(|event| event.text == "the agent joined")
     });
 }
 

@@ -107,7 +107,8 @@ fn a_lying_listing_replaces_nothing() {
     run.converged();
     assert_eq!(effects(&stand), calls);
     assert!(run.view().nodes.iter().all(|node| node.attempt == 1));
-    let held = |view: &RunView| view.events.iter().any(|e| e.text.contains("held, health.mass"));
+    let held =
+        |view: &RunView| view.events.iter().any(|e| e.text.contains("on hold (health.mass)"));
     assert!(held(&run.view()), "{:#?}", run.view().events);
     run.stop();
     stand.world.lawful();

@@ -358,7 +358,7 @@ impl Model for Saga {
             }),
             Property::always("the operation stands where its way is", |_, state: &State| {
                 let class = state.derived().row().class;
-                !class.is_of_the_way_back() || state.direction
+                !class.is_rollback() || state.direction
             }),
             Property::eventually("it ends, or is held", |_, state: &State| {
                 state.over.is_some() || state.held()

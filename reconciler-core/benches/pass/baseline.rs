@@ -1,4 +1,4 @@
-//! Baselines: the cost of the least that any reconciler target do, on a plain ordered map.
+//! Baselines: the cost of the least that any reconciler must do, on a plain ordered map.
 
 use std::{collections::BTreeMap, hint::black_box};
 

@@ -10,9 +10,8 @@ use reconciler_core::{
 use stats_alloc::Region;
 
 use crate::{
-    COUNTING,
+    COUNTING, baseline,
     fleet::{self, NOW},
-    baseline,
     report::{Report, median, middle, size, timed},
 };
 

@@ -6,9 +6,8 @@ use reconciler_core::{desired::ClusterShape, observed::ClusterState, reconcile::
 use stats_alloc::Region;
 
 use crate::{
-    COUNTING,
+    COUNTING, baseline,
     fleet::{self, NOW},
-    baseline,
     report::{Report, median, size, timed},
 };
 
@@ -45,12 +44,7 @@ pub(crate) fn steady(report: &mut Report, sizes: &[u32]) {
             let growth = each * f64::from(n) / (cost * f64::from(smaller));
             let target = [(100_000, 20.0), (1_000_000, 15.0)];
             let target = target.iter().find(|(at, _)| *at == n).map(|(_, target)| *target);
-            report.plain(
-                &format!("growth {} to {}", size(smaller), size(n)),
-                growth,
-                "x",
-                target,
-            );
+            report.plain(&format!("growth {} to {}", size(smaller), size(n)), growth, "x", target);
         }
         before = Some((n, each));
         let region = Region::new(COUNTING);

@@ -11,8 +11,8 @@ use reconciler_core::{
 };
 
 use crate::{
-    fleet::NOW,
     baseline,
+    fleet::NOW,
     report::{Report, median, timed},
 };
 

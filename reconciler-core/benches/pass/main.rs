@@ -4,10 +4,10 @@
 //! Absolute times depend on the machine and are only printed. Each figure goes to standard output
 //! as a line of JSON, and a table goes to standard error.
 
+mod baseline;
 mod change;
 mod count;
 mod fleet;
-mod baseline;
 mod full;
 mod life;
 mod planned;

@@ -30,7 +30,13 @@ impl Report {
     }
 
     /// Adds a count, growth factor or ratio that should not exceed `target`.
-    pub(crate) fn plain(&mut self, name: &str, value: f64, unit: &'static str, target: Option<f64>) {
+    pub(crate) fn plain(
+        &mut self,
+        name: &str,
+        value: f64,
+        unit: &'static str,
+        target: Option<f64>,
+    ) {
         self.figures.push(Figure { name: name.to_owned(), value, unit, baseline: None, target });
     }
 
@@ -56,7 +62,8 @@ impl Figure {
 
     fn write_row(&self, out: &mut dyn Write) -> io::Result<()> {
         let value = format!("{:.1} {}", self.value, self.unit);
-        let baseline = self.baseline.map(|baseline| format!("{baseline:.1} ns")).unwrap_or_default();
+        let baseline =
+            self.baseline.map(|baseline| format!("{baseline:.1} ns")).unwrap_or_default();
         let ratio = self.ratio().map(|ratio| format!("{ratio:.2}")).unwrap_or_default();
         let target = self.target.map(|target| format!("<= {target:.1}")).unwrap_or_default();
         let missed = self.target.is_some_and(|target| self.ratio().unwrap_or(self.value) > target);

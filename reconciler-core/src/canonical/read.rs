@@ -161,7 +161,8 @@ impl Reader<'_> {
         let code = digits
             .filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()))
             .and_then(|digits| u32::from_str_radix(digits, 16).ok());
-        let c = code.and_then(char::from_u32).ok_or_else(|| self.error("invalid escape sequence"))?;
+        let c =
+            code.and_then(char::from_u32).ok_or_else(|| self.error("invalid escape sequence"))?;
         self.at = self.at.saturating_add(5);
         Ok(c)
     }

@@ -28,7 +28,10 @@ pub(crate) trait Compact: Sized {
     fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error>;
 }
 
-pub(crate) fn serialize<S: Serializer>(value: &Arc<impl Compact>, to: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(
+    value: &Arc<impl Compact>,
+    to: S,
+) -> Result<S::Ok, S::Error> {
     value.write(to)
 }
 

@@ -11,9 +11,9 @@ use crate::id::GroupId;
 
 /// The reverse dependency graph. It may have cycles, because it can mix several generations.
 #[derive(Debug)]
-pub(crate) struct Waiters<'a>(BTreeMap<&'a GroupId, Vec<&'a GroupId>>);
+pub(crate) struct Dependents<'a>(BTreeMap<&'a GroupId, Vec<&'a GroupId>>);
 
-impl<'a> Waiters<'a> {
+impl<'a> Dependents<'a> {
     /// Builds the graph from the gates of each group.
     pub(crate) fn of(gates: impl Iterator<Item = (&'a GroupId, &'a Gates)>) -> Self {
         let mut waiters: BTreeMap<_, Vec<_>> = BTreeMap::new();

@@ -14,13 +14,13 @@ use crate::id::{GroupId, RevisionDigest};
 /// Scanning an array of these costs a fraction of reading each group. The policy is identified by
 /// its address, which is unique while the policy is alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Brief {
+pub(crate) struct GroupSummary {
     revision: RevisionDigest,
     policy: usize,
     count: usize,
 }
 
-impl Brief {
+impl GroupSummary {
     /// Summarises `count` nodes. The caller must keep `policy` alive as long as the summary.
     pub(crate) fn new(revision: RevisionDigest, policy: &Arc<Policy>, count: usize) -> Self {
         Self { revision, policy: Arc::as_ptr(policy).addr(), count }
@@ -37,17 +37,17 @@ impl Brief {
 #[derive(Clone, Debug)]
 pub(super) struct Groups {
     by_name: BTreeMap<GroupId, Arc<RunNodeGroupSpec>>,
-    briefs: Vec<(GroupId, Option<Brief>)>,
+    summaries: Vec<(GroupId, Option<GroupSummary>)>,
 }
 
 impl Groups {
     pub(super) const fn none() -> Self {
-        Self { by_name: BTreeMap::new(), briefs: Vec::new() }
+        Self { by_name: BTreeMap::new(), summaries: Vec::new() }
     }
 
     /// The name and summary of every group, in name order.
-    pub(super) fn briefs(&self) -> &[(GroupId, Option<Brief>)] {
-        &self.briefs
+    pub(super) fn summaries(&self) -> &[(GroupId, Option<GroupSummary>)] {
+        &self.summaries
     }
 
     /// Returns a copy with `change` applied.
@@ -63,8 +63,9 @@ impl Groups {
 
 impl From<BTreeMap<GroupId, Arc<RunNodeGroupSpec>>> for Groups {
     fn from(by_name: BTreeMap<GroupId, Arc<RunNodeGroupSpec>>) -> Self {
-        let briefs = by_name.iter().map(|(name, group)| (name.clone(), Brief::of(group))).collect();
-        Self { by_name, briefs }
+        let summaries =
+            by_name.iter().map(|(name, group)| (name.clone(), GroupSummary::of(group))).collect();
+        Self { by_name, summaries }
     }
 }
 

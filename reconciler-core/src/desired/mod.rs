@@ -17,12 +17,12 @@ mod shape;
 mod update;
 
 pub use dependency::{GateCondition, GateError, Gates, find_cycle};
-pub(crate) use dependents::Waiters;
+pub(crate) use dependents::Dependents;
 pub use group::{
     BootSpec, DesiredNodeShape, JoinMode, LogicalNodeSpec, NodeSpec, RunNodeGroupSpec,
     VerifyCommand, expand_node_group,
 };
-pub(crate) use groups::Brief;
+pub(crate) use groups::GroupSummary;
 pub use guardrail::{Demand, GuardedAction, Guardrail};
 pub use hooks::{Hook, HookPoint, Hooks};
 pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};

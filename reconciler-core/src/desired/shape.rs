@@ -9,8 +9,8 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Brief, DesiredRunState, GateError, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Probes,
-    RunNodeGroupSpec, compact_serde, dependency, expand_node_group, groups::Groups,
+    DesiredRunState, GateError, GroupSummary, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin,
+    Probes, RunNodeGroupSpec, compact_serde, dependency, expand_node_group, groups::Groups,
     settings::group::SettingsTable,
 };
 use crate::{
@@ -181,8 +181,8 @@ impl ClusterShape {
     }
 
     /// The name and summary of every group, in name order.
-    pub(crate) fn briefs(&self) -> &[(GroupId, Option<Brief>)] {
-        self.groups.briefs()
+    pub(crate) fn summaries(&self) -> &[(GroupId, Option<GroupSummary>)] {
+        self.groups.summaries()
     }
 
     /// The group with this name.

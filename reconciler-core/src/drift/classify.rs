@@ -125,9 +125,10 @@ fn group(
             | HoldCode::RestoredHealthFailed
             | HoldCode::PlanningIncomplete
             | HoldCode::HandedOver => None,
-            HoldCode::MassUnhealthy => {
-                Some((DriftKind::MassUnhealthy, "too many nodes appear unhealthy at once to replace them safely"))
-            }
+            HoldCode::MassUnhealthy => Some((
+                DriftKind::MassUnhealthy,
+                "too many nodes appear unhealthy at once to replace them safely",
+            )),
             HoldCode::CrashLoop
             | HoldCode::Refused
             | HoldCode::CleanupRefused
@@ -136,9 +137,10 @@ fn group(
             | HoldCode::NewerFence
             | HoldCode::DuplicateIdentity
             | HoldCode::ExitUnknown
-            | HoldCode::HookUnknown => {
-                Some((DriftKind::Implausible, "too many nodes went missing at once to trust the listing"))
-            }
+            | HoldCode::HookUnknown => Some((
+                DriftKind::Implausible,
+                "too many nodes went missing at once to trust the listing",
+            )),
         };
         if let Some((kind, reason)) = doubt {
             let both = ("a plausible observation", hold.text.to_string());
@@ -151,7 +153,12 @@ fn group(
     let least = spec.map_or(0, RunNodeGroupSpec::count_on);
     if !(least..=count).contains(&existing) {
         let both = (format!("{count} nodes"), format!("{existing} at the providers"));
-        out.push(Drift::new(subject(), DriftKind::Replicas, both, "the number of nodes differs from the declared count"));
+        out.push(Drift::new(
+            subject(),
+            DriftKind::Replicas,
+            both,
+            "the number of nodes differs from the declared count",
+        ));
     }
     slots(name, spec, state, out);
 }
@@ -231,6 +238,6 @@ fn is_awaited(state: &GroupState, desired: &ClusterShape, owned: &OwnedLease) ->
     wanted.is_some_and(|wanted| {
         let first =
             desired.stamp(wanted, owned.slot.clone(), desired.generation, AttemptOrdinal::new(1));
-        state.made_before(&first.spec.provider, first.attempt.uuid) == Some(owned)
+        state.adoptable_orphan(&first.spec.provider, first.attempt.uuid) == Some(owned)
     })
 }

@@ -31,9 +31,11 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Drift> {
         HoldCode::Unrecognised => {
             (DriftKind::UnknownState, "a consistent record", "the node's record is inconsistent")
         }
-        HoldCode::NewerFence => {
-            (DriftKind::Fence, "this driver's fence or an older one", "a newer driver may own the node")
-        }
+        HoldCode::NewerFence => (
+            DriftKind::Fence,
+            "this driver's fence or an older one",
+            "a newer driver may own the node",
+        ),
         HoldCode::DuplicateIdentity => (
             DriftKind::DuplicateIdentity,
             "one lease per attempt",
@@ -73,7 +75,12 @@ pub(super) fn of_record(
     match wanted {
         None => {
             let both = ("no node", format!("a record in stage {}", stage()));
-            out.push(Drift::new(subject(), DriftKind::Unwanted, both, "the node is no longer declared"));
+            out.push(Drift::new(
+                subject(),
+                DriftKind::Unwanted,
+                both,
+                "the node is no longer declared",
+            ));
         }
         Some(wanted) => of_wanted(record, wanted, out),
     }
@@ -136,7 +143,12 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
     match &record.stage {
         NodeStage::New | NodeStage::LeaseRequested => {
             let both = ("a node", format!("stage {}, no lease", record.stage.name().as_str()));
-            out.push(Drift::new(subject(), DriftKind::Missing, both, "the node does not exist yet"));
+            out.push(Drift::new(
+                subject(),
+                DriftKind::Missing,
+                both,
+                "the node does not exist yet",
+            ));
         }
         NodeStage::LeaseCreated { lease, .. } | NodeStage::EndpointKnown { lease, .. } => {
             let both = ("a running workload", format!("lease {} without one", lease.id));

@@ -38,7 +38,11 @@ pub(super) fn differences(
     let others = other_parts(wanted, present);
     if !others.is_empty() {
         let both = ("the declared spec".to_string(), format!("different {}", others.join(", ")));
-        add(DriftKind::Revision, both, "the node was created from a different revision of its group");
+        add(
+            DriftKind::Revision,
+            both,
+            "the node was created from a different revision of its group",
+        );
     }
 }
 
@@ -55,7 +59,12 @@ pub(super) fn unreached_ports(
     }
     let both = set_difference(&wanted, &reached);
     let subject = DriftSubject::Slot(slot.clone());
-    Some(Drift::new(subject, DriftKind::Ports, both, "the provider did not allocate every declared port"))
+    Some(Drift::new(
+        subject,
+        DriftKind::Ports,
+        both,
+        "the provider did not allocate every declared port",
+    ))
 }
 
 /// Reports a difference between a node's mounts and those that its provider now gives new nodes.
@@ -64,7 +73,8 @@ pub(super) fn mounts(observed: &ClusterState, record: &NodeRecord) -> Option<Dri
     let wanted = names(observed.mounts.get(&record.spec.provider)?);
     (wanted != present).then(|| {
         let subject = DriftSubject::Slot(record.slot.clone());
-        let reason = "the node was created with different mounts, and keeps them until it is replaced";
+        let reason =
+            "the node was created with different mounts, and keeps them until it is replaced";
         Drift::new(subject, DriftKind::Mounts, set_difference(&wanted, &present), reason)
     })
 }

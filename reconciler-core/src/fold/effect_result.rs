@@ -71,7 +71,7 @@ impl ClusterState {
         let Some(name) = record.map(|r| r.spec.provider.clone()) else { return };
         let provider = self.providers.entry(name.clone()).or_default();
         provider.paused_until = provider.paused_until.max(Some(until));
-        self.tell(&name.clone(), EventKind::Paused(name));
+        self.emit(&name.clone(), EventKind::Paused(name));
     }
 }
 

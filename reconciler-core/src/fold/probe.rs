@@ -92,7 +92,7 @@ pub(super) fn retuned(f: &mut NodeUpdate<'_>, probes: &Probes, side: AttemptSide
         let health =
             health.get_or_insert_with(|| Box::new(Health { session, ..Health::default() }));
         *health.of_mut(kind) =
-            if keeps_status { ProbeStatus::vouched(f.now) } else { ProbeStatus::default() };
+            if keeps_status { ProbeStatus::assumed_passing(f.now) } else { ProbeStatus::default() };
     }
     f.record.health = health;
 }
@@ -128,7 +128,7 @@ impl ClusterState {
     fn fails_its_update(&self, record: &NodeRecord) -> bool {
         let Some(rollout) = self.rollout(&record.slot.group) else { return false };
         // During a rollback, such nodes belong to the failed update.
-        record.never_lived() && (rollout.target == record.revision || rollout.reverts)
+        record.never_passed_liveness() && (rollout.target == record.revision || rollout.reverts)
     }
 
     /// Lets every node with a failing liveness probe be replaced, after an operator released the
@@ -160,7 +160,8 @@ pub(super) fn allow_restart(f: &mut NodeUpdate<'_>) {
 
 /// True if the failing liveness probe of `record` does not count towards the circuit breaker again.
 pub(crate) fn is_confirmed(record: &NodeRecord, now: Timestamp) -> bool {
-    record.health.as_ref().is_some_and(|health| health.believed) || record.is_known_sign(now)
+    record.health.as_ref().is_some_and(|health| health.believed)
+        || record.counts_towards_mass_failure(now)
 }
 
 /// True if the slot has used up its liveness restarts and no operator has allowed another.
@@ -170,7 +171,8 @@ fn is_spent(record: &NodeRecord, now: Timestamp) -> bool {
 }
 
 fn end(f: &mut NodeUpdate<'_>, kind: ProbeKind) -> Verdict {
-    let (Some(trial), Some(remains)) = (f.record.trial(kind), remains(&f.record.stage)) else {
+    let (Some(trial), Some(remains)) = (f.record.probe_status(kind), remains(&f.record.stage))
+    else {
         return Verdict::Illegal;
     };
     let why = format!("its {} probe failed: {}", kind.as_str(), trial.said);

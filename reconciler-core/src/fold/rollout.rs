@@ -95,7 +95,7 @@ impl ClusterState {
             RolloutChange::Progress { done, patience } => {
                 let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
                 (rollout.done, rollout.patience) = (done, patience);
-                rollout.begin_patience(now);
+                rollout.restart_deadline(now);
             }
             RolloutChange::Wait => {
                 let Some(rollout) = self.rollouts.get_mut(group) else { return Verdict::Stale };
@@ -147,7 +147,7 @@ impl ClusterState {
             hooked: self.rollouts.get(group).and_then(|known| known.hooked.clone()),
             failing: None,
         };
-        rollout.begin_patience(now);
+        rollout.restart_deadline(now);
         if rollout.prior.is_none() {
             // The next pass may find a rollback target, even if no slot changes.
             self.mark_group(group, 0);
@@ -180,7 +180,7 @@ impl ClusterState {
         if core::mem::replace(&mut rollout.paused, paused) == paused {
             return Verdict::Unchanged;
         }
-        rollout.begin_patience(now);
+        rollout.restart_deadline(now);
         let text = if paused { "the update is paused" } else { "the update is resumed" };
         self.emit_update(group, Redacted::new(text));
         self.dirty_rollouts.insert(group.clone());
@@ -189,14 +189,14 @@ impl ClusterState {
     }
 
     fn emit_update(&mut self, group: &GroupId, text: Redacted) {
-        self.tell(group, EventKind::Update(text));
+        self.emit(group, EventKind::Update(text));
     }
 
     fn stall(&mut self, group: &GroupId, code: HoldCode, text: Redacted, now: Timestamp) {
         if let Some(rollout) = self.rollouts.get_mut(group) {
-            rollout.end_patience();
+            rollout.clear_deadline();
         }
-        self.tell(group, EventKind::Held(code, text.clone()));
+        self.emit(group, EventKind::Held(code, text.clone()));
         if let Some(state) = self.group_mut(group) {
             state.hold = Some(Hold { code, text, since: now });
         }

@@ -29,7 +29,9 @@ impl Before {
             was_failed: has_failed(record),
             had_workload: record.stage.has_workload(),
             next_session: record.next_session,
-            was_proven: record.stage.is_ready() && !record.is_unready() && !record.never_lived(),
+            was_proven: record.stage.is_ready()
+                && !record.is_unready()
+                && !record.never_passed_liveness(),
         }
     }
 
@@ -83,7 +85,7 @@ impl ClusterState {
     ) {
         let open = |rollout: &&mut Rollout| {
             let first = rollout.failing.is_none() && rollout.target == revision;
-            first && rollout.way_back(revision).is_ok()
+            first && rollout.rollback_target(revision).is_ok()
         };
         if let Some(rollout) = self.rollouts.get_mut(&slot.group).filter(open) {
             rollout.failing = Some(Failing { slot: slot.clone(), why });

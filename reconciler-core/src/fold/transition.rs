@@ -127,7 +127,7 @@ impl ClusterState {
             owned.retain(|one| one.lease.id != *lease);
         }
         state.orphans.retain(|_, owned| !owned.is_empty());
-        self.tell(slot, EventKind::OrphanGone(provider, lease.to_string()));
+        self.emit(slot, EventKind::OrphanGone(provider, lease.to_string()));
     }
 
     /// Lets a new record adopt the orphan that has its id. The next listing would do the same, but
@@ -152,11 +152,12 @@ impl ClusterState {
         }
         let slot = spec.slot.clone();
         let provider = &spec.spec.provider;
-        let own = self.group(&slot.group).and_then(|g| g.made_before(provider, spec.attempt.uuid));
+        let own =
+            self.group(&slot.group).and_then(|g| g.adoptable_orphan(provider, spec.attempt.uuid));
         let own = own.filter(|own| !own.is_other_than(spec.revision));
         let own = own.map(|own| (provider.clone(), own.clone()));
         self.put(NodeRecord::fresh(spec, backoff, now), now);
-        self.tell(&slot, EventKind::Stage { from: None, to: StageName::New });
+        self.emit(&slot, EventKind::Stage { from: None, to: StageName::New });
         own.map_or(Verdict::Applied, |(provider, own)| self.adopt(&slot, provider, own, now))
     }
 
@@ -168,7 +169,7 @@ impl ClusterState {
         let from = Some(record.stage.name());
         let next = successor(record, spec, now);
         self.put(next, now);
-        self.tell(slot, EventKind::Stage { from, to: StageName::New });
+        self.emit(slot, EventKind::Stage { from, to: StageName::New });
         Verdict::Applied
     }
 
@@ -182,7 +183,7 @@ impl ClusterState {
             // A hold on a group without nodes has no purpose.
             self.release_group(&slot.group);
         }
-        self.tell(slot, EventKind::Reaped);
+        self.emit(slot, EventKind::Reaped);
         Verdict::Applied
     }
 }

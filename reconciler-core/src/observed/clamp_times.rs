@@ -10,9 +10,9 @@ use crate::{
 };
 
 /// Clamps past events to `now`, and deadlines to `now` plus their full length.
-pub(super) fn pull_in(record: &mut NodeRecord, now: Timestamp) {
+pub(super) fn clamp_times(record: &mut NodeRecord, now: Timestamp) {
     if let Some(second) = &mut record.second {
-        pull_in(&mut second.record, now);
+        clamp_times(&mut second.record, now);
         second.seen.iter_mut().for_each(|at| *at = (*at).min(now));
         let cap = second.record.policy.restart.cap;
         second.look_at.iter_mut().for_each(|at| *at = (*at).min(now.after(cap)));

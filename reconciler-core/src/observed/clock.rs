@@ -3,9 +3,9 @@
 use alloc::vec::Vec;
 
 use super::{
-    clamp_times::pull_in,
+    clamp_times::clamp_times,
     cluster::ClusterState,
-    index::timer_queue::Calendar,
+    index::timer_queue::TimerQueue,
     node::{due::next_due, record::NodeRecord},
 };
 use crate::time::Timestamp;
@@ -34,14 +34,14 @@ impl ClusterState {
     }
 
     fn clock_went_back(&mut self, before: Timestamp, now: Timestamp) {
-        self.pull_in_rollouts(now);
+        self.clamp_rollout_times(now);
         for provider in self.providers.values_mut() {
             provider.paused_until = provider.paused_until.map(|at| now.after(at.since(before)));
         }
         let records: Vec<_> = self.groups().flat_map(|(_, g)| g.records().cloned()).collect();
         for record in records {
             let mut clamped = NodeRecord::clone(&record);
-            pull_in(&mut clamped, now);
+            clamp_times(&mut clamped, now);
             if clamped != *record {
                 self.put(clamped, now);
             } else if next_due(&record, now) != record.due {
@@ -72,7 +72,7 @@ impl ClusterState {
 
 /// Moves a record in `timers` from `old` to its next due time.
 fn reindex(
-    timers: &mut Calendar,
+    timers: &mut TimerQueue,
     record: &mut NodeRecord,
     old: Option<Timestamp>,
     now: Timestamp,

@@ -12,21 +12,21 @@ use alloc::{
 use triomphe::UniqueArc;
 
 use super::{
-    clamp_times::pull_in,
+    clamp_times::clamp_times,
     event::{About, Event, EventKind, Settlement},
     group::GroupState,
     index::{
         group_map::Groups,
         shared::Shared,
         slot_set::{Marks, Slots},
-        timer_queue::Calendar,
+        timer_queue::TimerQueue,
     },
     node::{due::next_due, record::NodeRecord, redigest::Redigest},
     retries::RetryProviders,
     rollout::Rollout,
 };
 use crate::{
-    desired::Brief,
+    desired::GroupSummary,
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     redact::Redacted,
@@ -66,7 +66,7 @@ pub struct ClusterState {
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
-    pub(super) due: Calendar,
+    pub(super) due: TimerQueue,
     /// The slots that changed.
     pub(super) dirty: Marks,
     dirty_groups: BTreeSet<GroupId>,
@@ -95,8 +95,8 @@ impl ClusterState {
     }
 
     /// The name and summary of every group, in name order.
-    pub(crate) fn briefs(&self) -> impl Iterator<Item = (&GroupId, &Option<Brief>)> {
-        self.groups.briefs()
+    pub(crate) fn summaries(&self) -> impl Iterator<Item = (&GroupId, &Option<GroupSummary>)> {
+        self.groups.summaries()
     }
 
     /// The record of a slot.
@@ -146,7 +146,7 @@ impl ClusterState {
             retry_providers: Arc::clone(&self.retry_providers),
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
-            due: Calendar::default(),
+            due: TimerQueue::default(),
             dirty: Marks::default(),
             dirty_groups: BTreeSet::new(),
             dirty_rollouts: BTreeSet::new(),
@@ -160,7 +160,7 @@ impl ClusterState {
     }
 
     /// Records an event.
-    pub(crate) fn tell(&mut self, about: impl Into<About>, what: EventKind) {
+    pub(crate) fn emit(&mut self, about: impl Into<About>, what: EventKind) {
         if !self.quiet {
             emplace(&mut self.events, || Event { about: about.into(), what });
         }
@@ -236,7 +236,7 @@ impl ClusterState {
         let mut state = Self { latest: now, ..Self::default() };
         let mut redigest = Redigest::default();
         for mut record in records {
-            pull_in(&mut record, now);
+            clamp_times(&mut record, now);
             if redigest.upgrade(&mut record) {
                 state.migrated.insert(record.slot.clone());
             }
@@ -249,7 +249,7 @@ impl ClusterState {
             }
         }
         for group in state.groups().map(|(name, _)| name.clone()).collect::<Vec<_>>() {
-            state.groups.change(&group, |group| group.recall_doubts(now));
+            state.groups.change(&group, |group| group.restore_doubts(now));
         }
         state
     }
@@ -261,7 +261,7 @@ impl ClusterState {
 
     /// Mutable access to a group, which is created if necessary.
     pub(crate) fn group_mut(&mut self, group: &GroupId) -> Option<&mut GroupState> {
-        self.groups.know(group);
+        self.groups.ensure(group);
         self.groups.get_mut(group)
     }
 
@@ -276,14 +276,14 @@ impl ClusterState {
     /// Like `put`, for a record whose derived fields are already up to date.
     pub(crate) fn place(&mut self, mut record: UniqueArc<NodeRecord>) {
         let (slot, due) = (record.slot.clone(), record.due);
-        self.groups.know(&slot.group);
+        self.groups.ensure(&slot.group);
         let old = self.groups.change(&slot.group, |group| {
             let old = group.fleet.get(slot.index);
             let old_due = old.and_then(|old| old.due);
             if let Some(old) = old {
-                group.tally.take(old);
+                group.counters.take(old);
             }
-            group.tally.add(&mut record);
+            group.counters.add(&mut record);
             group.fleet.put(slot.index, record.shareable());
             old_due
         });
@@ -307,12 +307,12 @@ impl ClusterState {
             &RetryProviders,
         ) -> bool,
     ) -> bool {
-        let done = self.groups.change(&slot.group, |GroupState { fleet, tally, .. }| {
+        let done = self.groups.change(&slot.group, |GroupState { fleet, counters, .. }| {
             fleet.change(slot.index, |record| {
-                let (due, before) = (record.due, tally.counted(record));
+                let (due, before) = (record.due, counters.counted(record));
                 let changed =
                     change(record, (&mut self.events, &mut self.settled), &self.retry_providers);
-                tally.change(before, record);
+                counters.change(before, record);
                 record.settled = record.is_settled();
                 if changed {
                     record.due = next_due(record, now);
@@ -330,7 +330,7 @@ impl ClusterState {
     pub(crate) fn remove(&mut self, slot: &LogicalNodeId) -> bool {
         let taken = self.groups.change(&slot.group, |group| {
             let record = group.fleet.take(slot.index)?;
-            group.tally.take(&record);
+            group.counters.take(&record);
             Some(record)
         });
         let Some(record) = taken.flatten() else { return false };

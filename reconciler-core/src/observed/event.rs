@@ -277,7 +277,9 @@ impl fmt::Display for EventKind {
             Self::Ambiguous(command) => {
                 write!(f, "the outcome of {} is unknown; inspecting the node", command.as_str())
             }
-            Self::Adopted(command) => write!(f, "an inspection confirmed that {} succeeded", command.as_str()),
+            Self::Adopted(command) => {
+                write!(f, "an inspection confirmed that {} succeeded", command.as_str())
+            }
             Self::Hook { point, completed: true } => {
                 write!(f, "the {} hook completed", point.as_str())
             }
@@ -300,10 +302,18 @@ impl fmt::Display for EventKind {
             }
             Self::Held(code, text) => write!(f, "on hold ({}): {text}", code.as_str()),
             Self::Released(code) => write!(f, "no longer on hold ({})", code.as_str()),
-            Self::Orphan(provider, lease) => write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_FOUND}"),
-            Self::OrphanGone(provider, lease) => write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_GONE}"),
-            Self::Blind(provider, why) => write!(f, "provider {provider} could not be listed: {why}"),
-            Self::Paused(provider) => write!(f, "provider {provider} is rate limiting; requests are paused"),
+            Self::Orphan(provider, lease) => {
+                write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_FOUND}")
+            }
+            Self::OrphanGone(provider, lease) => {
+                write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_GONE}")
+            }
+            Self::Blind(provider, why) => {
+                write!(f, "provider {provider} could not be listed: {why}")
+            }
+            Self::Paused(provider) => {
+                write!(f, "provider {provider} is rate limiting; requests are paused")
+            }
             Self::Completed => f.write_str("completed"),
             Self::Reaped => f.write_str("removed"),
             Self::Update(text) => text.fmt(f),

@@ -10,8 +10,8 @@ use alloc::{
 
 use super::{
     index::{
-        counts::{Count, Share, Tally},
-        node_block::Leaf,
+        counts::{Count, Counters, RevisionCounters},
+        node_block::NodeBlock,
         node_map::Fleet,
         shared::Shared,
     },
@@ -21,7 +21,7 @@ use super::{
     },
 };
 use crate::{
-    desired::{Brief, DesiredRunState, RunNodeGroupSpec},
+    desired::{DesiredRunState, GroupSummary, RunNodeGroupSpec},
     effect::OwnedLease,
     hold::{Hold, HoldCode},
     id::{ProviderName, RevisionDigest, Uuid},
@@ -39,7 +39,7 @@ pub struct GroupState {
     pub(crate) reaped_at: Timestamp,
     /// When, and how many, unproven failures were acted on within [`limits::MASS_WINDOW`].
     pub(crate) doubts: Vec<(Timestamp, u32)>,
-    pub(crate) tally: Tally,
+    pub(crate) counters: Counters,
 }
 
 impl GroupState {
@@ -63,8 +63,8 @@ impl GroupState {
         &self,
         wanted: &RunNodeGroupSpec,
     ) -> impl Iterator<Item = &Shared<NodeRecord>> {
-        let open = |(_, leaf): &(u32, &Leaf)| leaf.settled_as(wanted) != u64::MAX;
-        self.fleet.leaves().filter(open).flat_map(|(_, leaf)| leaf.records())
+        let open = |(_, block): &(u32, &NodeBlock)| block.settled_as(wanted) != u64::MAX;
+        self.fleet.blocks().filter(open).flat_map(|(_, block)| block.records())
     }
 
     /// The records of any revision other than `revision`. Fully updated blocks are skipped.
@@ -72,8 +72,8 @@ impl GroupState {
         &self,
         revision: RevisionDigest,
     ) -> impl Iterator<Item = &Shared<NodeRecord>> {
-        let mixed = self.fleet.leaves().filter(move |(_, leaf)| !leaf.is_all_of(revision));
-        mixed.flat_map(|(_, leaf)| leaf.records()).filter(move |it| it.revision != revision)
+        let mixed = self.fleet.blocks().filter(move |(_, block)| !block.is_all_of(revision));
+        mixed.flat_map(|(_, block)| block.records()).filter(move |it| it.revision != revision)
     }
 
     /// The records that have been ready for less than `span`.
@@ -83,14 +83,14 @@ impl GroupState {
         now: Timestamp,
     ) -> impl Iterator<Item = &Shared<NodeRecord>> {
         let new = move |since: Option<Timestamp>| since.is_some_and(|at| at.after(span) > now);
-        let blocks = self.fleet.leaves().filter(move |(_, leaf)| new(leaf.last_ready));
-        let records = blocks.flat_map(|(_, leaf)| leaf.records());
+        let blocks = self.fleet.blocks().filter(move |(_, block)| new(block.last_ready));
+        let records = blocks.flat_map(|(_, block)| block.records());
         records.filter(move |record| new(record.ready_since()) && record.is_ready())
     }
 
     /// The group's summary, if that alone is enough to decide it.
-    pub(super) fn brief(&self) -> Option<Brief> {
-        if self.orphans.is_empty() { self.fleet.brief() } else { None }
+    pub(super) fn summary(&self) -> Option<GroupSummary> {
+        if self.orphans.is_empty() { self.fleet.summary() } else { None }
     }
 
     /// Whether all records are settled as `wanted` declares, and there are no orphans.
@@ -121,7 +121,7 @@ impl GroupState {
     /// How many orphans exceed the room left by the first `count` slots that own nothing.
     ///
     /// While there are any, a node that is removed could not be replaced.
-    pub(crate) fn crowded(&self, count: u32) -> u32 {
+    pub(crate) fn excess_orphans(&self, count: u32) -> u32 {
         let orphans = self.strays();
         if orphans == 0 {
             return 0;
@@ -152,7 +152,7 @@ impl GroupState {
 
     /// The orphan of `attempt` at `provider`, if it is the only one known to belong to that
     /// attempt.
-    pub(crate) fn made_before(
+    pub(crate) fn adoptable_orphan(
         &self,
         provider: &ProviderName,
         attempt: Uuid,
@@ -164,7 +164,7 @@ impl GroupState {
     }
 
     /// The indices of the records whose name an orphan occupies, in order.
-    pub(crate) fn squatted(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn occupied_slots(&self) -> impl Iterator<Item = u32> {
         let slots: BTreeSet<u32> = self.orphans().map(|(_, owned)| owned.slot.index).collect();
         let records = slots.into_iter().filter_map(|index| self.record(index));
         records.filter(|r| self.squatter(r).is_some()).map(|record| record.slot.index)
@@ -172,19 +172,19 @@ impl GroupState {
 
     /// The number of new slots that cannot get a lease because an orphan occupies their name.
     pub fn occupied(&self) -> u32 {
-        let records = self.squatted().filter_map(|index| self.record(index));
+        let records = self.occupied_slots().filter_map(|index| self.record(index));
         let waits = records.filter(|record| matches!(record.stage, NodeStage::New)).count();
         u32::try_from(waits).unwrap_or(u32::MAX)
     }
 
     /// How many records are in `stage`.
     pub fn in_stage(&self, stage: StageName) -> u32 {
-        self.tally.in_stage(stage)
+        self.counters.in_stage(stage)
     }
 
     /// How many nodes are ready.
     pub fn ready(&self) -> u32 {
-        self.tally.get(Count::Ready)
+        self.counters.get(Count::Ready)
     }
 
     /// How many of the first `count` nodes are ready.
@@ -195,43 +195,43 @@ impl GroupState {
 
     /// How many slots are held.
     pub fn held(&self) -> u32 {
-        self.tally.get(Count::Held)
+        self.counters.get(Count::Held)
     }
 
     /// How many slots have an attempt that is being deleted.
     pub fn deleting(&self) -> u32 {
-        self.tally.get(Count::Deleting)
+        self.counters.get(Count::Deleting)
     }
 
     /// How many slots have an effect in flight or of unknown outcome.
     pub fn busy(&self) -> u32 {
-        self.tally.get(Count::Busy)
+        self.counters.get(Count::Busy)
     }
 
     /// How many slots have failed and are not ready again yet.
     pub fn failing(&self) -> u32 {
-        self.tally.get(Count::Failing)
+        self.counters.get(Count::Failing)
     }
 
     /// How many attempts may own a lease, including deleting and ambiguous ones.
     pub fn owning(&self) -> u32 {
-        self.tally.get(Count::Owning).saturating_add(self.tally.get(Count::OwningSeconds))
+        self.counters.get(Count::Owning).saturating_add(self.counters.get(Count::OwningSeconds))
     }
 
     /// How many second attempts may own a lease.
     pub fn owning_seconds(&self) -> u32 {
-        self.tally.get(Count::OwningSeconds)
+        self.counters.get(Count::OwningSeconds)
     }
 
     /// How many slots have a second attempt: a candidate, or one that was replaced.
     pub fn seconds(&self) -> u32 {
-        self.tally.get(Count::Seconds)
+        self.counters.get(Count::Seconds)
     }
 
     /// How many nodes are suspect: missing from a listing, reported as exited without proof, or
     /// failing their liveness probe.
     pub fn doubted(&self) -> u32 {
-        self.tally.get(Count::Doubted)
+        self.counters.get(Count::Doubted)
     }
 
     /// How many unproven failures were acted on within the window that ends at `now`.
@@ -250,7 +250,7 @@ impl GroupState {
     ///
     /// Each slot with a recent liveness restart counts as one. If the group has a `health.mass`
     /// hold, the count is filled up to the limit.
-    pub(super) fn recall_doubts(&mut self, now: Timestamp) {
+    pub(super) fn restore_doubts(&mut self, now: Timestamp) {
         let known = u32::try_from(self.len()).unwrap_or(u32::MAX);
         let most =
             self.records().next().map_or(0, |record| record.policy.mass_max(known).min(known));
@@ -263,19 +263,20 @@ impl GroupState {
 
     /// How many workloads are running or have completed.
     pub fn started(&self) -> u32 {
-        self.tally.get(Count::Started)
+        self.counters.get(Count::Started)
     }
 
     /// How many nodes of a job are complete.
     pub fn completed(&self) -> u32 {
-        self.tally.get(Count::Completed)
+        self.counters.get(Count::Completed)
     }
 
     /// Whether any workload has a restart pending.
     pub fn is_behind(&self, power: &DesiredRunState) -> bool {
         let least = power.least_round();
         let slot = |(index, round)| self.record(index).is_some_and(|record| record.round < round);
-        self.tally.rounds().iter().any(|(round, _)| *round < least) || power.slot_rounds().any(slot)
+        self.counters.rounds().iter().any(|(round, _)| *round < least)
+            || power.slot_rounds().any(slot)
     }
 
     /// Whether a workload may still run in a slot beyond the first `count`, and may be stopped.
@@ -311,7 +312,7 @@ impl GroupState {
 
     /// The revisions that its records implement.
     pub(crate) fn present_revisions(&self) -> impl Iterator<Item = RevisionDigest> {
-        self.tally.shares().iter().filter(|share| share.records > 0).map(|share| share.revision)
+        self.counters.shares().iter().filter(|share| share.records > 0).map(|share| share.revision)
     }
 
     /// How many nodes of `revision` are ready.
@@ -320,14 +321,14 @@ impl GroupState {
     }
 
     /// How many ready nodes of `revision` have a liveness probe that does not pass.
-    pub(crate) fn on_trial_at(&self, revision: RevisionDigest) -> u32 {
-        self.share(revision).map_or(0, |share| share.get(Count::OnTrial))
+    pub(crate) fn liveness_pending_at(&self, revision: RevisionDigest) -> u32 {
+        self.share(revision).map_or(0, |share| share.get(Count::LivenessPending))
     }
 
     /// How many nodes of `revision` are ready and pass every probe. This measures an update's
     /// progress.
     pub(crate) fn proven_at(&self, revision: RevisionDigest) -> u32 {
-        self.ready_at(revision).saturating_sub(self.on_trial_at(revision))
+        self.ready_at(revision).saturating_sub(self.liveness_pending_at(revision))
     }
 
     /// How many workloads of `revision` are running or have completed.
@@ -343,7 +344,7 @@ impl GroupState {
     /// How many records have a revision other than `revision`, and how many of those are not
     /// destroyed yet.
     pub fn outdated(&self, revision: RevisionDigest) -> (u32, u32) {
-        let others = self.tally.shares().iter().filter(|share| share.revision != revision);
+        let others = self.counters.shares().iter().filter(|share| share.revision != revision);
         others.fold((0, 0), |(all, left), share| {
             let remaining = share.records.saturating_sub(share.get(Count::Gone));
             (u32::saturating_add(all, share.records), u32::saturating_add(left, remaining))
@@ -353,7 +354,7 @@ impl GroupState {
     /// How many nodes and candidates of `revision` are held because they failed too often or were refused.
     pub fn stuck(&self, revision: RevisionDigest) -> u32 {
         let present = self.share(revision).map_or(0, |share| share.get(Count::Stuck));
-        if self.tally.get(Count::StuckSeconds) == 0 {
+        if self.counters.get(Count::StuckSeconds) == 0 {
             return present;
         }
         let seconds = self.records().filter_map(|record| record.side(AttemptSide::Second));
@@ -361,7 +362,7 @@ impl GroupState {
         present.saturating_add(u32::try_from(stuck).unwrap_or(u32::MAX))
     }
 
-    fn share(&self, revision: RevisionDigest) -> Option<&Share> {
-        self.tally.shares().iter().find(|share| share.revision == revision)
+    fn share(&self, revision: RevisionDigest) -> Option<&RevisionCounters> {
+        self.counters.shares().iter().find(|share| share.revision == revision)
     }
 }

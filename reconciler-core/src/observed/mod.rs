@@ -20,10 +20,10 @@ pub use node::{
     agent_admission::Admission,
     deletion::{DeleteReason, Deletion},
     due::next_due,
+    effects::{Ambiguity, Backoff, Pending, Retry},
     facts::{MemberFacts, SessionFacts, SessionStage},
     health::{Health, ProbeAnswer, ProbeStatus, ProbeVerdict},
     hooks::{HookFacts, HookMark},
-    effects::{Ambiguity, Backoff, Pending, Retry},
     record::{AttemptSide, NodeRecord, SurgeAttempt},
     stage::{FailureFacts, NodeStage, Remains, StageName},
 };

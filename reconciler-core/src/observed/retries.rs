@@ -1,7 +1,8 @@
 //! Retries of a slot that is in a crash loop.
 //!
-//! A slot that fails `restart.attempts` times in a row gets a `restart.crash-loop` hold. If it may be retried, the hold
-//! stays on the record during each retry, so that status and the release hash are stable, and ends once a node is ready.
+//! A slot that fails `restart.attempts` times in a row gets a `restart.crash-loop` hold. If it may
+//! be retried, the hold stays on the record during each retry, so that status and the release hash
+//! are stable, and ends once a node is ready.
 
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec::Vec};
 
@@ -28,7 +29,8 @@ pub(crate) type RetryProviders = BTreeMap<ProviderName, bool>;
 pub(crate) struct Retries {
     /// When the slot last failed.
     pub(crate) failed_at: Timestamp,
-    /// How many of the failures were provider outages that cost nothing. They do not count towards the limit.
+    /// How many of the failures were provider outages that cost nothing. They do not count towards
+    /// the limit.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) outages: u32,
     /// True if the provider allows unlimited retries.
@@ -93,14 +95,16 @@ impl NodeRecord {
         if self.gives_up() != Some(ProbeKind::Liveness) {
             return Some(capped);
         }
-        // The liveness budget is a rate: it allows another restart once the oldest one that counts leaves the window.
+        // The liveness budget is a rate: it allows another restart once the oldest one that counts
+        // leaves the window.
         let budget = &self.policy.probes.budget;
         let nth = usize::try_from(budget.restarts).ok()?.checked_sub(1)?;
         let oldest = self.revived.iter().rev().nth(nth);
         Some(oldest.map_or(capped, |at| capped.max(at.after(budget.window))))
     }
 
-    /// True if the crash loop is retried under the group's present `policy` and its `limit_attempts` setting.
+    /// True if the crash loop is retried under the group's present `policy` and its
+    /// `limit_attempts` setting.
     pub(crate) fn may_retry(&self, policy: &Policy, limited: bool) -> bool {
         let Some(retries) = self.retries.as_deref() else { return false };
         let attempts = policy.restart.attempts;
@@ -150,7 +154,8 @@ impl NodeRecord {
         self.policy.probes.budget == LivenessBudget::default()
     }
 
-    /// The retry facts of a record from the journal. Release 0.1 stored none, so they are derived from its hold.
+    /// The retry facts of a record from the journal. Release 0.1 stored none, so they are derived
+    /// from its hold.
     fn restored_retries(&self, unlimited: bool) -> Option<Retries> {
         if let Some(known) = self.retries.as_deref() {
             return Some(Retries { unlimited, ..known.clone() });
@@ -166,10 +171,11 @@ impl NodeRecord {
 }
 
 impl ClusterState {
-    /// Enables retries of crash loops on `providers`, each with whether it allows unlimited retries.
+    /// Enables retries of crash loops on `providers`, each with whether it allows unlimited
+    /// retries.
     ///
-    /// A provider that rents a machine for each attempt should not allow them: only its outages are retried then.
-    /// A crash loop on a provider that is not listed stays held until it is released.
+    /// A provider that rents a machine for each attempt should not allow them: only its outages are
+    /// retried then. A crash loop on a provider that is not listed stays held until it is released.
     #[must_use]
     pub fn with_retries(mut self, providers: BTreeMap<ProviderName, bool>, now: Timestamp) -> Self {
         let records = self.groups().flat_map(|(_, group)| group.records());

@@ -139,13 +139,13 @@ impl Rollout {
     }
 
     /// Restarts the progress deadline, unless the update is paused.
-    pub(crate) fn begin_patience(&mut self, now: Timestamp) {
+    pub(crate) fn restart_deadline(&mut self, now: Timestamp) {
         self.deadline = (!self.paused).then(|| now.after(self.patience));
         self.respite = DeadlinePause::default();
     }
 
     /// Clears the progress deadline until it is restarted.
-    pub(crate) const fn end_patience(&mut self) {
+    pub(crate) const fn clear_deadline(&mut self) {
         (self.deadline, self.respite.left) = (None, None);
     }
 }

@@ -39,7 +39,8 @@ impl ClusterState {
         };
         let policy = state.records().next().map(|record| &record.policy);
         let observes = policy.is_some_and(|policy| policy.update.observation > Millis::ZERO);
-        state.on_trial_at(rollout.target) > 0 || (observes && state.ready_at(rollout.target) > 0)
+        state.liveness_pending_at(rollout.target) > 0
+            || (observes && state.ready_at(rollout.target) > 0)
     }
 
     /// Every update in progress, in group order.
@@ -66,7 +67,7 @@ impl ClusterState {
             }
             self.rollouts.insert(group, rollout);
         }
-        self.pull_in_rollouts(now);
+        self.clamp_rollout_times(now);
         self
     }
 
@@ -98,7 +99,7 @@ impl ClusterState {
     /// Clears all update deadlines for a dry run, in which time jumps and every effect succeeds.
     pub(crate) fn forget_deadlines(&mut self) {
         for rollout in self.rollouts.values_mut() {
-            rollout.end_patience();
+            rollout.clear_deadline();
         }
     }
 
@@ -112,7 +113,7 @@ impl ClusterState {
     }
 
     /// Clamps each deadline to its full length after `now`, in case the clock went back.
-    pub(super) fn pull_in_rollouts(&mut self, now: Timestamp) {
+    pub(super) fn clamp_rollout_times(&mut self, now: Timestamp) {
         for rollout in self.rollouts.values_mut() {
             let latest = now.after(rollout.patience);
             rollout.deadline = rollout.deadline.map(|at| at.min(latest));

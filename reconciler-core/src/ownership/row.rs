@@ -100,7 +100,9 @@ pub enum OwnershipError {
         part: &'static str,
     },
     /// The controller's fence is older than the owner's.
-    #[error("cannot change {slot} under fence {found}: it is owned under the newer fence {present}")]
+    #[error(
+        "cannot change {slot} under fence {found}: it is owned under the newer fence {present}"
+    )]
     Fence {
         /// The slot.
         slot: LogicalNodeId,

@@ -103,7 +103,7 @@ fn unrecorded(
     let group = observed.group(&slot.group).filter(|group| group.orphans().next().is_some());
     let own = group.and_then(|group| {
         let first = target.stamp(wanted, slot.clone(), target.generation, AttemptOrdinal::new(1));
-        group.made_before(&first.spec.provider, first.attempt.uuid)
+        group.adoptable_orphan(&first.spec.provider, first.attempt.uuid)
     });
     match own.filter(|own| !own.is_other_than(wanted.revision)).map(|own| &own.workload) {
         None => (ChangeKind::Create, "does not exist yet"),

@@ -11,7 +11,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{ClusterShape, GateCondition, Gates, GroupKind, RunNodeGroupSpec, Waiters},
+    desired::{ClusterShape, Dependents, GateCondition, Gates, GroupKind, RunNodeGroupSpec},
     id::{GroupId, RevisionDigest},
     observed::{ClusterState, GroupState, NodeRecord},
 };
@@ -229,7 +229,7 @@ pub(super) fn dependents(
 ) -> Arc<[GroupId]> {
     let gates =
         observed.groups().filter_map(|(name, seen)| Some((name, gates_of(desired, name, seen)?)));
-    let waiters = Waiters::of(gates);
+    let waiters = Dependents::of(gates);
     let runs = |name: &GroupId| {
         let spec = desired.group(name);
         observed.group(name).is_some_and(|seen| {

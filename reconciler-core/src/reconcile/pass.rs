@@ -282,8 +282,8 @@ fn append<T, R>(list: &mut Vec<T>, reasons: &Vec<R>, make: impl FnOnce() -> T) {
 /// Decides every slot that is desired or has a record.
 pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
     let mut plan = ReconcilePlan::default();
-    let mut wanted = desired.briefs().iter().peekable();
-    let mut known = observed.briefs().peekable();
+    let mut wanted = desired.summaries().iter().peekable();
+    let mut known = observed.summaries().peekable();
     let mut reserved = false;
     loop {
         let order = match (wanted.peek(), known.peek()) {
@@ -296,8 +296,8 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
         let seen = if order.is_ge() { known.next() } else { None };
         let name = spec.map(|(name, _)| name).or(seen.map(|(name, _)| name));
         let Some(group) = name else { continue };
-        let brief = spec.and_then(|(_, wanted)| wanted.as_ref());
-        let same = brief.is_some() && brief == seen.and_then(|(_, known)| known.as_ref());
+        let summary = spec.and_then(|(_, wanted)| wanted.as_ref());
+        let same = summary.is_some() && summary == seen.and_then(|(_, known)| known.as_ref());
         if same && observed.rollout(group).is_none() {
             continue;
         }
@@ -378,16 +378,16 @@ fn whole_group(
     };
     let count = spec.map_or(0, |spec| spec.count);
     let mut next = 0;
-    for (first, leaf) in state.into_iter().flat_map(|state| state.fleet.leaves()) {
+    for (first, block) in state.into_iter().flat_map(|state| state.fleet.blocks()) {
         (next..first.min(count)).for_each(|index| decide(index, None));
-        let end = first.saturating_add(Fleet::LEAF);
+        let end = first.saturating_add(Fleet::BLOCK_LEN);
         next = next.max(end);
-        let settled = spec.map_or(0, |spec| leaf.settled_as(spec));
+        let settled = spec.map_or(0, |spec| block.settled_as(spec));
         let quiet = extra_slots.is_empty() || !(first..end).any(is_extra);
         if settled == u64::MAX && end <= count && quiet {
             continue;
         }
-        for ((index, cell), bit) in (first..).zip(leaf.cells()).zip(0..) {
+        for ((index, cell), bit) in (first..).zip(block.cells()).zip(0..) {
             let is_settled = index < count && (settled >> bit) & 1 == 1 && !is_extra(index);
             if !is_settled && (cell.is_some() || index < count) {
                 decide(index, cell.map(Shared::as_ref));

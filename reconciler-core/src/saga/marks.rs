@@ -9,7 +9,8 @@ use crate::{
     observed::{NodeRecord, Settlement, StepEnd},
 };
 
-/// The checkpoint of a rollback step whose failure left its slot held. `None` if the step ended in any other way.
+/// The checkpoint of a rollback step whose failure left its slot held. `None` if the step ended in
+/// any other way.
 pub fn failed_inverse(settlement: &Settlement, slot: &NodeRecord) -> Option<StepMark> {
     let held =
         |code| slot.attempts().any(|one| one.hold.as_ref().is_some_and(|hold| hold.code == code));
@@ -28,7 +29,8 @@ pub fn failed_inverse(settlement: &Settlement, slot: &NodeRecord) -> Option<Step
     }
 }
 
-/// The checkpoint that a group's hold puts on the step behind it. `on_failure` is the group's update policy.
+/// The checkpoint that a group's hold puts on the step behind it. `on_failure` is the group's
+/// update policy.
 pub fn hold_mark(code: HoldCode, on_failure: Option<OnFailure>) -> Option<StepMark> {
     match code {
         HoldCode::IrreversibleHook => Some(StepMark::IrreversibleEffect),

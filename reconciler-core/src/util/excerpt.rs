@@ -7,7 +7,8 @@ const WORD_MAX: usize = 256;
 /// The longest message that is shown whole. It has room for a quoted line of a workload's output.
 const MESSAGE_MAX: usize = 1_200;
 
-/// Returns `message` with the middle of each overlong word left out, and likewise of the message as a whole.
+/// Returns `message` with the middle of each overlong word left out, and likewise of the message as
+/// a whole.
 ///
 /// The start of a message names its subject and the end says what is wrong, so both are kept.
 pub fn excerpt(message: &str) -> Cow<'_, str> {

@@ -153,9 +153,9 @@ fn a_lost_agent_decides_nothing() {
     assert_eq!(
         told,
         [
-            "its agent joined",
-            "its agent is not heard of; how its workload fares is not known",
-            "its agent is heard of again",
+            "the agent joined",
+            "lost contact with the agent; the state of the workload is unknown",
+            "the agent reconnected",
         ]
     );
 }
@@ -206,14 +206,18 @@ fn the_told_end_of_a_workload_counts_unless_it_is_being_stopped() {
         for (what, stops, begin) in under_way() {
             let mut record = in_stage(&shape, "web-0", stage(name));
             begin(&mut record);
-            let told = record.end_told_in(SessionId::new(1));
+            let told = record.exited_workload(SessionId::new(1));
             let counts = runs && !stops;
             assert_eq!(
                 told,
                 counts.then_some(&ProviderMetadata::default()),
                 "{name:?} under {what}"
             );
-            assert_eq!(record.end_told_in(SessionId::new(2)), None, "{name:?}: another session");
+            assert_eq!(
+                record.exited_workload(SessionId::new(2)),
+                None,
+                "{name:?}: another session"
+            );
 
             let (slot, attempt) = (record.slot.clone(), record.attempt);
             let mut state = state([record]);
@@ -225,7 +229,7 @@ fn the_told_end_of_a_workload_counts_unless_it_is_being_stopped() {
             if counts {
                 assert_eq!(verdict, Verdict::Applied, "{name:?} under {what}");
                 assert_eq!(after.stage.name(), StageName::Failed, "{name:?} under {what}");
-                assert_eq!(after.end_told_in(SessionId::new(1)), None, "it is told once");
+                assert_eq!(after.exited_workload(SessionId::new(1)), None, "it is told once");
             } else {
                 assert_eq!(verdict, Verdict::Unchanged, "{name:?} under {what}");
                 assert_eq!(after, before, "{name:?} under {what}");
@@ -299,7 +303,7 @@ fn who_never_joins_is_quoted() {
     let shape = shape();
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let one = record(&state);
-    let (session, until) = one.is_unquoted().expect("nothing is known of what it wrote");
+    let (session, until) = one.awaits_log_tail().expect("nothing is known of what it wrote");
     assert_eq!(until, one.since.after(one.policy.timeouts.bootstrap));
     let say = |state: &mut ClusterState, session, text: &str| {
         let (slot, attempt, tail) = (one.slot.clone(), one.attempt, Redacted::new(text));
@@ -309,7 +313,7 @@ fn who_never_joins_is_quoted() {
     let words = "the driver cannot be reached";
     assert_eq!(say(&mut state, session, words), Verdict::Applied);
     assert_eq!(say(&mut state, session, words), Verdict::Unchanged);
-    assert_eq!(record(&state).is_unquoted(), None);
+    assert_eq!(record(&state).awaits_log_tail(), None);
     let plan = reconcile(&state, &shape, until);
     assert_eq!(plan.transitions, [(slot("web-0"), Transition::TimeOut)]);
     let transition = Transition::TimeOut;

@@ -47,8 +47,8 @@ fn strings_escape_what_they_must() {
 #[test]
 fn a_refusal_has_its_place() {
     let at = |text: &str| read(text).map_err(|error| (error.at, error.what)).expect_err(text);
-    assert_eq!(at("null null"), (4, "something follows the value"));
-    let other = "it is written in another than the canonical way";
+    assert_eq!(at("null null"), (4, "unexpected text after the value"));
+    let other = "not in canonical form";
     assert_eq!(at("{\"b\":null,\"a\":null}"), (2, other));
     assert_eq!(at("\"\\u0041\""), (1, other));
 }
@@ -88,7 +88,7 @@ fn what_stands_too_deep_is_refused() {
     let deep = |n: usize| "[".repeat(n) + &"]".repeat(n);
     assert!(read(&deep(32)).is_ok());
     let refused = read(&deep(100_000)).expect_err("too deep");
-    assert_eq!((refused.at, refused.what), (33, "values stand too deep within each other"));
+    assert_eq!((refused.at, refused.what), (33, "values are nested too deeply"));
 }
 
 /// A value twice over: for our writer and for the reader of another hand.

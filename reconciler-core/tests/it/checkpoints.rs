@@ -162,7 +162,7 @@ fn an_end_is_named_after_the_way_that_its_step_went() {
     for before in StepMark::ALL {
         for end in StepMark::ALL {
             let back = end.settled(Some(before), Direction::Rollback).row().class;
-            assert!(back.is_of_the_way_back(), "{before:?} to {end:?} is {back:?}");
+            assert!(back.is_rollback(), "{before:?} to {end:?} is {back:?}");
             let resumed = end == StepMark::Verified && before == StepMark::AmbiguousAfterResume;
             let forward = if resumed { StepMark::VerifiedAfterResume } else { end };
             assert_eq!(end.settled(Some(before), Direction::Forward), forward);

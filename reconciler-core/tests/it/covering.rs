@@ -66,7 +66,7 @@ fn there_is_no_way_back_from_a_way_back() {
         (update(false, None), new, Err(RollbackUnavailable::NothingServed)),
     ];
     for (rollout, declared, wanted) in cases {
-        let back = rollout.way_back(declared).map(|prior| prior.revision);
+        let back = rollout.rollback_target(declared).map(|prior| prior.revision);
         assert_eq!(back, wanted, "{rollout:?}");
         assert_eq!(rollout.goes_back(declared), wanted == Err(RollbackUnavailable::GoesBack));
     }

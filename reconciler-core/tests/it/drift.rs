@@ -97,7 +97,7 @@ fn stages_are_told_as_what_they_are() {
             &[(DriftKind::Created, "a running workload", "lease l-1 without one")],
         ),
         (waiting(StageName::BootstrapRunning), &[]),
-        (waiting(StageName::Destroyed), &[(DriftKind::Missing, "a node", "nothing")]),
+        (waiting(StageName::Destroyed), &[(DriftKind::Missing, "a node", "no node")]),
         (failed(FailureClass::Workload), &[(DriftKind::Exited, "a running node", "it broke")]),
         (failed(FailureClass::TimedOut), &[(DriftKind::Failed, "a running node", "it broke")]),
     ];
@@ -120,7 +120,7 @@ fn a_held_failure_is_left_to_a_person() {
     let drift = drifts.iter().find(|d| d.kind == DriftKind::Missing).expect("a drift");
     assert_eq!((drift.severity, drift.repair), (Severity::Error, Repair::Person));
     assert_eq!(drift.way_out().as_deref(), Some("levelhead release web-0"));
-    assert_eq!(drift.found, "nothing, after: it broke");
+    assert_eq!(drift.found, "no node; last failure: it broke");
 }
 
 /// P6: a hold is told even where nothing else is amiss, and once where something is.
@@ -131,7 +131,7 @@ fn a_hold_is_told_once() {
     let (shape, mut serving) = one_node(stage(StageName::Dormant));
     serving.hold = hold().map(Box::new);
     let drifts = classify(&seen([serving]), &shape, None);
-    let want = (DriftKind::Failed, "a node that may move", "hold restart.crash-loop");
+    let want = (DriftKind::Failed, "no hold", "hold restart.crash-loop");
     assert_eq!(of_slot(&drifts), [want]);
     assert_eq!(drifts[0].repair, Repair::Person);
     let (shape, mut created) = one_node(stage(StageName::EndpointKnown));
@@ -181,7 +181,7 @@ fn another_revision_says_what_differs() {
     let want = [
         (DriftKind::Image, "v2", "v1"),
         (DriftKind::Ports, "metrics", "admin"),
-        (DriftKind::Revision, "the declared spec", "other gpus, env"),
+        (DriftKind::Revision, "the declared spec", "different gpus, env"),
     ];
     assert_eq!(of_slot(&drifts), want);
     let text = format!("{drifts:?}");
@@ -196,7 +196,7 @@ fn a_port_that_was_not_given_is_told() {
     let shape = wanted(spec);
     let record = in_stage(&shape, "web-0", stage(StageName::Dormant));
     let drifts = classify(&seen([record]), &shape, None);
-    assert_eq!(of_slot(&drifts), [(DriftKind::Ports, "http", "nothing more")]);
+    assert_eq!(of_slot(&drifts), [(DriftKind::Ports, "http", "no others")]);
 }
 
 /// R163: how a node is treated is no difference of what it is.
@@ -217,7 +217,7 @@ fn what_is_unwanted_or_open_is_told() {
     let drifts = classify(&seen([record]), &shape.emptied(), None);
     let want = [
         (DriftKind::Unwanted, "no node", "a record in stage dormant"),
-        (DriftKind::OutcomeUnknown, "a known outcome", "StartBootstrap without an answer"),
+        (DriftKind::OutcomeUnknown, "a known outcome", "no response to StartBootstrap"),
     ];
     assert_eq!(of_slot(&drifts), want);
 }
@@ -285,7 +285,7 @@ fn what_must_not_be_guessed_at_refuses() {
     let (at_group, fence) = refusals(&state, Some(FENCE)).remove(0);
     assert_eq!((at_group, fence.kind), (group("web"), DriftKind::Fence));
     assert_eq!(fence.way_out().as_deref(), Some("levelhead status"), "no hold stands behind it");
-    assert_eq!(fence.detail(), "desired=fence 3 at most;observed=fake holds l-9, fence 4");
+    assert_eq!(fence.detail(), "desired=fence 3 at most;observed=fake has l-9, fence 4");
     for (code, kind) in [
         (HoldCode::Unrecognised, DriftKind::UnknownState),
         (HoldCode::NewerFence, DriftKind::Fence),
@@ -381,6 +381,6 @@ fn what_rests_as_asked_has_no_drift() {
     assert_eq!(of_slot(&drifts), [(DriftKind::Policy, "no workload", "a running workload")]);
     let anew = powered(&shape, "web", reconciler_core::desired::DesiredRunState::anew);
     let drifts = classify(&runs, &anew, Some(FENCE));
-    let asked = (DriftKind::Policy, "a workload begun anew", "a running workload");
+    let asked = (DriftKind::Policy, "a restarted workload", "a running workload");
     assert_eq!(of_slot(&drifts), [asked]);
 }

@@ -24,6 +24,6 @@ fn told(made: Option<&str>) -> Option<String> {
 #[test]
 fn each_side_shows_the_mounts_that_only_it_has() {
     assert_eq!(told(Some("a\nc")).as_deref(), Some("b / c"));
-    assert_eq!(told(Some("")).as_deref(), Some("a,b / nothing more"));
+    assert_eq!(told(Some("")).as_deref(), Some("a,b / no others"));
     assert_eq!((told(Some("b\na")), told(None)), (None, None));
 }

@@ -28,10 +28,10 @@ fn health_is_told_where_it_is_wanted() {
     let (shape, plain) = (web(1, &probed(&[ProbeKind::Liveness])), web(1, &Policy::default()));
     let line = |kind, found| vec![format!("{kind}: a passing liveness probe / {found}")];
     let rows = [
-        ("", line("info health-unknown", "too few answers")),
-        ("ff", line("info health-unknown", "too few answers")),
-        ("?", line("info health-unknown", "not asked: no room")),
-        ("pp?", line("info health-unknown", "not asked: no room")),
+        ("", line("info health-unknown", "too few results so far")),
+        ("ff", line("info health-unknown", "too few results so far")),
+        ("?", line("info health-unknown", "could not run: no room")),
+        ("pp?", line("info health-unknown", "could not run: no room")),
         ("fff", line("warning unhealthy", "failing: connection refused")),
         ("fff?", line("warning unhealthy", "failing: connection refused")),
         ("ppff", vec![]),
@@ -68,11 +68,12 @@ fn only_what_runs_and_stays_has_a_health() {
 #[test]
 fn a_candidate_has_a_health_of_its_own() {
     let (shape, plain) = (web(1, &probed(&[ProbeKind::Liveness])), web(1, &Policy::default()));
-    let line =
-        |kind, found| vec![format!("{kind}: a passing liveness probe of its candidate / {found}")];
+    let line = |kind, found| {
+        vec![format!("{kind}: a passing liveness probe on the replacement node / {found}")]
+    };
     let going = Some(Deletion { reason: DeleteReason::Replaced, since: T0 });
     let rows = [
-        ("", None, line("info health-unknown", "too few answers")),
+        ("", None, line("info health-unknown", "too few results so far")),
         ("fff", None, line("warning unhealthy", "failing: connection refused")),
         ("pp", None, vec![]),
         ("fff", going, vec![]),
@@ -93,7 +94,7 @@ fn dependencies_are_told_with_both_sides() {
     let mut record = ready(&web(1, &plain), "web-0");
     let after = [(group("db"), GateCondition::Ready), (group("mq"), GateCondition::Started)];
     record.policy = Policy { after: after.into(), ..Policy::default() }.into();
-    let line = "info policy: no dependency / after db ready, mq started";
+    let line = "info policy: no dependencies / after db ready, mq started";
     assert_eq!(told(record.clone(), &web(1, &plain)), [line]);
     assert_eq!(
         told(record, &shape_with(2, &[("web", 1, "v2")], &plain)),
@@ -127,7 +128,7 @@ fn each_part_that_differs_is_named() {
         let record = ready(&web(1, &policy), "web-0");
         change(&mut policy);
         let under = |image| told(record.clone(), &shape_with(2, &[("web", 1, image)], &policy));
-        let line = format!("info policy: the declared policy / other {name}");
+        let line = format!("info policy: the declared policy / different {name}");
         assert_eq!(under("v1"), [line.as_str()]);
         assert_eq!(under("v2"), ["warning image: v2 / v1", line.as_str()]);
     }

@@ -237,9 +237,9 @@ fn a_group_is_behind_with_its_first_slot() {
         state.group(&group("web")).is_some_and(|group| group.is_behind(power))
     };
     assert!(!behind(&DesiredRunState::default()));
-    assert!(behind(&DesiredRunState::default().anew()));
-    assert!(behind(&DesiredRunState::default().anew_slot(1)));
-    assert!(!behind(&DesiredRunState::default().anew_slot(7)), "there is no such slot");
+    assert!(behind(&DesiredRunState::default().restarted()));
+    assert!(behind(&DesiredRunState::default().restarted_slot(1)));
+    assert!(!behind(&DesiredRunState::default().restarted_slot(7)), "there is no such slot");
 }
 
 /// D12: what fell due by a clock that went back falls due again, and what was noted ahead of it counts from now.

@@ -187,18 +187,18 @@ fn a_life_reads_as_text() {
 #[test]
 fn mistakes_have_a_place() {
     let rows = [
-        ("web-0 #1 v1", 1, 12, "a stage is missing"),
-        ("web-0 #1 v9 dormant", 1, 10, "`v9` is no kind of the catalogue"),
-        ("web-0 1 v1 dormant", 1, 7, "`1` is no attempt such as #1"),
-        ("web-0 #1 v1 asleep", 1, 13, "`asleep` is no stage"),
-        ("group web\nweb-0 #1 v1 dormant since=12", 2, 27, "`12` is no value of `since`"),
-        ("web-0 #1 v1 dormant colour=red", 1, 21, "`colour` means nothing here"),
-        ("web-0 #1 v1 new since=+1 since=+2", 1, 26, "`since` stands twice"),
-        ("web-0 #1 v1 new hold.text=\"never closed", 1, 27, "a quote has no end"),
-        ("web-0 #1 v1 dormant dormant", 1, 21, "`dormant` is one word too many"),
-        ("web-0 #1 v1 new since=+1 now", 1, 26, "a fact is missing: name=value"),
+        ("web-0 #1 v1", 1, 12, "missing stage"),
+        ("web-0 #1 v9 dormant", 1, 10, "`v9` is not a valid catalogue kind"),
+        ("web-0 1 v1 dormant", 1, 7, "`1` is not a valid attempt such as #1"),
+        ("web-0 #1 v1 asleep", 1, 13, "`asleep` is not a valid stage"),
+        ("group web\nweb-0 #1 v1 dormant since=12", 2, 27, "`12` is not a valid value for `since`"),
+        ("web-0 #1 v1 dormant colour=red", 1, 21, "`colour` is not allowed here"),
+        ("web-0 #1 v1 new since=+1 since=+2", 1, 26, "`since` is given twice"),
+        ("web-0 #1 v1 new hold.text=\"never closed", 1, 27, "unterminated quote"),
+        ("web-0 #1 v1 dormant dormant", 1, 21, "unexpected word `dormant`"),
+        ("web-0 #1 v1 new since=+1 now", 1, 26, "expected name=value"),
         ("orphan fake web-0 lease=l-1", 1, 28, "`attempt` is missing"),
-        ("run demo", 1, 5, "`demo` is no UUID of a run"),
+        ("run demo", 1, 5, "`demo` is not a valid run UUID"),
     ];
     for (text, line, column, what) in rows {
         let whole = format!("at 1000000000\nrun {RUN}\n{text}");

@@ -12,7 +12,7 @@ use reconciler_core::{
     },
     reconcile::RolloutChange,
     redact::Redacted,
-    saga::{ManualRecoveryReason, doubtful, left_to_person},
+    saga::{ManualRecoveryReason, doubtful, manual_recovery_reason},
     time::Millis,
 };
 
@@ -29,7 +29,7 @@ fn one(change: impl FnOnce(&mut NodeRecord)) -> ClusterState {
 
 fn left(state: &ClusterState) -> Option<(HoldCode, String)> {
     let seen = state.group(&group("web")).map(AsRef::as_ref);
-    let left = left_to_person(seen, state.rollout(&group("web")));
+    let left = manual_recovery_reason(seen, state.rollout(&group("web")));
     left.map(|ManualRecoveryReason { code, text }| (code, text))
 }
 
@@ -68,7 +68,7 @@ fn a_slot_in_doubt_is_left_to_a_person() {
         let held = one(|record| record.hold = Some(Box::new(Hold { code, text, since: T0 })));
         let want = doubts
             .contains(&code)
-            .then(|| (HoldCode::HandedOver, format!("web-0 is held: {}", code.as_str())));
+            .then(|| (HoldCode::HandedOver, format!("web-0 is on hold ({})", code.as_str())));
         assert_eq!(left(&held), want, "{code:?}");
     }
     assert_eq!(left(&ClusterState::default()), None, "of nothing nothing is in doubt");
@@ -97,7 +97,7 @@ fn a_completed_hook_is_left_to_a_person() {
     let known = state.rollout(&group("web")).cloned().expect("an update");
     let rollout = Rollout { hooked: Some(hooked), ..known };
     let state = state.with_rollouts([(group("web"), rollout)], T0);
-    let text = "the post-start hook of web-0 completed, and nothing takes back what it did";
+    let text = "the post-start hook of web-0 completed, and its effects cannot be rolled back";
     assert_eq!(left(&state), Some((HoldCode::IrreversibleHook, text.to_owned())));
 }
 
@@ -137,7 +137,7 @@ fn an_update_on_the_way_back_is_not_reverted() {
         let mut state = one(|_| {});
         fold(&mut state, change);
         let rollout = state.rollout(&group("web")).expect("an update").clone();
-        rollout.way_back(rollout.target).map(|prior| prior.revision)
+        rollout.rollback_target(rollout.target).map(|prior| prior.revision)
     };
     assert_eq!(way_back(begin().under(true)), Err(RollbackUnavailable::GoesBack));
     assert!(way_back(begin().under(false)).is_ok());

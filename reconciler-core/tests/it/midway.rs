@@ -252,7 +252,7 @@ fn what_an_update_cannot_replace_begins_anew() {
         let (provider, asked_at) = (provider(), at(1));
         let fact = Fact::Listed { provider, listing, asked_at, grace: GRACE, fence: FENCE };
         let _verdict = state.fold(fact, at(1));
-        let anew = powered(&new, "web", |power| power.anew_slot(0));
+        let anew = powered(&new, "web", |power| power.restarted_slot(0));
         let stops = Rule::Step(CommandKind::CancelBootstrap.into());
         assert_eq!(rung(&reconcile(&state, &anew, at(1)), "web-0"), stops, "{occupied}");
     }

@@ -124,6 +124,14 @@ fn what_is_told_of_an_orphan_reads_back() {
     assert_eq!(EventKind::read_orphan("fake holds its breath"), None);
 }
 
+#[test]
+fn orphan_events_of_release_0_1_are_still_read() {
+    let found = EventKind::read_orphan("fake holds l-9, which no record accounts for; left alone");
+    assert_eq!(found, Some(EventKind::Orphan(provider(), "l-9".to_owned())));
+    let gone = EventKind::read_orphan("fake holds l-9 as an orphan no more");
+    assert_eq!(gone, Some(EventKind::OrphanGone(provider(), "l-9".to_owned())));
+}
+
 /// D10, C4: an update is over when all that can be made serve: a name that is taken is a person's matter, and a node
 /// that serves under one is none of it.
 #[test]
@@ -158,7 +166,7 @@ fn a_new_record_adopts_its_own_attempt_and_nothing_else() {
         let (_, mut state) = fleet(3);
         list(&mut state, strays, 10);
         let drifts = reconciler_core::drift::classify(&state, &shape, None);
-        let foretold = drifts.iter().any(|drift| drift.reason.ends_with("is adopted"));
+        let foretold = drifts.iter().any(|drift| drift.reason.ends_with("will be adopted"));
         let mut plan = reconcile(&state, &shape, at(20));
         for (slot, transition) in plan.take_transitions() {
             let _folded = state.fold(Fact::Decided { slot, transition }, at(20));

@@ -66,7 +66,7 @@ fn a_new_record_waits_for_an_orphan_of_another_revision() {
         list(&mut state, &of(&inserted(empty()), "web-0"), revision);
         let drifts = classify(&state, &shape, None);
         let says = |words| drifts.iter().any(|drift| drift.reason.contains(words));
-        assert_eq!((says("is adopted"), says("another revision")), (adopted, !adopted));
+        assert_eq!((says("will be adopted"), says("another revision")), (adopted, !adopted));
         let state = inserted(state);
         assert_eq!(is_adopted(&state), adopted, "{revision:?}");
         let plan = reconcile(&state, &shape, at(30));

@@ -124,9 +124,9 @@ fn a_workload_that_a_record_may_not_know_is_looked_for() {
         (node(StageName::New), Unknown, (false, false)),
     ];
     for (row, (record, workload, want)) in rows.into_iter().enumerate() {
-        let always = record.asks_look(&workload);
-        let first =
-            state([record]).unvouched(&provider(), &Listing::Complete(vec![shown(workload)]));
+        let always = record.needs_inspection(&workload);
+        let first = state([record])
+            .unconfirmed_by_listing(&provider(), &Listing::Complete(vec![shown(workload)]));
         assert_eq!((!first.is_empty(), always), want, "row {row}");
     }
 }

@@ -167,7 +167,7 @@ fn a_shortage_names_what_is_asked_and_who_holds_it() {
     let short = ledger.admit(&name("box"), &group("api"), node(1_000, 0, 0), at(1)).unwrap_err();
     assert_eq!(
         short.to_string(),
-        "provider box has no capacity: 1 cpus asked for, 0.5 of 4 free; held by web (2), db (1.5)"
+        "provider box has no capacity: 1 cpus requested, 0.5 of 4 free; used by web (2), db (1.5)"
     );
     let first = ledger.admit(&name("box"), &group("api"), node(500, 0, 0), at(1)).unwrap().unwrap();
     assert_eq!((first.used.nodes, first.used.cpu_millis, first.until), (4, 4_000, at(301)));
@@ -196,13 +196,13 @@ fn a_shortage_names_the_largest_holders() {
     assert!(short.holders.iter().all(|(group, _)| group.as_str() != "idle"), "{short:?}");
     assert_eq!(
         short.to_string(),
-        "provider box has no capacity: 1 gpus asked for, 0 of 21 free; \
-         held by f (7), c (5), a (3), d (3) and 2 more"
+        "provider box has no capacity: 1 gpus requested, 0 of 21 free; \
+         used by f (7), c (5), a (3), d (3) and 2 more"
     );
     let short = ledger.fits(&name("box"), node(0, 2_048, 0)).unwrap_err();
     assert_eq!(
         short.to_string(),
-        "provider box has no capacity: 2048 MiB memory asked for, 1024 MiB of 1024 MiB free"
+        "provider box has no capacity: 2048 MiB memory requested, 1024 MiB of 1024 MiB free"
     );
 }
 

@@ -69,7 +69,7 @@ fn a_claim_is_exactly_what_stands() {
         assert_eq!(reclaimed(asked, 4, HolderLife::Gone, OVER), stale, "{word}");
         assert_eq!(handed(asked, 4, OVER), stale, "{word}");
         let said = HandoffRefusal::Stale(*part).to_string();
-        assert_eq!(said, format!("its {word} is not the one that was named"));
+        assert_eq!(said, format!("its {word} does not match the one given"));
     }
     let both = Claimed { until: at(0), fence: Fence::new(2), ..claim };
     assert_eq!(handed(&both, 4, OVER), Err(HandoffRefusal::Stale(Mismatch::Fence)));
@@ -91,7 +91,10 @@ fn nobody_takes_a_lease_before_its_end() {
         assert_eq!((taken.is_ok(), held), (may, !may), "row {n}");
     }
     let refused = handed(&claim(), 4, at(899_000)).expect_err("it is held").to_string();
-    assert_eq!(refused, "its lease is not over: 1@here holds it under fence 3, for 1000 ms more");
+    assert_eq!(
+        refused,
+        "its lease has not expired: 1@here holds it under fence 3 for another 1000 ms"
+    );
 }
 
 /// P5: the fence of the new hands rises above that of the old ones.

@@ -133,22 +133,22 @@ fn an_effect_on_what_is_not_owned_is_refused() {
         (
             Intent { slot: slot("web-1"), ..looks_up(3) },
             OwnershipError::Identity { slot: slot("web-1"), part: "slot" },
-            "the identity of web-1 is not the one that is owned: its slot differs",
+            "the step does not match the ownership record of web-1: its slot differs",
         ),
         (
             Intent { attempt, ..looks_up(3) },
             identity("attempt"),
-            "the identity of web-0 is not the one that is owned: its attempt differs",
+            "the step does not match the ownership record of web-0: its attempt differs",
         ),
         (
             Intent { provider: "other".parse().expect("a name"), ..looks_up(3) },
             identity("provider"),
-            "the identity of web-0 is not the one that is owned: its provider differs",
+            "the step does not match the ownership record of web-0: its provider differs",
         ),
         (
             looks_up(2),
             OwnershipError::Fence { slot: slot("web-0"), found, present },
-            "fence 2 is older than 3, under which web-0 is owned",
+            "cannot change web-0 under fence 2: it is owned under the newer fence 3",
         ),
     ];
     for (intent, error, said) in rows {
@@ -189,7 +189,9 @@ fn a_lease_is_given_back_once_nothing_depends_on_it() {
         row.clone().intended(&looks_up(3), &owner()).expect("no end of a lease");
         let said = row.intended(&destroys(), &owner()).map_err(|error| error.to_string()).err();
         let refused = |state: &str| {
-            format!("the lease of web-0 cannot be given back: `dependent.resources` is {state}")
+            format!(
+                "cannot destroy the lease of web-0 yet: finalizer `dependent.resources` is {state}"
+            )
         };
         assert_eq!(said, stands.map(refused), "{dependents:?} {absence:?}");
     }
@@ -225,7 +227,7 @@ fn a_row_goes_once_its_absence_was_seen() {
     for record in [None, Some(&stranger)] {
         assert_eq!(row.clone().recorded(record), Err(forgotten.clone()));
     }
-    let said = "attempt 1 of web-0 would be forgotten, and its absence was not seen";
+    let said = "cannot forget attempt 1 of web-0: its lease is not confirmed gone";
     assert_eq!(forgotten.to_string(), said);
     // Beside another attempt it is still its slot's.
     let second = Some(Box::new(SurgeAttempt::new(going(StageName::EndpointKnown))));

@@ -158,14 +158,14 @@ fn a_restart_goes_one_by_one() {
 #[test]
 fn a_restart_happens_once() {
     let mut world = settled(shape(&[("web", 2)]));
-    ask(&mut world, |power| power.anew_slot(1));
+    ask(&mut world, |power| power.restarted_slot(1));
     let _first = world.pass();
     world.restart();
     let log = follow(&mut world);
     assert!(log.iter().all(|(slot, _)| slot == "web-1"), "{log:?}");
     assert_eq!(log.iter().filter(|(_, kind)| *kind == START).count(), 1, "{log:?}");
     assert_eq!(follow(&mut world), [], "nothing is left of it");
-    ask(&mut world, |power| power.anew_slot(1));
+    ask(&mut world, |power| power.restarted_slot(1));
     assert_eq!(follow(&mut world), steps(&["web-1"], &[CANCEL, START, CLOSE]));
 }
 
@@ -311,8 +311,9 @@ fn a_plan_shows_what_power_does() {
 /// Another declaration keeps the rounds of the live shape: applying a file begins nothing anew (D14).
 #[test]
 fn a_declaration_begins_nothing_anew() {
-    let live =
-        powered(&shape(&[("web", 2)]), "web", |power| power.anew().anew_slot(1).switched(true));
+    let live = powered(&shape(&[("web", 2)]), "web", |power| {
+        power.restarted().restarted_slot(1).switched(true)
+    });
     let declared = shape(&[("web", 2)]).with_rounds_of(&live);
     let power = &declared.group(&group("web")).expect("a group").power;
     assert_eq!((power.round(0), power.round(1)), (1, 2));
@@ -322,14 +323,14 @@ fn a_declaration_begins_nothing_anew() {
 /// Rounds of slots and of the group rise together, and the JSON of a plain group has no word of them (C13).
 #[test]
 fn rounds_only_rise() {
-    let power = DesiredRunState::default().anew_slot(3).anew_slot(3).anew_slot(1);
+    let power = DesiredRunState::default().restarted_slot(3).restarted_slot(3).restarted_slot(1);
     assert_eq!((power.round(0), power.round(1), power.round(3)), (0, 1, 2));
-    let all = power.anew();
+    let all = power.restarted();
     assert_eq!((all.round(0), all.round(1), all.round(3)), (3, 3, 3));
     let plain = gated(1, "v1", &[("web", 1, GroupKind::Service, &[])]).expect("a shape");
     let text = serde_json::to_string(&plain).expect("a shape is written");
     assert!(!text.contains("power"), "{text}");
-    let asked = powered(&plain, "web", |power| power.anew_slot(0));
+    let asked = powered(&plain, "web", |power| power.restarted_slot(0));
     let text = serde_json::to_string(&asked).expect("a shape is written");
     let read: ClusterShape = serde_json::from_str(&text).expect("a shape is read");
     assert_eq!(read, asked);

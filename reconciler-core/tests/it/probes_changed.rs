@@ -61,7 +61,7 @@ fn retuned(record: NodeRecord, side: AttemptSide, policy: &Policy) -> [ProbeVerd
     assert_eq!(state.fold(fact, T0), Verdict::Applied);
     let record = state.record(&slot("web-0")).and_then(|record| record.side(side).cloned());
     let record = record.expect("the attempt");
-    ALL.map(|kind| record.trial(kind).map_or(ProbeVerdict::Unproven, |trial| trial.verdict))
+    ALL.map(|kind| record.probe_status(kind).map_or(ProbeVerdict::Unproven, |trial| trial.verdict))
 }
 
 /// What came up and serves counts as that until another probe says otherwise; that it is to be kept is asked anew.
@@ -119,6 +119,6 @@ fn what_is_vouched_for_counts_from_then_on() {
         state.fold(Fact::Decided { slot: slot("web-0"), transition }, now),
         Verdict::Applied
     );
-    let since = |kind| of(&state, "web-0").trial(kind).map(|trial| trial.since);
+    let since = |kind| of(&state, "web-0").probe_status(kind).map(|trial| trial.since);
     assert_eq!(ALL.map(since), [Some(T0), Some(T0), Some(now)]);
 }

@@ -123,7 +123,7 @@ fn what_is_known_of_a_probe_changes_nothing() {
             stories.iter().flat_map(|story| given.iter().map(move |g| (story, g)))
         {
             let record = of(before, "web-0");
-            let trial = record.trial(ProbeKind::Liveness);
+            let trial = record.probe_status(ProbeKind::Liveness);
             let known = trial.is_some_and(|trial| trial.knows(given));
             let mut after = before.clone();
             let verdict = answer(&mut after, "web-0", ProbeKind::Liveness, given.clone(), T0);

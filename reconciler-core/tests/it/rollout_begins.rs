@@ -99,7 +99,7 @@ fn what_comes_back_in_a_pause_is_as_it_was() {
 fn a_turn_waits_for_those_that_are_to_serve() {
     let policy = policy(0, 1);
     let (old, new) = (web(1, 9, "v1", &policy), web(2, 3, "v2", &policy));
-    let anew = powered(&new, "web", |power| power.anew_slot(1).switched_slot(2, true, 3));
+    let anew = powered(&new, "web", |power| power.restarted_slot(1).switched_slot(2, true, 3));
     let second = node(&old, 1, StageName::Dormant);
     let sent = Some(pending(CommandKind::BootstrapConvergenceObserved, 1, at(9_000)));
     let first = with(node(&new, 0, StageName::SwactorJoined), |record| record.pending = sent);

@@ -86,7 +86,7 @@ fn a_restart_in_a_pause_moves_nothing() {
     let mut world = paused(&policy(0, 1));
     let (first, before) = (revision(&world, "web-2"), of(&world.state, "web-2").attempt);
     assert_ne!(first, wanted(&world));
-    let shape = powered(&world.shape, "web", |power| power.anew_slot(2));
+    let shape = powered(&world.shape, "web", |power| power.restarted_slot(2));
     let plan = plan_of(&world.state, &shape, Scope::All, world.now);
     let (kind, why) = only(&plan.changes, "web-2").expect("a change");
     assert_eq!(kind, ChangeKind::Restart);
@@ -177,7 +177,7 @@ fn a_stalled_update_bars_only_its_own_revision() {
     let mut world = stalled();
     let first = revision(&world, "web-1");
     let begun = of(&world.state, "web-0").attempt.ordinal;
-    world.reshape(powered(&world.shape, "web", |power| power.anew_slot(1)));
+    world.reshape(powered(&world.shape, "web", |power| power.restarted_slot(1)));
     run(&mut world, 20, |_, _| Fate::Succeed);
     assert_eq!((of(&world.state, "web-1").round, ready(&world)), (1, 2), "it began anew");
     world.reshape(powered(&world.shape, "web", |power| power.switched_slot(1, true, 3)));
@@ -250,7 +250,7 @@ proptest! {
             let next = |off| powered(&world.shape, "web", |power| power.switched_slot(index, off, 3));
             match what {
                 0 => lose(&mut world, names[index as usize]),
-                1 => world.reshape(powered(&world.shape, "web", |power| power.anew_slot(index))),
+                1 => world.reshape(powered(&world.shape, "web", |power| power.restarted_slot(index))),
                 2 => world.reshape(next(true)),
                 _ => world.reshape(next(false)),
             }

@@ -268,7 +268,9 @@ fn an_inverse_that_was_not_written_here_is_found() {
     for wrong in [None, Some(CommandKind::CreateLease)] {
         let found = audit(written(wrong)).expect_err("another inverse");
         let was = wrong.map_or("none", CommandKind::as_str);
-        let said = format!("the inverse of step 7 is written as {was}, and it is DestroyLease");
+        let said = format!(
+            "the journal gives the inverse of step 7 as {was}, but it should be DestroyLease"
+        );
         assert_eq!(found.to_string(), said);
     }
 }

@@ -37,7 +37,7 @@ fn every_note_says_what_happened() {
     let lease = "l-9".to_owned();
     let (from, to) = (AttemptOrdinal::new(1), AttemptOrdinal::new(2));
     let rows: [(EventKind, &str, bool); 19] = [
-        (EventKind::Stage { from: None, to: StageName::New }, "begins as new", false),
+        (EventKind::Stage { from: None, to: StageName::New }, "created in stage new", false),
         (
             EventKind::Stage { from: Some(StageName::New), to: StageName::Failed },
             "new -> failed",
@@ -45,36 +45,52 @@ fn every_note_says_what_happened() {
         ),
         (failure.clone(), "CreateLease failed: it broke", true),
         (EventKind::Failure { command: None, message: text() }, "failed: it broke", true),
-        (EventKind::Ambiguous(create), "outcome of CreateLease is unknown; looking", false),
-        (EventKind::Adopted(create), "found what CreateLease had made", false),
+        (
+            EventKind::Ambiguous(create),
+            "the outcome of CreateLease is unknown; inspecting the node",
+            false,
+        ),
+        (EventKind::Adopted(create), "an inspection confirmed that CreateLease succeeded", false),
         (EventKind::Hook { point, completed: true }, "the pre-stop hook completed", false),
-        (EventKind::Hook { point, completed: false }, "goes on without its pre-stop hook", false),
+        (
+            EventKind::Hook { point, completed: false },
+            "continuing without the pre-stop hook",
+            false,
+        ),
         (
             EventKind::Held(HoldCode::Refused, text()),
-            &format!("held, {}: it broke", HoldCode::Refused.as_str()),
+            &format!("on hold ({}): it broke", HoldCode::Refused.as_str()),
             false,
         ),
         (
             EventKind::Released(HoldCode::Refused),
-            &format!("no longer held ({})", HoldCode::Refused.as_str()),
+            &format!("no longer on hold ({})", HoldCode::Refused.as_str()),
             false,
         ),
         (
             EventKind::Orphan(provider(), lease),
-            "fake holds l-9, which no record accounts for; left alone",
+            "fake lease l-9 is an orphan that no node record tracks; leaving it alone",
             false,
         ),
         (
             EventKind::OrphanGone(provider(), "l-9".to_owned()),
-            "fake holds l-9 as an orphan no more",
+            "fake lease l-9 is no longer an orphan",
             false,
         ),
-        (EventKind::Blind(provider(), text()), "fake could not be observed: it broke", false),
-        (EventKind::Paused(provider()), "fake asks for a pause", false),
+        (
+            EventKind::Blind(provider(), text()),
+            "provider fake could not be listed: it broke",
+            false,
+        ),
+        (
+            EventKind::Paused(provider()),
+            "provider fake is rate limiting; requests are paused",
+            false,
+        ),
         (EventKind::Completed, "completed", false),
-        (EventKind::Reaped, "gone", false),
-        (EventKind::Promoted { from, to }, "attempt 2 takes the place of attempt 1", false),
-        (beside(EventKind::Reaped), "attempt 2: gone", false),
+        (EventKind::Reaped, "removed", false),
+        (EventKind::Promoted { from, to }, "attempt 2 replaced attempt 1", false),
+        (beside(EventKind::Reaped), "attempt 2: removed", false),
         (beside(failure), "attempt 2: CreateLease failed: it broke", true),
     ];
     for (note, line, fails) in rows {
@@ -119,8 +135,8 @@ fn a_round_of_the_group_is_one_of_every_slot() {
     assert!(
         DesiredRunState::switched_off().is_all_off() && !DesiredRunState::switched_off().is_plain()
     );
-    let slots = DesiredRunState::default().anew_slot(1).anew_slot(1);
-    let all = slots.anew();
+    let slots = DesiredRunState::default().restarted_slot(1).restarted_slot(1);
+    let all = slots.restarted();
     assert_eq!((all.round(0), all.round(1), all.round(9)), (3, 3, 3));
     assert_eq!(all.slot_rounds().count(), 0, "no slot is ahead of its group");
 }

@@ -219,10 +219,10 @@ fn ask(world: &mut World, at: usize, asked: Asked) {
     let power = match asked {
         Asked::Off => power.switched(true),
         Asked::On => power.switched(false),
-        Asked::Anew => power.anew(),
+        Asked::Anew => power.restarted(),
         Asked::SlotOff(index) => power.switched_slot(index, true, count),
         Asked::SlotOn(index) => power.switched_slot(index, false, count),
-        Asked::SlotAnew(index) => power.anew_slot(index),
+        Asked::SlotAnew(index) => power.restarted_slot(index),
     };
     let next = world.shape.with_power([(name, power)].into());
     world.reshape(next);

@@ -14,8 +14,12 @@ fn is_left_open(facts: &str, shown: Option<WorkloadState>) -> bool {
     let shown = shown.map(|workload| OwnedLease { workload, ..owned("web-0", attempt, "l-1") });
     let listing = Listing::Complete(shown.into_iter().collect());
     let other = "other".parse().expect("a provider name");
-    assert_eq!(state.unvouched(&other, &listing), [], "a listing speaks of its own provider");
-    state.unvouched(&provider(), &listing).contains(&(slot("web-0"), attempt))
+    assert_eq!(
+        state.unconfirmed_by_listing(&other, &listing),
+        [],
+        "a listing speaks of its own provider"
+    );
+    state.unconfirmed_by_listing(&provider(), &listing).contains(&(slot("web-0"), attempt))
 }
 
 #[test]

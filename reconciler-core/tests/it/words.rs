@@ -21,7 +21,7 @@ use crate::fleet::{RUN, in_stage, lease, provider, shape, stage};
 #[test]
 fn the_way_back_has_two_classes() {
     let back: Vec<_> =
-        CheckpointClass::ALL.into_iter().filter(|class| class.is_of_the_way_back()).collect();
+        CheckpointClass::ALL.into_iter().filter(|class| class.is_rollback()).collect();
     assert_eq!(back, [CheckpointClass::Compensation, CheckpointClass::RestoredHealth]);
 }
 

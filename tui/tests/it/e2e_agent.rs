@@ -112,7 +112,7 @@ fn a_node_joins_by_its_agent() {
     assert!(told.contains("agent of session 1"), "{told}");
     assert!(!told.contains("agent lost since"), "{told}");
     let events = world.events_of("agent", "web-1");
-    assert!(events.iter().any(|event| event["text"] == "its agent joined"), "{events:?}");
+    assert!(events.iter().any(|event| event["text"] == "the agent joined"), "{events:?}");
     for (agent, workload) in all.values() {
         let theirs = environ(*workload);
         assert!(!theirs.keys().any(|name| name.starts_with("LEVELHEAD_AGENT_")), "{theirs:?}");

@@ -16,7 +16,7 @@ fn a_plan_beyond_the_capacity_is_refused_before_its_first_effect() {
     world.until_state("converged");
     let before = world.leases();
     let done = world.expect(71, &["scale", "web=3", "--yes", "--file", "FILE"]);
-    for words in ["3 nodes asked for", "2 of 3 free", "held by db (1)", "nothing was changed"] {
+    for words in ["3 nodes requested", "2 of 3 free", "used by db (1)", "nothing was changed"] {
         assert!(done.err.contains(words), "{words}: {done:?}");
     }
     assert_eq!(world.leases(), before);
@@ -62,7 +62,7 @@ fn a_lease_waits_until_there_is_room() {
         let reason = node(&view, "new-0")["reason"].as_str().unwrap_or_default().to_owned();
         reason.contains("no capacity").then_some(reason)
     });
-    assert!(why.contains("1 nodes asked for, 0 of 2 free; held by old (2)"), "{why}");
+    assert!(why.contains("1 nodes requested, 0 of 2 free; used by old (2)"), "{why}");
     std::fs::write(world.dir().join("go"), "").unwrap();
     until_true("the new nodes have taken the place of the old ones", || {
         // What was given back may wait to be swept.

@@ -85,7 +85,7 @@ fn fewer_nodes_go_from_the_dependents_first() {
     assert_eq!(order(&notes(&world), "down"), ["front", "app", "db"]);
     fs::remove_file(world.dir().join("notes")).unwrap();
     let alone = world.expect(65, &["rm", "db", "--yes", "--file", "FILE"]);
-    assert!(alone.err.contains("group `app` waits for `db`"), "{alone:?}");
+    assert!(alone.err.contains("group `app` depends on `db`"), "{alone:?}");
     world.expect(0, &["rm", "db", "app", "front", "--yes", "--file", "FILE"]);
     assert_eq!(order(&notes(&world), "down"), ["front", "app", "db"]);
     assert!(world.alive().is_empty());

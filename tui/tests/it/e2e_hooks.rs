@@ -171,7 +171,7 @@ fn failed_hooks_fail_starts_and_delay_stops() {
     world.expect(0, &["stop", "web", "--yes", "--file", "FILE"]);
     assert!(world.pids().is_empty());
     let events = world.expect(0, &["events", "FILE"]).out;
-    assert!(events.contains("goes on without its pre-stop hook"), "{events}");
+    assert!(events.contains("continuing without the pre-stop hook"), "{events}");
 }
 
 /// R138: an update that fails after a hook of it completed is not taken back by itself; one whose hook failed is.

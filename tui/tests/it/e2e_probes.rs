@@ -79,7 +79,10 @@ fn a_node_serves_once_its_probes_say_so() {
     world.until_state("converged");
     assert_eq!(world.pids(), before, "readiness ends nobody (R176)");
     let events = world.events_of("probe", "web-0");
-    assert!(events.iter().any(|event| event["text"] == "the readiness probe passes"), "{events:?}");
+    assert!(
+        events.iter().any(|event| event["text"] == "the readiness probe is passing"),
+        "{events:?}"
+    );
 }
 
 /// R176, R177: a failing liveness probe has its node replaced as often as its budget allows; then the slot is held,

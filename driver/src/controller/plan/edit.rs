@@ -158,14 +158,14 @@ impl StateRef<'_> {
             *power = match (&subject, ask) {
                 (Subject::Group(_), Ask::Off) => power.switched(true),
                 (Subject::Group(_), Ask::On) => power.switched(false),
-                (Subject::Group(_), Ask::Anew) => power.anew(),
+                (Subject::Group(_), Ask::Anew) => power.restarted(),
                 (Subject::Slot(slot), Ask::Off) => {
                     power.switched_slot(slot.index, true, spec.count)
                 }
                 (Subject::Slot(slot), Ask::On) => {
                     power.switched_slot(slot.index, false, spec.count)
                 }
-                (Subject::Slot(slot), Ask::Anew) => power.anew_slot(slot.index),
+                (Subject::Slot(slot), Ask::Anew) => power.restarted_slot(slot.index),
             };
         }
         Ok(self.shape.with_power(powers))
@@ -190,7 +190,7 @@ impl StateRef<'_> {
         let mut powers = BTreeMap::new();
         for name in groups {
             let Some(spec) = self.shape.group(name).map(AsRef::as_ref) else { continue };
-            powers.insert(name.clone(), job(spec)?.power.anew());
+            powers.insert(name.clone(), job(spec)?.power.restarted());
         }
         Ok(self.shape.with_power(powers))
     }

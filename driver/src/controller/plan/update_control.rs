@@ -86,7 +86,7 @@ impl StateRef<'_> {
                     "to undo one that is over, put the old file back and apply it".to_owned();
                 return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) });
             };
-            let prior = rollout.way_back(live.revision).map_err(|none| {
+            let prior = rollout.rollback_target(live.revision).map_err(|none| {
                 let message = format!("the update of `{group}` cannot be taken back: {none}");
                 let hint = "declare in the file what is to run, and apply it".to_owned();
                 let hint = (none == RollbackUnavailable::NothingServed).then_some(hint);

@@ -140,7 +140,7 @@ impl Agents {
                 let tail = last(&tail);
                 let record = cx.controller.cluster().record(&slot);
                 let record = record.and_then(|record| record.of_attempt(attempt));
-                let workload = record.and_then(|one| one.end_told_in(session)).cloned();
+                let workload = record.and_then(|one| one.exited_workload(session)).cloned();
                 let Some(workload) = workload else {
                     seat.say(AgentCommand::Send(ToAgent::Taken));
                     return None;

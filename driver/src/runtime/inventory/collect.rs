@@ -168,7 +168,9 @@ impl Inventory {
         visibility: Millis,
     ) -> bool {
         if !self.listings.first_round_over() {
-            for (slot, attempt) in cx.controller.cluster().unvouched(&provider, &listing) {
+            for (slot, attempt) in
+                cx.controller.cluster().unconfirmed_by_listing(&provider, &listing)
+            {
                 self.listings.await_look(attempt);
                 self.look(cx, &slot, attempt);
             }
@@ -193,7 +195,8 @@ impl Inventory {
         if let Listing::Partial(owned, _) = listing {
             let shown = owned.iter().filter(|lease| !lease.site.unproven);
             let shown: BTreeSet<_> = shown.map(|lease| lease.attempt).collect();
-            let unvouched = cx.controller.cluster().unvouched(provider, listing).into_iter();
+            let unvouched =
+                cx.controller.cluster().unconfirmed_by_listing(provider, listing).into_iter();
             open.extend(unvouched.filter(|(_, attempt)| !shown.contains(&attempt.uuid)));
         }
         for (slot, attempt) in open {
@@ -216,8 +219,9 @@ pub(crate) fn unsaid(cluster: &ClusterState, listing: &Listing) -> Vec<(LogicalN
     };
     let attempt = |lease: &OwnedLease| {
         let attempts = cluster.record(&lease.slot)?.attempts();
-        let asks =
-            |one: &&NodeRecord| one.attempt.uuid == lease.attempt && one.asks_look(&lease.workload);
+        let asks = |one: &&NodeRecord| {
+            one.attempt.uuid == lease.attempt && one.needs_inspection(&lease.workload)
+        };
         Some((lease.slot.clone(), attempts.into_iter().find(asks)?.attempt))
     };
     owned.iter().filter_map(attempt).collect()

@@ -27,7 +27,8 @@ impl Probes {
     ) {
         for side in [AttemptSide::Present, AttemptSide::Second] {
             let one = record.and_then(|record| record.side(side));
-            let Some((one, (session, until))) = one.and_then(|one| Some((one, one.is_unquoted()?)))
+            let Some((one, (session, until))) =
+                one.and_then(|one| Some((one, one.awaits_log_tail()?)))
             else {
                 if self.joining.next_at().is_some() {
                     self.joining.remove(&(slot.clone(), side));
@@ -48,7 +49,8 @@ impl Probes {
             let Some(record) = record.and_then(|record| record.of_attempt(attempt)) else {
                 continue;
             };
-            if let Some(lease) = record.stage.lease().filter(|_| record.is_unquoted().is_some()) {
+            if let Some(lease) = record.stage.lease().filter(|_| record.awaits_log_tail().is_some())
+            {
                 let (lease, provider) = (lease.clone(), &record.spec.provider);
                 cx.dispatcher.last_lines((slot, attempt, session), provider, lease);
             }

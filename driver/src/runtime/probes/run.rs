@@ -104,7 +104,7 @@ impl Probes {
         let record =
             cx.controller.cluster().record(&check.slot).and_then(|it| it.of_attempt(attempt));
         let is_new = record.is_some_and(|record| {
-            !record.trial(kind).is_some_and(|trial| trial.is_unchanged_by(&answer))
+            !record.probe_status(kind).is_some_and(|trial| trial.is_unchanged_by(&answer))
         });
         if is_new && (trusted || answer == ProbeAnswer::Passed) {
             cx.facts.set_trigger("probe");

@@ -19,9 +19,9 @@ fn a_secret_is_taken_as_a_reference() {
 #[test]
 fn what_is_no_reference_is_refused_at_its_place_and_never_shown() {
     let rows = [
-        (r#"secret_env = { DB = "hunter2-hunter2" }"#, "it is no reference to a secret", 20),
-        (r#"secret_env = { DB = "env:hunter2 x" }"#, "what follows `env:` is not a name", 20),
-        (r#"secret_env = { DB = "file:" }"#, "what follows `file:` is not a path", 20),
+        (r#"secret_env = { DB = "hunter2-hunter2" }"#, "expected a secret reference", 20),
+        (r#"secret_env = { DB = "env:hunter2 x" }"#, "`env:` must be followed by a valid", 20),
+        (r#"secret_env = { DB = "file:" }"#, "`file:` must be followed by a valid path", 20),
         (r#"secret_env = { 2DB = "env:DB" }"#, "`2DB` is not a valid", 15),
         (r#"secret_env = { LEVELHEAD_X = "env:DB" }"#, "`LEVELHEAD_X` is reserved", 15),
     ];

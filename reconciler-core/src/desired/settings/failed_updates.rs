@@ -1,4 +1,5 @@
-//! Records which groups of a shape were rolled back by the driver, and so differ from what the user declared.
+//! Records which groups of a shape were rolled back by the driver, and so differ from what the user
+//! declared.
 
 use crate::{desired::ClusterShape, id::GroupId, redact::Redacted};
 

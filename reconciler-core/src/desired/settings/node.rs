@@ -1,8 +1,9 @@
 //! Node settings that have no field of their own in [`NodeSpec`].
 //!
-//! Callers build `NodeSpec` with struct literals, so it cannot gain fields. These settings are stored in its labels,
-//! under a prefix that a config file cannot use. They therefore reach providers, the journal, the revision digest and
-//! rollback targets with the spec. A setting at its default is not stored, and so changes no digest.
+//! Callers build `NodeSpec` with struct literals, so it cannot gain fields. These settings are
+//! stored in its labels, under a prefix that a config file cannot use. They therefore reach
+//! providers, the journal, the revision digest and rollback targets with the spec. A setting at its
+//! default is not stored, and so changes no digest.
 
 use alloc::{
     borrow::ToOwned,
@@ -29,7 +30,8 @@ pub struct NodeSettings {
     pub user: Option<String>,
 }
 
-/// The processes that get the stop signal. SIGKILL after the grace period always goes to all of them.
+/// The processes that get the stop signal. SIGKILL after the grace period always goes to all of
+/// them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StopTarget {

@@ -1,4 +1,5 @@
-//! The config file that a shape was last applied from, and which reloads of it can destroy something.
+//! The config file that a shape was last applied from, and which reloads of it can destroy
+//! something.
 
 use alloc::string::String;
 
@@ -6,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::desired::{ClusterShape, RunNodeGroupSpec, compact_serde};
 
-/// Where a run's shape was last applied from. It is journaled with the shape, and is not part of the shape's content.
+/// Where a run's shape was last applied from. It is journaled with the shape, and is not part of
+/// the shape's content.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -27,7 +29,8 @@ impl Origin {
 }
 
 impl ClusterShape {
-    /// True if going from this shape to `next` would remove, replace or stop a node, or change what its exit means.
+    /// True if going from this shape to `next` would remove, replace or stop a node, or change what
+    /// its exit means.
     pub fn is_disrupted_by(&self, next: &Self) -> bool {
         let keeps = |old: &RunNodeGroupSpec, new: &RunNodeGroupSpec| {
             new.count >= old.count

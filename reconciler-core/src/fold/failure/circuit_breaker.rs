@@ -63,7 +63,7 @@ impl ClusterState {
         let text = Redacted::new(&text);
         let event = EventKind::Held(HoldCode::MassUnhealthy, text.clone());
         state.hold = Some(Hold { code: HoldCode::MassUnhealthy, text, since: now });
-        self.tell(group, event);
+        self.emit(group, event);
         self.mark_hold(group);
         self.mark_group(group, 0);
         false

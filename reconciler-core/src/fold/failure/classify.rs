@@ -39,7 +39,7 @@ pub(crate) fn restart(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Re
 fn end_attempt(f: &mut NodeUpdate<'_>, failure: &FailureFacts) -> bool {
     f.emit(EventKind::Failure { command: None, message: failure.message.clone() });
     let was_dormant = matches!(f.record.stage, NodeStage::Dormant { .. });
-    let verified = was_dormant || (f.record.is_ready() && !f.record.never_lived());
+    let verified = was_dormant || (f.record.is_ready() && !f.record.never_passed_liveness());
     // A failed job has not done its work, however long it ran.
     f.record.served |= verified && f.record.policy.kind == GroupKind::Service;
     f.record.retry = None;

@@ -80,7 +80,7 @@ impl ClusterState {
             return if was_partial == partial { Verdict::Unchanged } else { Verdict::Applied };
         }
         provider.trouble = Some(why.clone());
-        self.tell(name, EventKind::Blind(name.clone(), why));
+        self.emit(name, EventKind::Blind(name.clone(), why));
         Verdict::Applied
     }
 
@@ -165,7 +165,7 @@ impl ClusterState {
                 );
                 let text = Redacted::new(&text);
                 let event = EventKind::Held(HoldCode::Implausible, text.clone());
-                self.tell(group, event);
+                self.emit(group, event);
                 self.mark_hold(group);
                 if let Some(state) = self.group_mut(group) {
                     state.hold = Some(Hold { code: HoldCode::Implausible, text, since: now });
@@ -190,7 +190,7 @@ impl ClusterState {
     /// Releases the hold of a group, if it has one.
     pub(crate) fn release_group(&mut self, group: &GroupId) {
         if let Some(hold) = self.group_mut(group).and_then(|state| state.hold.take()) {
-            self.tell(group, EventKind::Released(hold.code));
+            self.emit(group, EventKind::Released(hold.code));
             self.mark_hold(group);
             self.mark_group(group, 0);
             let now = self.latest;
@@ -198,7 +198,7 @@ impl ClusterState {
                 if hold.code.is_of_update() {
                     rollout.failing = None;
                 }
-                rollout.begin_patience(now);
+                rollout.restart_deadline(now);
                 self.dirty_rollouts.insert(group.clone());
             }
         }

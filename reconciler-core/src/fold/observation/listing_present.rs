@@ -209,14 +209,14 @@ impl ClusterState {
             }
             for orphan in &listed {
                 if !before.iter().flatten().any(|known| is_same(known, orphan)) {
-                    let event = EventKind::Orphan(provider.clone(), orphan.told());
-                    self.tell(&orphan.slot, event);
+                    let event = EventKind::Orphan(provider.clone(), orphan.description());
+                    self.emit(&orphan.slot, event);
                 }
             }
             for gone in before.into_iter().flatten() {
                 if !listed.iter().any(|one| is_same(one, &gone)) {
                     let lease = identifier(gone.lease.id.as_str());
-                    self.tell(&gone.slot, EventKind::OrphanGone(provider.clone(), lease));
+                    self.emit(&gone.slot, EventKind::OrphanGone(provider.clone(), lease));
                 }
             }
             let Some(state) = self.group_mut(&group) else { continue };

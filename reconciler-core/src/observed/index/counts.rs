@@ -40,7 +40,7 @@ pub(crate) enum Count {
     /// The second attempt is held because it failed too often or was refused.
     StuckSeconds,
     /// The node is ready, but its liveness probe does not pass.
-    OnTrial,
+    LivenessPending,
     /// The current attempt is destroyed.
     Gone,
     /// The current attempt is held because it failed too often or was refused.
@@ -78,7 +78,7 @@ fn own_bits(record: &NodeRecord) -> u16 {
     if record.is_ready() {
         bits |= bit(Count::Ready, true)
             | bit(Count::Completed, record.is_completed())
-            | bit(Count::OnTrial, record.is_on_trial());
+            | bit(Count::LivenessPending, record.is_liveness_pending());
     }
     if record.hold.is_some() {
         bits |= bit(Count::Held, true) | bit(Count::Stuck, record.is_stuck());
@@ -98,23 +98,23 @@ fn is_doubted(record: &NodeRecord) -> bool {
 
 /// Counters over a group's records.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct Counters {
     stages: [u32; StageName::ALL.len()],
     /// Records per restart round. There are few rounds at a time.
     rounds: Vec<(u32, u32)>,
     /// Counters per revision. There are few revisions at a time.
-    revisions: Vec<Share>,
+    revisions: Vec<RevisionCounters>,
 }
 
 /// Counters over the slots whose current attempt has one revision.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Share {
+pub(crate) struct RevisionCounters {
     pub(crate) revision: RevisionDigest,
     pub(crate) records: u32,
     counts: [u32; COUNTS],
 }
 
-impl Share {
+impl RevisionCounters {
     pub(crate) fn get(&self, count: Count) -> u32 {
         self.counts.get(count as usize).copied().unwrap_or(0)
     }
@@ -141,14 +141,14 @@ pub(crate) struct Counted {
 /// Increments or decrements a counter.
 type Step = fn(u32, u32) -> u32;
 
-impl Tally {
+impl Counters {
     /// Adds a record to the counters.
     pub(crate) fn add(&mut self, record: &mut NodeRecord) {
         record.counted = bits(record);
         let counted = self.counted(record);
         if counted.share == self.revisions.len() {
             let revision = record.revision;
-            self.revisions.push(Share { revision, records: 0, counts: [0; COUNTS] });
+            self.revisions.push(RevisionCounters { revision, records: 0, counts: [0; COUNTS] });
         }
         self.step(counted, u32::saturating_add);
     }
@@ -168,7 +168,9 @@ impl Tally {
 
     /// Updates the counters after a record changed.
     pub(crate) fn change(&mut self, before: Counted, record: &mut NodeRecord) {
-        let same = |it: &&mut Share| it.revision == record.revision && before.round == record.round;
+        let same = |it: &&mut RevisionCounters| {
+            it.revision == record.revision && before.round == record.round
+        };
         let Some(share) = self.revisions.get_mut(before.share).filter(same) else {
             self.step(before, u32::saturating_sub);
             return self.add(record);
@@ -213,7 +215,7 @@ impl Tally {
     }
 
     /// The counters of each revision.
-    pub(crate) fn shares(&self) -> &[Share] {
+    pub(crate) fn shares(&self) -> &[RevisionCounters] {
         &self.revisions
     }
 }

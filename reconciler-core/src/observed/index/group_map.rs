@@ -5,7 +5,7 @@
 use alloc::{sync::Arc, vec::Vec};
 
 use super::shared::{Shared, own};
-use crate::{desired::Brief, id::GroupId, observed::group::GroupState};
+use crate::{desired::GroupSummary, id::GroupId, observed::group::GroupState};
 
 /// The number of groups per block.
 const WIDTH: usize = 32;
@@ -15,12 +15,12 @@ const WIDTH: usize = 32;
 struct Block {
     states: Vec<Shared<GroupState>>,
     /// The summary of each group, or `None` if a pass must read its records.
-    briefs: Vec<Option<Brief>>,
+    summaries: Vec<Option<GroupSummary>>,
 }
 
 impl Block {
     fn push(&mut self, state: Shared<GroupState>) {
-        self.briefs.push(state.brief());
+        self.summaries.push(state.summary());
         self.states.push(state);
     }
 }
@@ -52,8 +52,8 @@ impl Groups {
     }
 
     /// The name and summary of every group, in name order.
-    pub(crate) fn briefs(&self) -> impl Iterator<Item = (&GroupId, &Option<Brief>)> {
-        self.names.iter().zip(self.blocks.iter().flat_map(|block| block.briefs.iter()))
+    pub(crate) fn summaries(&self) -> impl Iterator<Item = (&GroupId, &Option<GroupSummary>)> {
+        self.names.iter().zip(self.blocks.iter().flat_map(|block| block.summaries.iter()))
     }
 
     pub(crate) fn get(&self, group: &GroupId) -> Option<&Shared<GroupState>> {
@@ -63,9 +63,9 @@ impl Groups {
 
     /// Mutable access to a group, for fields other than its records.
     pub(crate) fn get_mut(&mut self, group: &GroupId) -> Option<&mut GroupState> {
-        let (state, brief) = self.entry_mut(group)?;
+        let (state, summary) = self.entry_mut(group)?;
         // Dropping the summary is always safe: it only makes a pass read the records.
-        *brief = None;
+        *summary = None;
         Some(state)
     }
 
@@ -75,19 +75,22 @@ impl Groups {
         group: &GroupId,
         change: impl FnOnce(&mut GroupState) -> T,
     ) -> Option<T> {
-        let (state, brief) = self.entry_mut(group)?;
+        let (state, summary) = self.entry_mut(group)?;
         let done = change(state);
-        *brief = state.brief();
+        *summary = state.summary();
         Some(done)
     }
 
     #[inline]
-    fn entry_mut(&mut self, group: &GroupId) -> Option<(&mut GroupState, &mut Option<Brief>)> {
+    fn entry_mut(
+        &mut self,
+        group: &GroupId,
+    ) -> Option<(&mut GroupState, &mut Option<GroupSummary>)> {
         let position = self.position(group).ok()?;
         self.latest = position;
         let block = own(self.blocks.get_mut(position / WIDTH)?)?;
         let state = block.states.get_mut(position % WIDTH).and_then(own)?;
-        Some((state, block.briefs.get_mut(position % WIDTH)?))
+        Some((state, block.summaries.get_mut(position % WIDTH)?))
     }
 
     /// The position of a group, or where it would be inserted.
@@ -105,7 +108,7 @@ impl Groups {
     }
 
     /// Adds an empty group unless it exists.
-    pub(crate) fn know(&mut self, group: &GroupId) {
+    pub(crate) fn ensure(&mut self, group: &GroupId) {
         let Err(position) = self.position(group) else { return };
         if position == self.names.len() {
             if position.is_multiple_of(WIDTH) {

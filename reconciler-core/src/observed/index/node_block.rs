@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 
 use super::shared::{Shared, own};
 use crate::{
-    desired::{Brief, Policy, RunNodeGroupSpec},
+    desired::{GroupSummary, Policy, RunNodeGroupSpec},
     id::RevisionDigest,
     observed::node::record::NodeRecord,
     time::Timestamp,
@@ -23,8 +23,8 @@ impl Kind {
     }
 
     /// The summary of `count` records of this kind.
-    pub(crate) fn brief(&self, count: usize) -> Brief {
-        Brief::new(self.revision, &self.policy, count)
+    pub(crate) fn summary(&self, count: usize) -> GroupSummary {
+        GroupSummary::new(self.revision, &self.policy, count)
     }
 
     /// Whether this matches `wanted`. Never true for a group with stopped or restarted workloads.
@@ -35,7 +35,7 @@ impl Kind {
 
 /// The records of 64 consecutive indices.
 #[derive(Clone, Debug)]
-pub(crate) struct Leaf {
+pub(crate) struct NodeBlock {
     /// One bit per record that is settled and of `kind`. A pass must read the others.
     settled: u64,
     /// The kind of the settled records.
@@ -46,10 +46,10 @@ pub(crate) struct Leaf {
     /// No record became ready after this time. It lets an update skip blocks outside its
     /// observation window.
     pub(crate) last_ready: Option<Timestamp>,
-    cells: [Option<Shared<NodeRecord>>; Leaf::WIDTH],
+    cells: [Option<Shared<NodeRecord>>; NodeBlock::WIDTH],
 }
 
-impl Default for Leaf {
+impl Default for NodeBlock {
     fn default() -> Self {
         Self {
             settled: 0,
@@ -61,7 +61,7 @@ impl Default for Leaf {
     }
 }
 
-impl Leaf {
+impl NodeBlock {
     /// The capacity: one record per bit of `settled`.
     pub(crate) const WIDTH: usize = 64;
 

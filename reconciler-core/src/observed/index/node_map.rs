@@ -5,18 +5,18 @@
 use alloc::vec::Vec;
 
 use super::{
-    node_block::{Kind, Leaf},
+    node_block::{Kind, NodeBlock},
     shared::{Shared, own},
 };
 use crate::{
-    desired::{Brief, RunNodeGroupSpec},
+    desired::{GroupSummary, RunNodeGroupSpec},
     observed::node::record::NodeRecord,
 };
 
 /// The number of blocks per branch.
-const WIDTH: usize = Leaf::WIDTH;
+const WIDTH: usize = NodeBlock::WIDTH;
 
-type Branch = Vec<Option<Shared<Leaf>>>;
+type Branch = Vec<Option<Shared<NodeBlock>>>;
 
 /// The records of a group by index.
 #[derive(Clone, Debug, Default)]
@@ -32,18 +32,18 @@ pub struct Fleet {
 
 struct Position {
     branch: usize,
-    leaf: usize,
+    block: usize,
     at: usize,
 }
 
 const fn position(index: u32) -> Position {
     let index = index as usize;
-    Position { branch: index / (WIDTH * WIDTH), leaf: (index / WIDTH) % WIDTH, at: index % WIDTH }
+    Position { branch: index / (WIDTH * WIDTH), block: (index / WIDTH) % WIDTH, at: index % WIDTH }
 }
 
 impl Fleet {
     /// The number of indices per block.
-    pub(crate) const LEAF: u32 = 64;
+    pub(crate) const BLOCK_LEN: u32 = 64;
 
     /// The number of records.
     pub const fn len(&self) -> usize {
@@ -58,7 +58,7 @@ impl Fleet {
     /// The record of slot `index`.
     pub fn get(&self, index: u32) -> Option<&Shared<NodeRecord>> {
         let p = position(index);
-        self.branches.get(p.branch)?.get(p.leaf)?.as_ref()?.get(p.at)
+        self.branches.get(p.branch)?.get(p.block)?.as_ref()?.get(p.at)
     }
 
     /// All records in index order.
@@ -66,16 +66,16 @@ impl Fleet {
         self.branches
             .iter()
             .flat_map(|branch| branch.iter().flatten())
-            .flat_map(|leaf| leaf.records())
+            .flat_map(|block| block.records())
     }
 
     /// Every block of records with its first index.
-    pub(crate) fn leaves(&self) -> impl Iterator<Item = (u32, &Leaf)> {
+    pub(crate) fn blocks(&self) -> impl Iterator<Item = (u32, &NodeBlock)> {
         self.branches.iter().enumerate().flat_map(|(at, branch)| {
             let first = at.saturating_mul(WIDTH.saturating_mul(WIDTH));
-            branch.iter().enumerate().filter_map(move |(n, leaf)| {
+            branch.iter().enumerate().filter_map(move |(n, block)| {
                 let first = first.saturating_add(n.saturating_mul(WIDTH));
-                Some((u32::try_from(first).ok()?, leaf.as_deref()?))
+                Some((u32::try_from(first).ok()?, block.as_deref()?))
             })
         })
     }
@@ -89,26 +89,26 @@ impl Fleet {
 
     /// The summary of the records, if their indices have no gaps and all are settled and of one
     /// kind.
-    pub(crate) fn brief(&self) -> Option<Brief> {
+    pub(crate) fn summary(&self) -> Option<GroupSummary> {
         if self.settled != self.len || self.len != self.end {
             return None;
         }
-        Some(self.kind.as_ref()?.brief(self.len))
+        Some(self.kind.as_ref()?.summary(self.len))
     }
 
     fn find_end(&self) -> usize {
         let last = |branch: &Shared<Branch>| Some((branch.len(), branch.last()?.as_ref()?.end()));
-        let Some((leaves, end)) = self.branches.last().and_then(last) else { return 0 };
+        let Some((blocks, end)) = self.branches.last().and_then(last) else { return 0 };
         let before = self.branches.len().saturating_sub(1).saturating_mul(WIDTH);
-        let leaves = before.saturating_add(leaves.saturating_sub(1));
-        leaves.saturating_mul(WIDTH).saturating_add(end)
+        let blocks = before.saturating_add(blocks.saturating_sub(1));
+        blocks.saturating_mul(WIDTH).saturating_add(end)
     }
 
     /// Every record from the highest index down.
     pub(crate) fn iter_down(&self) -> impl Iterator<Item = &Shared<NodeRecord>> {
         let branches = self.branches.iter().rev();
-        let leaves = branches.flat_map(|branch| branch.iter().rev().flatten());
-        leaves.flat_map(|leaf| leaf.records_down())
+        let blocks = branches.flat_map(|branch| branch.iter().rev().flatten());
+        blocks.flat_map(|block| block.records_down())
     }
 
     /// The records from `index` on. Earlier blocks are skipped.
@@ -116,11 +116,11 @@ impl Fleet {
         let p = position(index);
         let first = if (index as usize) < self.end { p.branch } else { self.branches.len() };
         let branches = self.branches.iter().enumerate().skip(first);
-        let leaves = branches.flat_map(move |(at, branch)| {
-            let from = if at == p.branch { p.leaf } else { 0 };
+        let blocks = branches.flat_map(move |(at, branch)| {
+            let from = if at == p.branch { p.block } else { 0 };
             branch.iter().skip(from).flatten()
         });
-        leaves.flat_map(|leaf| leaf.records()).filter(move |r| r.slot.index >= index)
+        blocks.flat_map(|block| block.records()).filter(move |r| r.slot.index >= index)
     }
 
     /// Inserts or replaces a record.
@@ -130,16 +130,16 @@ impl Fleet {
             self.branches.push(Shared::default());
         }
         let Some(branch) = self.branches.get_mut(p.branch).and_then(own) else { return };
-        while branch.len() <= p.leaf {
+        while branch.len() <= p.block {
             branch.push(None);
         }
-        let Some(leaf) = branch.get_mut(p.leaf) else { return };
-        let leaf = Shared::make_mut(leaf.get_or_insert_default());
-        let before = settled_of(leaf, self.kind.as_ref());
-        self.len = self.len.saturating_add(usize::from(leaf.put(p.at, record)));
+        let Some(block) = branch.get_mut(p.block) else { return };
+        let block = Shared::make_mut(block.get_or_insert_default());
+        let before = settled_of(block, self.kind.as_ref());
+        self.len = self.len.saturating_add(usize::from(block.put(p.at, record)));
         self.end = self.end.max((index as usize).saturating_add(1));
-        let after = settled_of(leaf, self.kind.as_ref());
-        let kind = new_kind(leaf, self.settled.saturating_sub(before).saturating_add(after));
+        let after = settled_of(block, self.kind.as_ref());
+        let kind = new_kind(block, self.settled.saturating_sub(before).saturating_add(after));
         self.count(before, after, kind);
     }
 
@@ -150,14 +150,14 @@ impl Fleet {
     ) -> Option<T> {
         let p = position(index);
         let branch = own(self.branches.get_mut(p.branch)?)?;
-        let leaf = own(branch.get_mut(p.leaf)?.as_mut()?)?;
-        let before = settled_of(leaf, self.kind.as_ref());
-        let changed = leaf.change(p.at, change);
-        if before == 0 && leaf.kind().is_none() {
+        let block = own(branch.get_mut(p.block)?.as_mut()?)?;
+        let before = settled_of(block, self.kind.as_ref());
+        let changed = block.change(p.at, change);
+        if before == 0 && block.kind().is_none() {
             return changed;
         }
-        let after = settled_of(leaf, self.kind.as_ref());
-        let kind = new_kind(leaf, self.settled.saturating_sub(before).saturating_add(after));
+        let after = settled_of(block, self.kind.as_ref());
+        let kind = new_kind(block, self.settled.saturating_sub(before).saturating_add(after));
         self.count(before, after, kind);
         changed
     }
@@ -167,13 +167,13 @@ impl Fleet {
         let p = position(index);
         self.get(index)?;
         let branch = own(self.branches.get_mut(p.branch)?)?;
-        let slot = branch.get_mut(p.leaf)?;
-        let leaf = own(slot.as_mut()?)?;
-        let before = settled_of(leaf, self.kind.as_ref());
-        let taken = leaf.take(p.at);
-        let after = settled_of(leaf, self.kind.as_ref());
-        let kind = new_kind(leaf, self.settled.saturating_sub(before).saturating_add(after));
-        if leaf.is_empty() {
+        let slot = branch.get_mut(p.block)?;
+        let block = own(slot.as_mut()?)?;
+        let before = settled_of(block, self.kind.as_ref());
+        let taken = block.take(p.at);
+        let after = settled_of(block, self.kind.as_ref());
+        let kind = new_kind(block, self.settled.saturating_sub(before).saturating_add(after));
+        if block.is_empty() {
             *slot = None;
         }
         while branch.last().is_some_and(Option::is_none) {
@@ -201,16 +201,16 @@ impl Fleet {
 
     #[cold]
     fn recount(&mut self, kind: Kind) {
-        self.settled = self.leaves().map(|(_, leaf)| leaf.settled_of(&kind)).sum();
+        self.settled = self.blocks().map(|(_, block)| block.settled_of(&kind)).sum();
         self.kind = Some(kind);
     }
 }
 
 /// The kind to count from now on, if no record of the previous kind is `left`.
-fn new_kind(leaf: &Leaf, left: usize) -> Option<Kind> {
-    if left == 0 { leaf.kind().cloned() } else { None }
+fn new_kind(block: &NodeBlock, left: usize) -> Option<Kind> {
+    if left == 0 { block.kind().cloned() } else { None }
 }
 
-fn settled_of(leaf: &Leaf, kind: Option<&Kind>) -> usize {
-    kind.map_or(0, |kind| leaf.settled_of(kind))
+fn settled_of(block: &NodeBlock, kind: Option<&Kind>) -> usize {
+    kind.map_or(0, |kind| block.settled_of(kind))
 }

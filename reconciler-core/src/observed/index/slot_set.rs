@@ -120,7 +120,9 @@ impl Marks {
         let (first, bit) = row_of(index);
         match &mut self.last {
             Some((row, bits)) if row.index == first && row.group == *group => *bits |= bit,
-            Some(_) | None => self.switch_row(Some((LogicalNodeId::new(group.clone(), first), bit))),
+            Some(_) | None => {
+                self.switch_row(Some((LogicalNodeId::new(group.clone(), first), bit)))
+            }
         }
     }
 

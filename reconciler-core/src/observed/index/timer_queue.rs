@@ -12,7 +12,7 @@ use crate::{
 ///
 /// Many slots of a group are due at once, so 64 consecutive indices share one bitmap.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Calendar {
+pub(crate) struct TimerQueue {
     rows: BTreeMap<Row, u64>,
     /// A cache of the rows written last, which may be empty and are not in `rows`. Neighbouring
     /// slots move from one time to the next together.
@@ -25,7 +25,7 @@ type Row = (Timestamp, GroupId, u32);
 /// The size of the cache: one row each for before, during and after an effect, and a spare.
 const OPEN_MAX: usize = 4;
 
-impl Calendar {
+impl TimerQueue {
     /// The earliest time.
     pub(crate) fn first(&self) -> Option<Timestamp> {
         let open = self.open.iter().filter(|(_, bits)| *bits != 0).map(|(row, _)| row);
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn it_behaves_as_a_sorted_set_whichever_rows_are_cached() {
-        let (mut queue, mut plain) = (Calendar::default(), BTreeSet::new());
+        let (mut queue, mut plain) = (TimerQueue::default(), BTreeSet::new());
         for n in 0..3_000_u32 {
             let group = if n % 31 < 9 { "db" } else { "web" };
             let slot = LogicalNodeId::new(group.parse().unwrap(), n % 200);

@@ -126,7 +126,7 @@ impl ProbeStatus {
     }
 
     /// A passing status for a probe that was changed, which holds until the new probe fails.
-    pub(crate) fn vouched(since: Timestamp) -> Self {
+    pub(crate) fn assumed_passing(since: Timestamp) -> Self {
         Self { verdict: ProbeVerdict::Passing, since, ..Self::default() }
     }
 }

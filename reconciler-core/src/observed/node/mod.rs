@@ -5,7 +5,6 @@ pub(crate) mod agent_admission;
 pub(crate) mod deletion;
 pub(crate) mod due;
 pub(crate) mod effects;
-pub(crate) mod expected_exit;
 pub(crate) mod facts;
 pub(crate) mod health;
 pub(crate) mod hooks;

@@ -43,12 +43,12 @@ impl NodeRecord {
 
     /// Whether the node is ready but its liveness probe does not pass. An update does not count
     /// such a node.
-    pub(crate) fn is_on_trial(&self) -> bool {
+    pub(crate) fn is_liveness_pending(&self) -> bool {
         !self.passes(ProbeKind::Liveness) && self.is_ready() && !self.stage.is_completed()
     }
 
     /// Whether the node has a liveness probe that has never passed.
-    pub(crate) fn never_lived(&self) -> bool {
+    pub(crate) fn never_passed_liveness(&self) -> bool {
         self.policy.probes.liveness.is_some()
             && match self.verdict(ProbeKind::Liveness) {
                 ProbeVerdict::Unproven => true,
@@ -139,7 +139,7 @@ impl NodeRecord {
 
     /// Whether the slot already counts towards a mass failure. Repeated failures of one slot count
     /// once.
-    pub(crate) fn is_known_sign(&self, now: Timestamp) -> bool {
+    pub(crate) fn counts_towards_mass_failure(&self, now: Timestamp) -> bool {
         self.revived.iter().any(|at| now.since(*at) < limits::MASS_WINDOW)
     }
 }

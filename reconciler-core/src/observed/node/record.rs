@@ -7,17 +7,18 @@ use serde::{Deserialize, Serialize};
 use super::{
     agent::AgentFacts,
     deletion::Deletion,
+    effects::{Ambiguity, Backoff, Pending, Retry},
     health::Health,
     hooks::{HookFacts, HookMark},
     stage::NodeStage,
 };
 use crate::{
     desired::{GroupKind, HookPoint, LogicalNodeSpec, NodeSpec, Policy, compact_serde, revision},
-    effect::{ActionKind, CommandKind, NodeRequest},
+    effect::{ActionKind, CommandKind, NodeRequest, lease::ProviderMetadata},
     hold::{Hold, HoldCode},
     id::{
-        AttemptId, AttemptOrdinal, Fence, Generation, IdempotencyKey, LogicalNodeId, OperationId,
-        RevisionDigest, SessionId, StepId, Uuid,
+        AttemptId, AttemptOrdinal, Fence, Generation, LogicalNodeId, RevisionDigest, SessionId,
+        Uuid,
     },
     observed::retries::Retries,
     redact::Redacted,
@@ -213,7 +214,7 @@ impl NodeRecord {
             && self.hold.is_none()
             && self.second.is_none()
             && !self.is_unready()
-            && !self.is_told_to_stop()
+            && !self.has_run_pre_stop()
             && self.gives_up().is_none()
     }
 
@@ -295,13 +296,27 @@ impl NodeRecord {
 
     /// Whether the workload is being stopped, so that its exit or a failing probe is not a failure.
     pub fn is_stopping(&self) -> bool {
-        self.is_told_to_stop()
+        self.has_run_pre_stop()
             || self.is_under_way(ActionKind::Hook(HookPoint::PreStop))
             || self.is_under_way(CommandKind::CancelBootstrap)
     }
 
+    /// Whether an exit of the workload would be unexpected, because nothing is stopping it.
+    pub fn ends_by_itself(&self) -> bool {
+        self.deletion.is_none() && !self.is_stopping()
+    }
+
+    /// The workload that an agent's exit report in `session` refers to.
+    ///
+    /// Returns `None` if the report should be ignored, because the session is over or the workload
+    /// is being stopped.
+    pub fn exited_workload(&self, session: SessionId) -> Option<&ProviderMetadata> {
+        let counts = self.stage.session() == Some(session) && self.ends_by_itself();
+        self.stage.workload().filter(|_| counts)
+    }
+
     /// Whether the pre-stop hook of the current workload has completed or was skipped.
-    pub(crate) fn is_told_to_stop(&self) -> bool {
+    pub(crate) fn has_run_pre_stop(&self) -> bool {
         self.hook_mark(HookPoint::PreStop).is_some_and(|mark| self.hooks.passed == Some(mark))
     }
 

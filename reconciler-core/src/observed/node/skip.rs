@@ -1,7 +1,7 @@
 //! Excludes time in which the driver did not run from every deadline.
 //!
-//! After a suspend, a forward clock jump or SIGSTOP, the clock shows time in which nothing could make progress.
-//! Timers that only delay a retry are left alone: an early retry does no harm.
+//! After a suspend, a forward clock jump or SIGSTOP, the clock shows time in which nothing could
+//! make progress. Timers that only delay a retry are left alone: an early retry does no harm.
 
 use alloc::vec::Vec;
 
@@ -14,7 +14,8 @@ use crate::{
 impl ClusterState {
     /// Postpones every deadline by `gap`, the time up to `now` in which the driver did not run.
     ///
-    /// Call it before anything is folded or decided at `now`. Returns the slots whose records have changed.
+    /// Call it before anything is folded or decided at `now`. Returns the slots whose records have
+    /// changed.
     pub fn skip_time(&mut self, gap: Millis, now: Timestamp) -> Vec<LogicalNodeId> {
         for (group, rollout) in &mut self.rollouts {
             if let Some(deadline) = &mut rollout.deadline {
@@ -48,7 +49,8 @@ fn postpone(record: &mut NodeRecord, gap: Millis, updating: bool, now: Timestamp
     }
     let end = |at: &mut Timestamp| *at = at.after(gap);
     let start = |at: &mut Timestamp| *at = at.after(gap).min(now).max(*at);
-    // An observation window counts from when the node became ready. One that was over before the gap stays over.
+    // An observation window counts from when the node became ready. One that was over before the
+    // gap stays over.
     let observation = record.policy.update.observation;
     let observed = record.ready_since().is_some_and(|since| {
         updating && observation > Millis::ZERO && since.after(observation).after(gap) > now

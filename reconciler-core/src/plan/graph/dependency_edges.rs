@@ -8,7 +8,7 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::predecessors::After;
 use crate::{
-    desired::{ClusterShape, GateCondition, HookPoint, RunNodeGroupSpec, Waiters},
+    desired::{ClusterShape, Dependents, GateCondition, HookPoint, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind},
     id::GroupId,
     limits,
@@ -31,7 +31,7 @@ enum Milestone {
 #[derive(Debug)]
 pub(crate) struct DependencyEdges<'a> {
     /// The dependency graph. If it is empty, no steps are recorded.
-    waiters: Waiters<'a>,
+    waiters: Dependents<'a>,
     steps: BTreeMap<(GroupId, Milestone), Vec<StepKey>>,
 }
 
@@ -40,7 +40,7 @@ impl<'a> DependencyEdges<'a> {
     pub(crate) fn new(base: &'a ClusterShape, target: &'a ClusterShape) -> Self {
         let dropped = base.groups().filter(|spec| target.group(&spec.group).is_none());
         let gates = target.groups().chain(dropped).map(|spec| (&spec.group, &spec.policy.after));
-        Self { waiters: Waiters::of(gates), steps: BTreeMap::new() }
+        Self { waiters: Dependents::of(gates), steps: BTreeMap::new() }
     }
 
     /// Records a step.

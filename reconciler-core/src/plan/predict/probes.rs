@@ -65,7 +65,7 @@ fn pass<'a>(
     record: &'a NodeRecord,
     (kind, probe): (ProbeKind, &'a Arc<Probe>),
 ) -> impl Iterator<Item = Fact> + 'a {
-    let had = record.trial(kind).map_or(0, |trial| trial.passes);
+    let had = record.probe_status(kind).map_or(0, |trial| trial.passes);
     let session = record.stage.session();
     session.into_iter().flat_map(move |session| {
         (had..probe.successes).map(move |_| Fact::Probed {

@@ -127,7 +127,7 @@ impl ExplainInputs<'_> {
     fn capacity_users(&self) -> Vec<Blocker> {
         let orphans = self.state.into_iter().flat_map(GroupState::orphans);
         let named = orphans.filter(|(_, owned)| !owned.site.spent).map(|(provider, owned)| {
-            format!("the removal of orphan {} at provider {provider}", owned.told())
+            format!("the removal of orphan {} at provider {provider}", owned.description())
         });
         let deleting = self.state.map_or(0, GroupState::deleting);
         let terminating =
@@ -138,8 +138,9 @@ impl ExplainInputs<'_> {
     /// The orphan that has the slot's name. An operator must remove it.
     fn name_conflicts(&self, provider: &ProviderName) -> Vec<Blocker> {
         let orphan = self.state.zip(self.record).and_then(|(state, one)| state.squatter(one));
-        let named = orphan
-            .map(|owned| format!("the manual removal of {} at provider {provider}", owned.told()));
+        let named = orphan.map(|owned| {
+            format!("the manual removal of {} at provider {provider}", owned.description())
+        });
         named.into_iter().map(Blocker::only).collect()
     }
 

@@ -195,7 +195,9 @@ impl Group<'_> {
     fn add_awaited_probes(&self, rows: &mut Vec<Outstanding>) {
         let target = self.observed.rollout(self.name).map(|rollout| rollout.target);
         let records = self.seen.into_iter().flat_map(GroupState::records);
-        for record in records.filter(|one| Some(one.revision) == target && one.is_on_trial()) {
+        for record in
+            records.filter(|one| Some(one.revision) == target && one.is_liveness_pending())
+        {
             if record.hold.is_none() && !record.is_working() {
                 self.add(rows, &record.slot, &probes::awaited(record, ProbeKind::Liveness));
             }

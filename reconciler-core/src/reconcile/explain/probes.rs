@@ -18,7 +18,8 @@ pub(crate) fn facts(record: &NodeRecord) -> Vec<(&'static str, Known)> {
     ];
     let mut facts = Vec::new();
     for (kind, (name, since)) in ProbeKind::ALL.into_iter().zip(names) {
-        let (Some(probe), Some(trial)) = (record.policy.probes.of(kind), record.trial(kind)) else {
+        let (Some(probe), Some(trial)) = (record.policy.probes.of(kind), record.probe_status(kind))
+        else {
             continue;
         };
         facts.push((name, Known::Text(ProbeText { trial, probe }.to_string())));

@@ -59,7 +59,7 @@ fn take_room(side: AttemptSide, group: &mut GroupContext<'_>) -> Option<Rule> {
 /// Other slots of the group are not affected.
 pub(crate) fn occupied(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
     let orphan = group.observed.group(&group.name)?.squatter(record)?;
-    Some(Rule::Occupied(record.spec.provider.clone(), orphan.told()))
+    Some(Rule::Occupied(record.spec.provider.clone(), orphan.description()))
 }
 
 /// Blocks new leases at the revision of a stalled update. Existing ones continue.

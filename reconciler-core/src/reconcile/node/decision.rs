@@ -103,7 +103,9 @@ impl<'a> GroupContext<'a> {
             calm: spec.is_some_and(|spec| is_calm(observed, spec, now)),
             owning,
             orphans,
-            crowded: state.zip(spec).is_some_and(|(state, spec)| state.crowded(spec.count) > 0),
+            crowded: state
+                .zip(spec)
+                .is_some_and(|(state, spec)| state.excess_orphans(spec.count) > 0),
             room: count
                 .saturating_sub(owning.saturating_sub(seconds))
                 .min(count.saturating_add(surge).saturating_sub(owning))

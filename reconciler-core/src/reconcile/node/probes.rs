@@ -15,7 +15,7 @@ use crate::{
 
 /// The rule for a node that waits for a probe to pass.
 pub(crate) fn awaited(record: &NodeRecord, kind: ProbeKind) -> Rule {
-    let message = record.trial(kind).map_or_else(Redacted::default, |trial| {
+    let message = record.probe_status(kind).map_or_else(Redacted::default, |trial| {
         trial.trouble.as_ref().unwrap_or(&trial.said).clone()
     });
     Rule::AwaitProbe(kind, record.verdict(kind), message)

@@ -89,7 +89,7 @@ fn is_starting_normally(record: &NodeRecord) -> bool {
         | NodeStage::EndpointKnown { .. }
         | NodeStage::BootstrapRunning { .. }
         | NodeStage::SwactorJoined { .. }
-        | NodeStage::HandedOff { .. } => free && healthy() && !record.is_told_to_stop(),
+        | NodeStage::HandedOff { .. } => free && healthy() && !record.has_run_pre_stop(),
         NodeStage::LeaseRequested
         | NodeStage::Dormant { .. }
         | NodeStage::Failed { .. }

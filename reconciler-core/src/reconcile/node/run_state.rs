@@ -98,7 +98,7 @@ fn is_to_be_replaced(
 /// Finishes a stop that was cancelled after its pre-stop hook ran, because a hook cannot be undone.
 /// A start follows.
 pub(crate) fn finishes_stop(record: &NodeRecord) -> Option<Decision> {
-    if record.is_told_to_stop() { cancel(record) } else { None }
+    if record.has_run_pre_stop() { cancel(record) } else { None }
 }
 
 /// The next step for a node that should be stopped.

@@ -72,7 +72,7 @@ impl Budget {
             freeze,
             keeps: freeze.is_some() || dependency_status.keeps_old(wanted),
             successor_blocked,
-            occupied: state.squatted().collect(),
+            occupied: state.occupied_slots().collect(),
             ..Self::default()
         };
         if freeze.is_none() && state.hold().is_none() {
@@ -191,11 +191,12 @@ fn is_replaceable(record: &NodeRecord) -> bool {
 /// as unavailable.
 pub(crate) fn unproven(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> u32 {
     let observation = wanted.policy.update.observation;
-    let on_trial = state.on_trial_at(wanted.revision);
+    let on_trial = state.liveness_pending_at(wanted.revision);
     if observation.get() == 0 {
         return on_trial;
     }
     let new = state.newly_ready(observation, now).take_while(|it| it.slot.index < wanted.count);
-    let observed = new.filter(|it| it.revision == wanted.revision && !it.is_on_trial()).count();
+    let observed =
+        new.filter(|it| it.revision == wanted.revision && !it.is_liveness_pending()).count();
     on_trial.saturating_add(u32::try_from(observed).unwrap_or(u32::MAX))
 }

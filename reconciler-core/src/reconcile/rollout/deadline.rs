@@ -54,7 +54,7 @@ fn is_blocked_by_orphan(
 ) -> bool {
     let can_surge = group.spare > 0 && group.budget.is_some();
     let full = group.orphans > 0 && group.room == 0 && !can_surge;
-    let mut named = state.squatted().filter_map(|index| state.record(index));
+    let mut named = state.occupied_slots().filter_map(|index| state.record(index));
     full || named.any(|record| record.revision != wanted.revision || !record.may_own())
 }
 
@@ -66,7 +66,7 @@ fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> bo
         let observed = one.ready_since().is_some_and(|since| since.after(observation) <= now);
         observed && one.unproven_probe().is_none()
     };
-    state.on_trial_at(wanted.revision) > 0
+    state.liveness_pending_at(wanted.revision) > 0
         || state.unsettled_as(wanted).any(|record| {
             let candidate = record.side(AttemptSide::Second).filter(|one| !proven(one));
             (runs(record) && !record.is_ready()) || candidate.is_some_and(runs)

@@ -63,7 +63,7 @@ fn served_before(known: &Rollout, state: &GroupState) -> Option<Prior> {
 /// A rollback target for an update that has none, if another revision now has a ready node. The
 /// counts avoid a walk over the slots in every pass.
 fn new_rollback_target(known: &Rollout, state: &GroupState) -> Option<Prior> {
-    let lacks = known.way_back(known.target) == Err(RollbackUnavailable::NothingServed);
+    let lacks = known.rollback_target(known.target) == Err(RollbackUnavailable::NothingServed);
     if !lacks || state.ready() == state.ready_at(known.target) {
         return None;
     }
@@ -78,7 +78,8 @@ fn is_proven(
     wanted: &RunNodeGroupSpec,
     now: Timestamp,
 ) -> bool {
-    let untried = wanted.count_on() == 0 && known.done == 0 && known.way_back(known.target).is_ok();
+    let untried =
+        wanted.count_on() == 0 && known.done == 0 && known.rollback_target(known.target).is_ok();
     wanted.policy.kind == GroupKind::Job
         || known.reverts
         || (!untried && unproven(state, wanted, now) == 0)
@@ -110,7 +111,7 @@ fn failed(
         format!("{slot}: {why}")
     } else if state.stuck(known.target) > 0 {
         String::from("a node of the new revision is held")
-    } else if late && state.on_trial_at(known.target) > 0 {
+    } else if late && state.liveness_pending_at(known.target) > 0 {
         String::from("a node of the new revision did not pass its liveness probe in time")
     } else if late {
         String::from("no further node of the new revision became ready in time")
@@ -124,7 +125,7 @@ fn failed(
         Some(RolloutChange::Fail { code, text })
     };
     let hold = |end| fail(HoldCode::UpdateStalled, end);
-    match (wanted.policy.update.on_failure, known.way_back(known.target)) {
+    match (wanted.policy.update.on_failure, known.rollback_target(known.target)) {
         (OnFailure::Hold, _) => {
             hold("the group is held until you release it or change its configuration")
         }

@@ -106,10 +106,10 @@ impl Dice {
         let index = self.small(4);
         match self.below(8) {
             0 => plain.switched(true),
-            1 => plain.anew(),
+            1 => plain.restarted(),
             2 => plain.switched_slot(index, true, count),
-            3 => plain.anew_slot(index),
-            4 => plain.anew().switched_slot(index, true, count),
+            3 => plain.restarted_slot(index),
+            4 => plain.restarted().switched_slot(index, true, count),
             _ => plain,
         }
     }

@@ -117,7 +117,7 @@ fn every_combination_is_decided_as_the_model_says() {
         let (record, shape, now) = (row.record(), row.shape(), row.now());
         let plain = |power: &DesiredRunState| power.clone();
         let asked: [&dyn Fn(&DesiredRunState) -> DesiredRunState; 3] =
-            [&plain, &|p| p.switched(true), &|p| p.anew()];
+            [&plain, &|p| p.switched(true), &|p| p.restarted()];
         for asked in asked {
             let shape = powered(&shape, "web", asked);
             reasons(&state([record.clone()]), &shape, now);

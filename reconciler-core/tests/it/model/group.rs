@@ -121,7 +121,7 @@ impl<'a> Sight<'a> {
             **name == record.spec.provider && owned.slot == record.slot && !own
         };
         let (name, owned) = self.squatters().find(here)?;
-        Some(Rule::Occupied(name.clone(), owned.told()))
+        Some(Rule::Occupied(name.clone(), owned.description()))
     }
 
     fn orphans(&self) -> u32 {

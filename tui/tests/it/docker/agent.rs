@@ -105,7 +105,7 @@ fn a_cut_network_ends_nobody() {
     fleet.world.until_written();
     let told = fleet.world.events_of("agent", "web-0");
     let texts: Vec<_> = told.iter().map(|event| event["text"].as_str().unwrap()).collect();
-    assert!(texts.contains(&"its agent is heard of again"), "{texts:?}");
+    assert!(texts.contains(&"the agent reconnected"), "{texts:?}");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
 }
 

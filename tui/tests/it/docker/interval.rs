@@ -89,7 +89,7 @@ fn the_observed_time_of_a_container_outlives_drivers() {
     assert_eq!((&one["attempt"], &one["stage"]), (&2.into(), &"handed-off".into()), "{view}");
     let told = fleet.world.events_of("stage", "web-0");
     let over = told.iter().find_map(|event| {
-        let took = event["text"].as_str()?.contains("takes the place");
+        let took = event["text"].as_str()?.contains("replaced attempt");
         event["at"].as_u64().filter(|_| took)
     });
     let over = over.unwrap_or_else(|| panic!("{told:?}"));
