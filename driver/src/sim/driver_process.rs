@@ -1,4 +1,5 @@
-//! One driver of a story: the product's loop, step by step, until it is killed, told to stop, or gives up.
+//! One simulated driver process. It steps the real event loop until it is killed, is stopped or
+//! fails.
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
@@ -21,17 +22,17 @@ use crate::{
     start_on,
 };
 
-/// How long the world must have been still before a run counts as settled: two listings of each provider.
+/// How long the world must be quiet before a run counts as settled: enough for two listings of each
+/// provider.
 const QUIET_MS: u64 = 70_000;
 
-/// A driver that was started.
 pub(crate) struct Life {
     pub(crate) number: usize,
     pub(crate) inbox: UnboundedSender<Message>,
 }
 
-/// Takes the run, and drives until the driver ends; the scene is told of it then.
-#[expect(clippy::disallowed_methods, reason = "each driver of a story is a task")]
+/// Starts a driver that takes over the run. The supervisor is notified when it exits.
+#[expect(clippy::disallowed_methods, reason = "each simulated driver is a task")]
 pub(crate) fn begin(stage: &Stage) -> Life {
     let number = stage.with(|scene| {
         scene.lives.push(Fortune::default());
@@ -40,18 +41,18 @@ pub(crate) fn begin(stage: &Stage) -> Life {
     let driver = start_on(options(stage), |_, wake| Ok::<_, ()>(ground(stage, number, wake)));
     let (driver, inbox) = match driver {
         Ok(driver) => driver.into_parts(),
-        // Nothing in the making of this ground fails.
+        // Unreachable: building the simulated backends cannot fail.
         Err(()) => return Life { number, inbox: unbounded_channel().0 },
     };
     stage.with(|scene| {
         let fence = scene.disk.fence();
-        scene.tell(&format!("driver {number} takes the run with fence {fence}"));
+        scene.tell(&format!("driver {number} starts with fence {fence}"));
     });
     drop(inbox.send(Message::FileChanged));
     let stage = stage.clone();
     let operator = Operator::new(stage.clone(), inbox.clone());
     tokio::spawn(async move {
-        live(&stage, number, driver, operator).await;
+        run_event_loop(&stage, number, driver, operator).await;
         stage.with(|scene| {
             scene.kill(number);
             scene.ended.send(number).unwrap_or_default();
@@ -75,7 +76,7 @@ fn options(stage: &Stage) -> Options {
     let file = stage.clone();
     let load = move || {
         let (number, shape) = file.with(|scene| scene.file.clone());
-        let shape = shape.ok_or("it cannot be read")?;
+        let shape = shape.ok_or("the file cannot be read")?;
         let shape = reconciler_core::desired::ClusterShape::clone(&shape);
         let digest = format!("content {number}");
         Ok(Content { shape, providers: BTreeMap::new(), digest, auto: true })
@@ -97,8 +98,8 @@ fn options(stage: &Stage) -> Options {
     }
 }
 
-/// Steps the loop until its end.
-async fn live(stage: &Stage, number: usize, mut driver: EventLoop, mut operator: Operator) {
+/// Steps the event loop until the driver exits.
+async fn run_event_loop(stage: &Stage, number: usize, mut driver: EventLoop, mut operator: Operator) {
     let mut news = stage.with(|scene| scene.news.subscribe());
     stage.with(|scene| registry::check(scene, &Event::Began { driver: &driver }));
     driver.begin();
@@ -114,12 +115,12 @@ async fn live(stage: &Stage, number: usize, mut driver: EventLoop, mut operator:
             biased;
             changed = news.changed() => drop(changed),
             wake = driver.woken() => {
-                hang(stage, number).await;
+                stall(stage, number).await;
                 if stage.is_dead(number) {
                     return;
                 }
                 if let Err(error) = driver.step(wake) {
-                    return stage.with(|scene| scene.tell(&format!("driver {number} gives up: {error}")));
+                    return stage.with(|scene| scene.tell(&format!("driver {number} failed: {error}")));
                 }
                 driver.log_events();
             }
@@ -132,8 +133,8 @@ async fn live(stage: &Stage, number: usize, mut driver: EventLoop, mut operator:
     }
 }
 
-/// Does nothing for as long as the story has it.
-async fn hang(stage: &Stage, number: usize) {
+/// Sleeps for as long as the scenario stalls this driver.
+async fn stall(stage: &Stage, number: usize) {
     loop {
         let left = stage.with(|scene| {
             let until = scene.lives.get(number).map_or(0, |fortune| fortune.stalled_until);
@@ -146,13 +147,13 @@ async fn hang(stage: &Stage, number: usize) {
     }
 }
 
-/// Holds the laws against a driver that did all it could, and keeps what the story asks to see.
+/// Checks the invariants after a step, and records the run's status if the liveness phase needs it.
 fn stepped(scene: &mut Scene, number: usize, driver: &EventLoop) {
     let now = scene.now();
     scene.book.stepped(now);
     registry::check(scene, &Event::Stepped { life: number, driver });
     if scene.broken.is_some() {
-        // A driver that spins would keep the story from its end.
+        // A spinning driver would keep the simulation from ending.
         return scene.kill(number);
     }
     if number + 1 < scene.lives.len() || scene.seen.is_none() {
@@ -160,7 +161,7 @@ fn stepped(scene: &mut Scene, number: usize, driver: &EventLoop) {
     }
     let published = driver.snapshot(scene.wall());
     let resting = driver.is_idle();
-    // A run that was rolled back is at rest like one that has converged.
+    // Treat a rolled-back run as converged.
     let shape = published.shape.as_ref().clone().with_failed_updates([]);
     let published = Snapshot { shape: shape.into(), ..published };
     let seen = Seen::of(driver, published.state(), resting, scene.wall());

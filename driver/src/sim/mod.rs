@@ -1,10 +1,11 @@
-//! The deterministic simulator: the driver's own loop, dispatcher and fold on virtual time, in a world that fails,
-//! lies and dies by a story that one seed tells.
+//! A deterministic simulator. It runs the real event loop, dispatcher and fold on virtual time,
+//! with a simulated journal, providers and clock that inject faults.
 //!
-//! [`Scenario`] says what happens, [`run`] plays it and holds every law of [`LAWS`] against every event, [`shrink`] makes
-//! a story that breaks a law short, and [`Bug`] lists the faults that it must find.
+//! [`generate`] builds a [`Scenario`] from a seed. [`run`] runs it and checks [`INVARIANTS`] after
+//! every event. [`shrink`] minimizes a failing scenario. [`Bug`] lists seeded defects that the
+//! simulator must find.
 //!
-//! Not here: anything that the product runs. Only this module swaps the journal, the providers and the clock.
+//! None of this is part of the `levelhead` program.
 
 pub(crate) mod bugs;
 mod driver_process;

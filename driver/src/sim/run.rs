@@ -1,4 +1,4 @@
-//! Playing a story: inputs at their times, a new driver after each death, then the fair tail.
+//! Runs a scenario: applies its inputs, restarts crashed drivers, and ends with the liveness phase.
 
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -9,35 +9,36 @@ use super::{
     supervisor::Cast,
 };
 
-/// How a story went.
+/// The result of a simulation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// What happened, a line per event.
+    /// The trace, with one line per event.
     pub trace: String,
-    /// The first law that broke.
+    /// The first invariant violation, if any.
     pub broken: Option<Broken>,
 }
 
-/// Plays a story. The same story gives the same outcome, byte for byte.
+/// Runs a scenario. The same scenario always gives exactly the same outcome.
 ///
 /// # Panics
-/// If the machine has no timer to build a runtime on.
+///
+/// Panics if a tokio runtime cannot be built.
 pub fn run(story: &Scenario) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .build()
-        .expect("a runtime without threads and input needs nothing");
+        .expect("a runtime without threads or I/O can always be built");
     let scene = runtime.block_on(async {
-        let (tell_ended, ended) = unbounded_channel();
-        let stage = Stage::new(story, tell_ended);
+        let (notify_ended, ended) = unbounded_channel();
+        let stage = Stage::new(story, notify_ended);
         let mut cast = Cast::begin(&stage, story, ended);
         if cast.play(story).await {
             liveness::play(&mut cast).await;
         }
         stage
     });
-    // Effects of dead drivers end with the runtime; what they would still do is not part of the story.
+    // Drop the runtime first, so that effects of dead drivers cannot add to the trace.
     drop(runtime);
     scene.with(|scene| Outcome {
         trace: std::mem::take(&mut scene.trace),

@@ -1,4 +1,5 @@
-//! One story under way: the world, the journal's disk, the drivers' fates, the trace, and the first law that broke.
+//! The state of a running simulation: provider resources, the journal, driver processes, the trace
+//! and the first violation.
 
 use std::{
     collections::VecDeque,
@@ -26,40 +27,39 @@ use super::{
 };
 use crate::{runtime::event_loop::EventLoop, view::RunState};
 
-/// What becomes of a driver.
+/// The state of a driver process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Fortune {
-    /// True once its process is gone.
     pub(crate) dead: bool,
-    /// Until when it does nothing, in milliseconds of the story.
+    /// When its current stall ends, in simulated milliseconds.
     pub(crate) stalled_until: u64,
 }
 
-/// How the run stands as its driver shows it.
+/// The status of the run, as its driver reports it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
-    /// True if all is as declared.
     pub(crate) converged: bool,
-    /// True if nothing is under way or to be decided.
+    /// True if no work is in flight or waiting for a decision.
     pub(crate) resting: bool,
-    /// True if nothing falls due by itself.
+    /// True if no timer is pending.
     pub(crate) idle: bool,
-    /// Slots and groups that are held.
+    /// Slots and groups on hold.
     pub(crate) held: Vec<String>,
     /// Groups whose update is paused.
     pub(crate) paused: Vec<String>,
-    /// Groups that rest, wholly or in part.
+    /// Groups that are stopped, fully or in part.
     pub(crate) off: Vec<String>,
-    /// Groups that wait at a gate.
+    /// The number of groups waiting for a dependency.
     pub(crate) gated: u32,
-    /// Leases without a record, as reported.
+    /// The lease IDs of the reported orphans.
     pub(crate) orphans: Vec<String>,
-    /// What it says of every slot that is not steady.
+    /// The reason given for each slot that is not steady.
     pub(crate) reasons: Vec<String>,
 }
 
 impl Seen {
-    /// What a driver shows. The scene is at hand, so the driver's clock, which asks it, must not be.
+    /// Reads the status from a driver. The caller holds the simulation's lock, so this must not
+    /// call the driver's clock, which takes it too.
     pub(crate) fn of(driver: &EventLoop, state: RunState, resting: bool, wall: Timestamp) -> Self {
         let (cluster, shape) = (driver.controller().cluster(), driver.controller().shape());
         let paused = cluster.rollouts().filter(|(_, rollout)| rollout.paused);
@@ -79,12 +79,12 @@ impl Seen {
         }
     }
 
-    /// True if nothing more is to happen.
+    /// Returns true if the run has converged and nothing more will happen.
     pub(crate) const fn settled(&self) -> bool {
         self.converged && self.resting && self.idle
     }
 
-    /// True if it says why the run is not as declared.
+    /// Returns true if the driver gives a reason why the run has not converged.
     pub(crate) fn explained(&self) -> bool {
         !(self.held.is_empty() && self.paused.is_empty() && self.orphans.is_empty())
             || self.gated > 0
@@ -103,52 +103,52 @@ fn held(cluster: &ClusterState) -> Vec<String> {
     held
 }
 
-/// The state of a story under way.
 pub(crate) struct Scene {
     pub(crate) seed: u64,
     pub(crate) bug: Option<Bug>,
     begun: Instant,
-    /// How far the wall clock is from the story's, in milliseconds.
+    /// The offset of the wall clock from simulated time, in milliseconds.
     pub(crate) skew: i64,
     pub(crate) land: Land,
-    /// What is synced.
+    /// The durable content of the journal.
     pub(crate) disk: MemoryStore,
-    /// When the present driver took the run, in milliseconds of the story.
+    /// When the current driver took over, in simulated milliseconds.
     pub(crate) taken_at: u64,
     pub(crate) lives: Vec<Fortune>,
-    /// Where the driver is to die next.
+    /// The point at which the driver crashes next.
     pub(crate) doom: Option<Moment>,
-    /// How long the driver hangs once it has written its next intents, in milliseconds, while its run is taken.
+    /// How long the driver stalls after journaling its next intents, in milliseconds, while another
+    /// takes over.
     pub(crate) usurped: Option<u64>,
-    /// Tells that a driver ended, or that its run is to be taken.
+    /// Tells the supervisor that a driver exited or should be taken over.
     pub(crate) ended: UnboundedSender<usize>,
-    /// How long the next write takes, in milliseconds, and whether it fails.
+    /// The duration of the next write in milliseconds, and whether it fails.
     pub(crate) slow_write: Option<u64>,
     pub(crate) full: bool,
-    /// The content of the followed file: its number, and what it declares; nothing if it cannot be read.
+    /// The version and content of the watched file. The content is `None` if it is unreadable.
     pub(crate) file: (u64, Option<Arc<reconciler_core::desired::ClusterShape>>),
-    /// What operators ask for, in order; the first is being asked.
+    /// The queue of operator requests. The first one is in progress.
     pub(crate) asks: VecDeque<Input>,
-    /// Tells drivers that a death or an ask is there.
+    /// Wakes the drivers when one is killed or a request is queued.
     pub(crate) news: watch::Sender<u64>,
-    /// How the run stands, once somebody wants to see it.
+    /// The latest status of the run. It is tracked only in the liveness phase.
     pub(crate) seen: Option<Seen>,
-    /// True if the story ends as soon as the run rests; and once it has.
+    /// Whether the simulation ends when the run settles, and whether it has ended.
     pub(crate) settles: bool,
     pub(crate) over: bool,
-    /// When something last happened in the world, in milliseconds of the story.
+    /// When the world last changed, in simulated milliseconds.
     pub(crate) stirred_at: u64,
     pub(crate) book: Book,
     pub(crate) trace: String,
     pub(crate) broken: Option<Broken>,
 }
 
-/// A handle on it.
+/// A shared handle to the simulation.
 #[derive(Clone)]
 pub(crate) struct Stage(Arc<Mutex<Scene>>);
 
 impl Stage {
-    /// The beginning of a story; to be called on its own runtime.
+    /// Creates the initial state. Call it on the simulation's runtime.
     pub(crate) fn new(story: &Scenario, ended: UnboundedSender<usize>) -> Self {
         let scene = Scene {
             seed: story.seed,
@@ -182,17 +182,16 @@ impl Stage {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reads or changes the scene.
+    /// Runs `change` with the state locked.
     pub(crate) fn with<T>(&self, change: impl FnOnce(&mut Scene) -> T) -> T {
         change(&mut self.lock())
     }
 
-    /// True if a driver's process is gone.
     pub(crate) fn is_dead(&self, life: usize) -> bool {
         self.with(|scene| scene.is_dead(life))
     }
 
-    /// The wall clock.
+    /// Returns the simulated wall clock.
     pub(crate) fn clock(&self) -> crate::Clock {
         let stage = self.clone();
         Arc::new(move || stage.with(|scene| scene.wall()))
@@ -200,29 +199,28 @@ impl Stage {
 }
 
 impl Scene {
-    /// Milliseconds since the beginning.
+    /// Returns the simulated milliseconds since the start.
     pub(crate) fn now(&self) -> u64 {
         u64::try_from((Instant::now() - self.begun).as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// The wall clock.
     pub(crate) fn wall(&self) -> Timestamp {
         Timestamp::from_millis((DAWN_MS + self.now()).saturating_add_signed(self.skew))
     }
 
-    /// True of what no look shows yet, where the wall clock jumped: a lag is measured by that clock, so that it
-    /// passes for gone before its time.
+    /// Returns true for a resource that is not visible yet after a clock jump. Visibility delays
+    /// are measured on the wall clock, so the driver may conclude too early that it is gone.
     pub(crate) fn hides(&self, thing: &Thing) -> bool {
         self.book.jumped && thing.visible_at > self.now()
     }
 
-    /// Notes that something happens in the world.
+    /// Records that the world changed.
     pub(crate) fn stir(&mut self) {
         self.stirred_at = self.now();
         self.land.moved();
     }
 
-    /// Notes that an operator wants something.
+    /// Queues an operator request, unless it is already queued.
     pub(crate) fn ask(&mut self, input: Input) {
         if !self.asks.contains(&input) {
             self.asks.push_back(input);
@@ -230,12 +228,11 @@ impl Scene {
         }
     }
 
-    /// True if a driver's process is gone.
     pub(crate) fn is_dead(&self, life: usize) -> bool {
         self.lives.get(life).is_none_or(|fortune| fortune.dead)
     }
 
-    /// Ends a driver's process: what it had not synced is lost, what it had sent goes on.
+    /// Kills a driver. Its unsynced commits are lost, and its effects in flight continue.
     pub(crate) fn kill(&mut self, life: usize) {
         if let Some(fortune) = self.lives.get_mut(life).filter(|fortune| !fortune.dead) {
             fortune.dead = true;
@@ -244,7 +241,7 @@ impl Scene {
         }
     }
 
-    /// True if the present driver is to die at `moment`, and it is `life`; it is dead then.
+    /// Kills the driver and returns true if it is the current one and is due to crash at `moment`.
     pub(crate) fn dies_at(&mut self, moment: Moment, life: usize) -> bool {
         let now = self.doom == Some(moment) && life + 1 == self.lives.len();
         if now {
@@ -254,7 +251,8 @@ impl Scene {
         now
     }
 
-    /// Lets a driver hang that has just written intents, if the story has it so, and its run be taken meanwhile.
+    /// If a takeover is pending, stalls the driver that just journaled intents and has another one
+    /// started.
     pub(crate) fn usurp(&mut self, life: usize) {
         let Some(length) = self.usurped.filter(|_| life + 1 == self.lives.len()) else { return };
         self.usurped = None;
@@ -263,20 +261,20 @@ impl Scene {
         self.ended.send(life).unwrap_or_default();
     }
 
-    /// Writes a line of the trace.
+    /// Appends a line to the trace.
     pub(crate) fn tell(&mut self, line: &str) {
         let now = self.now();
         let line = format!("{now:>9} {line}\n");
         self.trace.push_str(&line);
     }
 
-    /// The workload on a lease ends, if it runs.
+    /// Makes the workload of a lease exit, if it is running.
     pub(crate) fn exit(&mut self, id: &str, code: i32) {
         let Some(thing) = self.land.things.get_mut(id).filter(|thing| thing.runs()) else { return };
         thing.exit = Some(ExitStatus::Code(code));
         let attempt = thing.attempt;
         self.book.causes.insert(attempt);
-        self.tell(&format!("{id} ends with {code}"));
+        self.tell(&format!("{id} exits with {code}"));
         self.stir();
     }
 }

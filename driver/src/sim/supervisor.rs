@@ -1,4 +1,4 @@
-//! Who plays a story: the clock that its inputs come by, and a new driver after each that ended.
+//! Applies a scenario's inputs on schedule, and starts a new driver whenever one exits.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,23 +17,22 @@ use super::{
 };
 use crate::mailbox::message::{Message, StopReason};
 
-/// How soon a driver that ended by itself is started again, in milliseconds.
+/// The default delay before restarting a driver, in milliseconds.
 const RESTART_MS: u64 = 1_000;
 
-/// Who plays.
 pub(crate) struct Cast {
     pub(crate) stage: Stage,
     begun: Instant,
     life: Life,
     ended: UnboundedReceiver<usize>,
-    /// How long the next driver waits, in milliseconds.
+    /// The delay before the next driver starts, in milliseconds.
     pause: u64,
     /// When the next driver starts.
     next_life: Option<Instant>,
 }
 
 impl Cast {
-    /// The first driver takes the run.
+    /// Starts the first driver.
     pub(crate) fn begin(stage: &Stage, story: &Scenario, ended: UnboundedReceiver<usize>) -> Self {
         let shape = fleet::shape(&story.groups).ok().map(Arc::new);
         stage.with(|scene| scene.file = (1, shape));
@@ -47,7 +46,7 @@ impl Cast {
         }
     }
 
-    /// Lets happen what the story tells; false if a law broke meanwhile.
+    /// Applies all inputs. Returns false if an invariant was violated.
     pub(crate) async fn play(&mut self, story: &Scenario) -> bool {
         for timed in &story.inputs {
             self.until(self.begun + Duration::from_millis(timed.at)).await;
@@ -59,12 +58,11 @@ impl Cast {
         true
     }
 
-    /// True once a law broke.
     pub(crate) fn is_broken(&self) -> bool {
         self.stage.with(|scene| scene.broken.is_some())
     }
 
-    /// Lets the world go on until `at`, and starts a driver after each that ended.
+    /// Runs the simulation until `at`, restarting drivers as they exit.
     pub(crate) async fn until(&mut self, at: Instant) {
         loop {
             let next_life = self.next_life.unwrap_or(at);
@@ -78,7 +76,7 @@ impl Cast {
                         let pause = std::mem::replace(&mut self.pause, RESTART_MS);
                         self.next_life = Some(Instant::now() + Duration::from_millis(pause));
                     } else {
-                        // It hangs: the run is taken while it does.
+                        // The driver is stalled, not dead: start another one to take over.
                         self.life = begin(&self.stage);
                     }
                 }

@@ -1,6 +1,6 @@
-//! The seeded bugs: faults of the kinds that such a program has in earnest, each made by a wrapper of one seam.
+//! Seeded bugs: realistic defects, each injected by wrapping the journal or a provider.
 //!
-//! They are the test of the simulator: each must be found, so that a story without findings means something.
+//! They test the simulator itself. It must find every one, or a clean run would mean nothing.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,48 +8,48 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Bug {
-    /// The journal says "kept" of intents before they are.
+    /// The journal acknowledges intents before they are durable.
     EffectBeforeIntent,
-    /// The journal says "kept" of what an operator asked before it is.
+    /// The journal acknowledges an operator's change before it is durable.
     PromiseBeforeSync,
-    /// The journal writes records apart from the steps that back them.
+    /// The journal commits records separately from their steps.
     TornCommit,
-    /// The journal takes what a driver writes whose run was taken.
+    /// The journal accepts writes from a driver that has lost the run.
     UnfencedWrites,
-    /// The dispatcher reads the fence once and keeps it.
+    /// The dispatcher reads the fence once and caches it.
     StaleFence,
-    /// A driver that takes over performs anew what was performed already.
+    /// A new driver repeats steps that have already completed.
     StepReplayed,
-    /// A driver that takes over forgets how long it has to wait.
+    /// A new driver loses the backoff deadlines.
     BackoffForgotten,
-    /// A driver that takes over forgets what was under way.
+    /// A new driver loses the effects in flight.
     PendingForgotten,
-    /// A driver that takes over forgets the lease of a failed attempt.
+    /// A new driver loses the lease of a failed attempt.
     LeaseForgotten,
-    /// A driver that takes over forgets what was held.
+    /// A new driver loses the holds.
     HoldForgotten,
-    /// A driver that takes over forgets what was to go.
+    /// A new driver loses the pending deletions.
     DeletionForgotten,
-    /// A driver that takes over forgets which update is under way.
+    /// A new driver loses the updates in progress.
     RolloutForgotten,
-    /// A driver that takes over forgets what groups wait for.
+    /// A new driver loses the dependencies between groups.
     GatesForgotten,
-    /// A provider says "absent" of what the last listing lacked.
+    /// A provider reports a resource as absent because the last listing missed it.
     ListingIsProof,
-    /// A provider says "absent" of what it could not look at.
+    /// A provider reports a resource as absent when the inspection failed.
     BlindIsAbsent,
-    /// A provider says "surely not" where the answer was lost.
+    /// A provider reports a definite failure when the response was lost.
     DoubtIsRefusal,
-    /// A provider says "gone" as soon as it was asked to destroy.
+    /// A provider reports a resource as gone as soon as its destruction is requested.
     DestroyBelieved,
-    /// A provider lists only what it knows the maker of.
+    /// A provider leaves foreign resources out of its listings.
     OrphansHidden,
-    /// A provider reports ends of workloads that run.
+    /// A provider reports exits of workloads that are still running.
     ExitInvented,
 }
 
 impl Bug {
-    /// Every one.
+    /// All seeded bugs.
     pub const ALL: [Self; 19] = [
         Self::EffectBeforeIntent,
         Self::PromiseBeforeSync,

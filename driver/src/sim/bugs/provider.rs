@@ -1,4 +1,4 @@
-//! The seeded bugs of providers: a wrapper that says other things than the provider within.
+//! A provider wrapper that injects the seeded provider bugs.
 
 use std::{
     collections::BTreeSet,
@@ -19,7 +19,7 @@ use reconciler_core::{
 use super::catalog::Bug;
 use crate::sim::simulation::Stage;
 
-/// `inner`, with the seeded bug of the story if that is one of providers.
+/// Wraps `inner` if the scenario's seeded bug is a provider bug.
 pub(crate) fn faulty(stage: &Stage, inner: Arc<dyn Provider>) -> Arc<dyn Provider> {
     match stage.with(|scene| scene.bug) {
         Some(
@@ -29,19 +29,17 @@ pub(crate) fn faulty(stage: &Stage, inner: Arc<dyn Provider>) -> Arc<dyn Provide
             | Bug::DestroyBelieved
             | Bug::OrphansHidden
             | Bug::ExitInvented),
-        ) => Arc::new(Faulty { inner, bug, seen: Mutex::default() }),
+        ) => Arc::new(Faulty { inner, bug, memory: Mutex::default() }),
         _ => inner,
     }
 }
 
-/// A provider with a bug.
 struct Faulty {
     inner: Arc<dyn Provider>,
     bug: Bug,
-    seen: Mutex<Memory>,
+    memory: Mutex<Memory>,
 }
 
-/// What it remembers for its bug.
 #[derive(Default)]
 struct Memory {
     listed: Option<BTreeSet<Uuid>>,
@@ -50,12 +48,12 @@ struct Memory {
 
 impl Faulty {
     fn memory<T>(&self, use_it: impl FnOnce(&mut Memory) -> T) -> T {
-        use_it(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner))
+        use_it(&mut self.memory.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn said<T>(&self, result: Result<T, EffectFailure>) -> Result<T, EffectFailure> {
-        let sure = |failure| EffectFailure { certainty: Certainty::Definite, ..failure };
-        if self.bug == Bug::DoubtIsRefusal { result.map_err(sure) } else { result }
+    fn misreport<T>(&self, result: Result<T, EffectFailure>) -> Result<T, EffectFailure> {
+        let definite = |failure| EffectFailure { certainty: Certainty::Definite, ..failure };
+        if self.bug == Bug::DoubtIsRefusal { result.map_err(definite) } else { result }
     }
 }
 
@@ -69,7 +67,7 @@ impl Provider for Faulty {
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
-        Box::pin(async move { self.said(self.inner.create_lease(ctx, request).await) })
+        Box::pin(async move { self.misreport(self.inner.create_lease(ctx, request).await) })
     }
 
     fn lookup_endpoint<'a>(
@@ -101,17 +99,17 @@ impl Provider for Faulty {
         lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
-            let look = self.inner.inspect(run, slot, attempt, lease).await;
+            let inspection = self.inner.inspect(run, slot, attempt, lease).await;
             let absent = self.memory(|memory| {
                 let listed = memory.listed.as_ref();
                 let unlisted = listed.is_some_and(|listed| !listed.contains(&attempt.uuid));
                 let destroyed = memory.destroyed.contains(&attempt.uuid);
-                let blind = matches!(look, Inspection::Unknown { .. });
+                let unknown = matches!(inspection, Inspection::Unknown { .. });
                 (self.bug == Bug::ListingIsProof && unlisted)
                     || (self.bug == Bug::DestroyBelieved && destroyed)
-                    || (self.bug == Bug::BlindIsAbsent && blind)
+                    || (self.bug == Bug::BlindIsAbsent && unknown)
             });
-            if absent { Inspection::Absent } else { look }
+            if absent { Inspection::Absent } else { inspection }
         })
     }
 
@@ -123,7 +121,7 @@ impl Provider for Faulty {
         self.memory(|memory| memory.destroyed.insert(ctx.attempt.uuid));
         Box::pin(async move {
             let result = self.inner.destroy_lease(ctx, lease).await;
-            if self.bug == Bug::DestroyBelieved { Ok(()) } else { self.said(result) }
+            if self.bug == Bug::DestroyBelieved { Ok(()) } else { self.misreport(result) }
         })
     }
 
@@ -133,7 +131,7 @@ impl Provider for Faulty {
         start: &'a StartRequest,
         sink: SessionSink,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
-        Box::pin(async move { self.said(self.inner.start_bootstrap(ctx, start, sink).await) })
+        Box::pin(async move { self.misreport(self.inner.start_bootstrap(ctx, start, sink).await) })
     }
 
     fn cancel_bootstrap<'a>(

@@ -1,4 +1,4 @@
-//! The seeded bugs of the journal's seam, and of what a driver takes over from it.
+//! The seeded bugs in the journal and in recovery from it.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use reconciler_core::{
 
 use super::catalog::Bug;
 
-/// What a driver with `bug` takes over.
+/// Corrupts the recovered state as `bug` requires.
 pub(crate) fn taken_over(bug: Option<Bug>, mut recovered: Recovered) -> Recovered {
     let Some(bug) = bug else { return recovered };
     for record in &mut recovered.records {
@@ -67,7 +67,7 @@ fn without_gates(shape: &ClusterShape) -> ClusterShape {
     same.unwrap_or_else(|_| shape.clone())
 }
 
-/// True if a journal with `bug` says at once that `commit` is kept.
+/// Returns true if `bug` makes the journal acknowledge `commit` before writing it.
 pub(crate) fn says_at_once(bug: Option<Bug>, commit: &Commit) -> bool {
     match bug {
         Some(Bug::EffectBeforeIntent) => !commit.intents.is_empty(),
@@ -76,7 +76,7 @@ pub(crate) fn says_at_once(bug: Option<Bug>, commit: &Commit) -> bool {
     }
 }
 
-/// The two halves of a commit that is torn, if `bug` tears it.
+/// Splits a commit in two, if `bug` tears it.
 pub(crate) fn torn(bug: Option<Bug>, commit: &Commit) -> Option<(Commit, Commit)> {
     if bug != Some(Bug::TornCommit) || commit.intents.is_empty() {
         return None;
@@ -86,7 +86,7 @@ pub(crate) fn torn(bug: Option<Bug>, commit: &Commit) -> Option<(Commit, Commit)
     Some((first, Commit { records: Vec::new(), ..commit.clone() }))
 }
 
-/// The answer to `intents` of a journal that never wrote them.
+/// Fakes an acknowledgement of `intents` without writing them.
 pub(crate) fn sealed(ticket: Ticket, fence: Fence, intents: Vec<Intent>) -> Option<Committed> {
     let mut store = MemoryStore::new();
     while store.fence() < fence {

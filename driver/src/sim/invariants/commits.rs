@@ -1,4 +1,4 @@
-//! Laws of what is synced: what one commit may make of the records before it.
+//! Invariants of journal commits: the changes that one commit may make to the records.
 
 use checkpoint::model::record::RecordWrite;
 use reconciler_core::{
@@ -19,10 +19,10 @@ fn unless(broken: bool, why: impl FnOnce() -> String) -> Verdict {
     if broken { Err(why()) } else { Ok(()) }
 }
 
-/// Asks `ask` of each record that a commit writes: the slot, the record before, and after.
+/// Calls `check` with the slot, the old record and the new record of each write in a commit.
 fn each(
     event: &Event<'_>,
-    mut ask: impl FnMut(&LogicalNodeId, Option<&NodeRecord>, Option<&NodeRecord>) -> Verdict,
+    mut check: impl FnMut(&LogicalNodeId, Option<&NodeRecord>, Option<&NodeRecord>) -> Verdict,
 ) -> Verdict {
     let Event::Written(written) = event else { return Ok(()) };
     written.commit.records.iter().try_for_each(|write| {
@@ -31,7 +31,7 @@ fn each(
             RecordWrite::Remove(slot) => (slot, None),
         };
         let before = written.before.get(slot).and_then(Option::as_deref);
-        ask(slot, before, after)
+        check(slot, before, after)
     })
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn lease_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
             let there = scene.land.things.get(lease).is_some_and(|thing| !scene.hides(thing));
             (there && !proven && !kept(lease)).then_some(lease)
         });
-        lost.map_or(Ok(()), |lease| Err(format!("{slot} forgets {lease}, which exists")))
+        lost.map_or(Ok(()), |lease| Err(format!("{slot} lost track of {lease}, which still exists")))
     })
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn loss_proven(scene: &Scene, event: &Event<'_>) -> Verdict {
                 && !was.is_some_and(failed)
                 && !scene.book.causes.contains(&one.attempt.uuid)
         });
-        new.map_or(Ok(()), |one| Err(format!("{slot} failed for no cause: {:?}", one.stage)))
+        new.map_or(Ok(()), |one| Err(format!("{slot} failed without a cause: {:?}", one.stage)))
     })
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn backoff_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
         let Some(due) = was.not_before.filter(|due| *due > wall) else { return Ok(()) };
         let nearer = is.not_before.is_none_or(|now| now < due);
         unless(nearer && is.failures >= was.failures, || {
-            format!("{slot} was to wait until {due:?}, and now until {:?}", is.not_before)
+            format!("the backoff of {slot} moved from {due:?} to {:?}", is.not_before)
         })
     })
 }
@@ -93,7 +93,7 @@ pub(crate) fn deletion_final(_scene: &Scene, event: &Event<'_>) -> Verdict {
             let going = was.is_some_and(|was| was.deletion.is_some());
             going && one.deletion.is_none() && !one.is_destroyed()
         });
-        back.map_or(Ok(()), |one| Err(format!("{slot} #{} is to stay again", one.attempt.ordinal)))
+        back.map_or(Ok(()), |one| Err(format!("the deletion of {slot} #{} was cancelled", one.attempt.ordinal)))
     })
 }
 
@@ -102,7 +102,7 @@ pub(crate) fn identity_new(scene: &Scene, event: &Event<'_>) -> Verdict {
         let back = attempts(after).find(|one| scene.book.buried.contains(&one.attempt.uuid));
         back.map_or(Ok(()), |one| {
             let AttemptId { ordinal, uuid } = one.attempt;
-            Err(format!("{slot} #{ordinal} is {uuid}, as an attempt of a record that is gone"))
+            Err(format!("{slot} #{ordinal} reuses {uuid} from a removed record"))
         })
     })
 }
@@ -126,7 +126,7 @@ pub(crate) fn backed(scene: &Scene, event: &Event<'_>) -> Verdict {
             .filter_map(|one| one.pending.as_ref())
             .find(|pending| scene.disk.step(pending.step).is_none());
         bare.map_or(Ok(()), |p| {
-            Err(format!("{slot} waits for step {}, which nobody wrote", p.step))
+            Err(format!("{slot} waits for step {}, which is not in the journal", p.step))
         })
     })
 }
@@ -146,7 +146,7 @@ pub(crate) fn gates_shut(scene: &Scene, event: &Event<'_>) -> Verdict {
             let (have, want) = opened(scene, written, &row.shape, on, *condition);
             unless(have < want, || {
                 format!(
-                    "{} goes on although {on} has {have} of {want} {}",
+                    "{} proceeds although {on} has {have} of {want} {}",
                     intent.slot,
                     condition.as_str()
                 )
@@ -156,14 +156,16 @@ pub(crate) fn gates_shut(scene: &Scene, event: &Event<'_>) -> Verdict {
     Ok(())
 }
 
-/// True for a slot of a service whose node failed or was lost: it waits for no job again.
+/// Returns true for a service slot whose node failed or was lost. Its repair does not wait for a
+/// job again.
 fn is_repaired(scene: &Scene, slot: &LogicalNodeId) -> bool {
     let records = scene.disk.records().filter(|record| record.slot == *slot);
     let mut attempts = records.flat_map(|record| record.attempts());
     attempts.any(|one| one.policy.kind == GroupKind::Service && one.backoff.failures > 0)
 }
 
-/// How many nodes of a group had come to a gate's condition before a commit, or have with it; and how many must.
+/// Returns how many nodes of a group met a gate's condition before or after a commit, and how many
+/// must.
 fn opened(
     scene: &Scene,
     written: &Written<'_>,
@@ -191,11 +193,11 @@ pub(crate) fn numbers_rise(scene: &Scene, event: &Event<'_>) -> Verdict {
     let Event::Written(written) = event else { return Ok(()) };
     let present = scene.disk.fence();
     unless(written.mine < present, || {
-        format!("driver {} writes under fence {}, which is {present}", written.life, written.mine)
+        format!("driver {} writes with fence {} after {present}", written.life, written.mine)
     })?;
     let (pass, _, step) = written.numbers;
     let old = written.commit.pass.as_ref().is_some_and(|row| row.pass <= pass);
-    unless(old, || format!("a pass follows pass {pass} with no higher number"))?;
+    unless(old, || format!("the pass number did not increase after {pass}"))?;
     let old = written.commit.intents.iter().any(|intent| intent.step <= step);
-    unless(old, || format!("a step follows step {step} with no higher number"))
+    unless(old, || format!("the step number did not increase after {step}"))
 }

@@ -1,6 +1,7 @@
-//! What a story has shown so far, as far as laws ask for it: calls, looks, causes and promises.
+//! The history of a simulation, as far as the invariants need it.
 //!
-//! It is written from the world's side only, so that no law believes what the driver believes.
+//! It is recorded from the world's side only, so that no invariant relies on the driver's own
+//! beliefs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,86 +18,85 @@ use reconciler_core::{
     },
 };
 
-/// How far apart two listings must be to prove an absence (D6), in milliseconds.
+/// The time between two listings that together prove an absence, in milliseconds.
 const GRACE_MS: u64 = 60_000;
 
-/// An effect as it came to a provider.
+/// An effect as a provider received it.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
-    /// The driver's number.
+    /// The index of the driver that sent it.
     pub(crate) life: usize,
-    /// When it came, in milliseconds of the story.
+    /// When it arrived, in simulated milliseconds.
     pub(crate) at: u64,
-    /// When its driver gives up.
+    /// When the driver times out.
     pub(crate) deadline: u64,
     pub(crate) kind: CommandKind,
     pub(crate) provider: String,
     pub(crate) slot: LogicalNodeId,
     pub(crate) attempt: AttemptId,
-    /// The lease that it is about; none where it makes one.
+    /// The target lease, or `None` if the call creates one.
     pub(crate) lease: Option<String>,
     pub(crate) key: IdempotencyKey,
     pub(crate) fence: Fence,
     pub(crate) step: StepId,
     pub(crate) operation: OperationId,
-    /// True once its driver was answered.
+    /// True once the response was sent.
     pub(crate) answered: bool,
 }
 
-/// What was seen so far.
 #[derive(Default)]
 pub(crate) struct Book {
     /// Every call, in order.
     pub(crate) calls: Vec<Call>,
-    /// Attempts of which the world told its driver something that may fail them.
+    /// Attempts for which the driver was given a reason to fail them.
     pub(crate) causes: BTreeSet<Uuid>,
-    /// Attempts whose outcome is in doubt, and since when.
+    /// Attempts with an ambiguous outcome, and since when.
     pub(crate) doubts: BTreeMap<Uuid, u64>,
     /// How many inspections of each attempt gave no answer.
     pub(crate) unanswered: BTreeMap<Uuid, u32>,
-    /// When a look last told something of an attempt.
+    /// When each attempt was last observed.
     pub(crate) looks: BTreeMap<Uuid, u64>,
-    /// When complete listings began to lack an attempt.
+    /// When each attempt was first missing from a complete listing.
     pub(crate) lacking: BTreeMap<Uuid, u64>,
-    /// Attempts that complete listings lacked twice, far enough apart.
+    /// Attempts that were missing from two complete listings at least `GRACE_MS` apart.
     pub(crate) lacked: BTreeSet<Uuid>,
-    /// The steps of an attempt that are not settled.
+    /// The unsettled steps of each attempt.
     pub(crate) open: BTreeMap<Uuid, BTreeSet<StepId>>,
-    /// What may exist of a group while a step makes a lease.
+    /// The size limit of the group when each step was journaled.
     pub(crate) bounds: BTreeMap<StepId, u32>,
     /// Every intent, in order.
     pub(crate) intents: Vec<Intent>,
-    /// The highest ordinal of a slot that a lease was asked for.
+    /// The highest attempt number of each slot for which a lease was requested.
     pub(crate) ordinals: BTreeMap<LogicalNodeId, AttemptOrdinal>,
-    /// Attempts whose lease was given back.
+    /// Attempts whose lease was destroyed.
     pub(crate) destroyed: BTreeSet<Uuid>,
-    /// The attempts that the record of a slot has had.
+    /// Every attempt that a slot's current record has had.
     attempts: BTreeMap<LogicalNodeId, BTreeSet<Uuid>>,
-    /// Attempts of records that are gone.
+    /// Attempts of records that were removed.
     pub(crate) buried: BTreeSet<Uuid>,
-    /// The newest generation that an operator was told of.
+    /// The newest generation that was acknowledged to an operator.
     pub(crate) promised: Generation,
-    /// The newest numbers of the journal.
+    /// The highest pass, operation and step numbers in the journal.
     pub(crate) newest: (PassNumber, OperationId, StepId),
-    /// A moment, and how many steps a driver took within it.
+    /// An instant, and the number of event loop steps taken in it.
     pub(crate) steps: (u64, u32),
-    /// True once the wall clock jumped: ages tell nothing any more.
+    /// True once the wall clock has jumped, which makes ages unreliable.
     pub(crate) jumped: bool,
 }
 
 impl Book {
-    /// Notes that a driver took a step.
+    /// Records one step of the event loop.
     pub(crate) fn stepped(&mut self, now: u64) {
         let (at, n) = self.steps;
         self.steps = if at == now { (at, n + 1) } else { (now, 1) };
     }
 
-    /// Calls of a driver that are under way.
+    /// Returns a driver's calls that are in flight.
     pub(crate) fn under_way(&self, life: usize) -> impl Iterator<Item = &Call> {
         self.calls.iter().rev().take(256).filter(move |call| call.life == life && !call.answered)
     }
 
-    /// Notes that an effect came to a provider.
+    /// Records that an effect reached a provider.
     pub(crate) fn entered(&mut self, call: &Call) {
         if call.kind == CommandKind::CreateLease {
             let highest = self.ordinals.entry(call.slot.clone()).or_default();
@@ -104,20 +104,20 @@ impl Book {
         }
     }
 
-    /// Notes that an effect took hold.
+    /// Records that an effect was applied.
     pub(crate) fn applied(&mut self, call: &Call) {
         if call.kind == CommandKind::DestroyLease {
             self.destroyed.insert(call.attempt.uuid);
         }
     }
 
-    /// Notes that the outcome of an effect is in doubt from `since` on.
+    /// Records that an attempt's outcome is ambiguous from `since` on.
     pub(crate) fn doubt(&mut self, attempt: Uuid, since: u64) {
         self.doubts.insert(attempt, since);
         self.causes.insert(attempt);
     }
 
-    /// Notes that another driver took the run: what was open is in doubt now.
+    /// Records a takeover, which makes the outcome of every open step ambiguous.
     pub(crate) fn taken(&mut self, now: u64) {
         let open = self.open.iter().filter(|(_, steps)| !steps.is_empty());
         for attempt in open.map(|(attempt, _)| *attempt).collect::<Vec<_>>() {
@@ -125,7 +125,7 @@ impl Book {
         }
     }
 
-    /// Notes that the world told of an attempt, and what it told was to be believed.
+    /// Records a reliable observation of an attempt.
     pub(crate) fn looked(&mut self, attempt: Uuid, now: u64) {
         self.looks.insert(attempt, now);
         self.lacking.remove(&attempt);
@@ -134,7 +134,7 @@ impl Book {
         }
     }
 
-    /// Notes that a complete listing lacked an attempt.
+    /// Records that a complete listing did not contain an attempt.
     pub(crate) fn unlisted(&mut self, attempt: Uuid, now: u64) {
         let since = *self.lacking.entry(attempt).or_insert(now);
         if now - since >= GRACE_MS {
@@ -143,7 +143,7 @@ impl Book {
         }
     }
 
-    /// Notes what a commit brought, and what may exist while it is carried out.
+    /// Records a commit, and the group size limits that apply to its intents.
     pub(crate) fn wrote(&mut self, commit: &Commit, shape: Option<&ClusterShape>) {
         for write in &commit.records {
             match write {
@@ -152,7 +152,7 @@ impl Book {
                     had.extend(record.attempts().map(|one| one.attempt.uuid));
                 }
                 RecordWrite::Remove(slot) => {
-                    // The next record of the slot counts its attempts anew, under identities of its own.
+                    // The slot's next record numbers its attempts from the start, with new UUIDs.
                     self.ordinals.remove(slot);
                     self.buried.extend(self.attempts.remove(slot).into_iter().flatten());
                 }
@@ -181,7 +181,7 @@ impl Book {
         }
     }
 
-    /// The newest intents that are settled, under the fence of another driver.
+    /// Returns the two newest settled intents, stamped with `fence`.
     pub(crate) fn replayable(&self, fence: Fence) -> Vec<Intent> {
         let settled = |intent: &&Intent| {
             let open = self.open.get(&intent.attempt.uuid);

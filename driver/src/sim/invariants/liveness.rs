@@ -1,5 +1,6 @@
-//! The fair tail: the faults stop, and the run must come to what is declared, or say what keeps it from that; what it
-//! says must be something that a person can end.
+//! The liveness phase at the end of a scenario.
+//!
+//! All faults stop. The run must then converge, or report a reason that an operator can resolve.
 
 use std::time::Duration;
 
@@ -12,18 +13,18 @@ use crate::sim::{
     supervisor::Cast,
 };
 
-/// How long the run has by itself: longer than any deadline of any policy.
-const ALONE: Duration = Duration::from_mins(30);
-/// How often people help after that, and how long each time takes (R72).
+/// How long the run has to converge without help. It exceeds every policy deadline.
+const UNAIDED: Duration = Duration::from_mins(30);
+/// The number of rounds of operator help after that, and the length of each.
 const ROUNDS: u32 = 64;
 const ROUND: Duration = Duration::from_mins(1);
 
-/// Plays the tail.
+/// Runs the liveness phase.
 pub(crate) async fn play(cast: &mut Cast) {
     cast.stage.with(heal);
-    let alone = Instant::now() + ALONE;
+    let alone = Instant::now() + UNAIDED;
     while Instant::now() < alone {
-        if turn(cast).await {
+        if run_round(cast).await {
             return;
         }
     }
@@ -32,25 +33,25 @@ pub(crate) async fn play(cast: &mut Cast) {
     }
     for _ in 0..ROUNDS {
         cast.stage.with(help);
-        if turn(cast).await {
+        if run_round(cast).await {
             return;
         }
     }
     cast.stage.with(|scene| {
         let reasons = scene.seen.as_ref().map(|seen| seen.reasons.clone());
-        let why = format!("it does not come to rest: {reasons:?}; {:?}", scene.seen);
+        let why = format!("the run does not settle: {reasons:?}; {:?}", scene.seen);
         fail(scene, why);
     });
 }
 
-/// A while; true once the story is over.
-async fn turn(cast: &mut Cast) -> bool {
+/// Runs one round. Returns true if the simulation is over.
+async fn run_round(cast: &mut Cast) -> bool {
     cast.stage.with(finish_jobs);
     cast.until(Instant::now() + ROUND).await;
     cast.stage.with(|scene| scene.over || scene.broken.is_some())
 }
 
-/// The faults stop.
+/// Stops all faults.
 fn heal(scene: &mut Scene) {
     scene.tell("faults stop");
     scene.land.fates.clear();
@@ -70,7 +71,7 @@ fn heal(scene: &mut Scene) {
     scene.stir();
 }
 
-/// Jobs are there to end.
+/// Makes every running job exit successfully.
 fn finish_jobs(scene: &mut Scene) {
     let Some(row) = scene.disk.shape().cloned() else { return };
     let job = |thing: &crate::sim::world::resources::Thing| {
@@ -83,17 +84,17 @@ fn finish_jobs(scene: &mut Scene) {
     }
 }
 
-/// A run that neither goes on nor says why breaks the law (P6, P7); true if it does.
+/// Fails the simulation and returns true if the run is idle, has not converged and gives no reason.
 fn stuck(scene: &mut Scene) -> bool {
     let Some(seen) = scene.seen.clone() else { return false };
     let stuck = !seen.converged && seen.resting && seen.idle && !seen.explained();
     if stuck {
-        fail(scene, format!("it rests, is not as declared, and says nothing of why: {seen:?}"));
+        fail(scene, format!("the run is idle, has not converged and gives no reason: {seen:?}"));
     }
     stuck
 }
 
-/// People do what they are told to: they end holds, let updates go on, switch on, and take strangers away.
+/// Acts as an operator: releases holds, resumes updates, starts stopped groups and removes orphans.
 fn help(scene: &mut Scene) {
     let Some(seen) = scene.seen.clone() else { return };
     for subject in seen.held {
@@ -107,7 +108,7 @@ fn help(scene: &mut Scene) {
     }
     for id in seen.orphans {
         if scene.land.things.remove(&id).is_some() {
-            scene.tell(&format!("somebody takes {id} away"));
+            scene.tell(&format!("an operator removes {id}"));
             scene.stir();
         }
     }

@@ -1,4 +1,5 @@
-//! Laws of a driver at a safe point: what it knows is what is synced, and what rests is as it should be.
+//! Invariants of a driver between steps: its memory matches the journal, and a settled run is
+//! correct.
 
 use reconciler_core::{
     observed::{DeadlinePause, NodeRecord, Rollout, Shared},
@@ -16,14 +17,15 @@ type Verdict = Result<(), String>;
 pub(crate) fn promise_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
     let Event::Stepped { .. } = event else { return Ok(()) };
     let promised = scene.book.promised;
-    let kept = scene.disk.shape().map(|row| row.shape.generation).unwrap_or_default();
-    if kept < promised {
-        return Err(format!("an operator was told of generation {promised}, synced is {kept}"));
+    let stored = scene.disk.shape().map(|row| row.shape.generation).unwrap_or_default();
+    if stored < promised {
+        return Err(format!("generation {promised} was acknowledged, but {stored} is stored"));
     }
     Ok(())
 }
 
-/// Steps that a driver may take within one moment: far more than there are slots and effects in a story.
+/// The maximum number of steps in one instant. It is far more than a scenario has slots and
+/// effects.
 const STEPS_MAX: u32 = 400;
 
 pub(crate) fn sleeps(scene: &Scene, event: &Event<'_>) -> Verdict {
@@ -33,7 +35,7 @@ pub(crate) fn sleeps(scene: &Scene, event: &Event<'_>) -> Verdict {
     }
     let due = driver.controller().next_due();
     Err(format!(
-        "a driver spins at {:?}; due is {due:?}, by its {}",
+        "the driver spins at {:?}; next due {due:?}, trigger {}",
         scene.wall(),
         driver.trigger()
     ))
@@ -54,7 +56,7 @@ pub(crate) fn taken_over(scene: &Scene, event: &Event<'_>) -> Verdict {
     if scene.book.jumped {
         return Ok(());
     }
-    // What was under way is in doubt now; all else is as it was written.
+    // Effects in flight become ambiguous in a takeover. Everything else must match.
     agree(scene, driver, |mut record| {
         (record.pending, record.ambiguity) = (None, None);
         if let Some(second) = &mut record.second {
@@ -64,60 +66,61 @@ pub(crate) fn taken_over(scene: &Scene, event: &Event<'_>) -> Verdict {
     })
 }
 
-/// What a driver knows is what is synced, as `seen` shows both.
-fn agree(scene: &Scene, driver: &EventLoop, seen: impl Fn(NodeRecord) -> NodeRecord) -> Verdict {
+/// Checks that the driver's memory matches the journal, after normalizing records with `normalize`.
+fn agree(scene: &Scene, driver: &EventLoop, normalize: impl Fn(NodeRecord) -> NodeRecord) -> Verdict {
     let state = driver.controller();
     let mut known = state.cluster().groups().flat_map(|(_, group)| group.records());
-    let mut kept = scene.disk.records();
-    let same = |known: &Shared<NodeRecord>, kept: &Shared<NodeRecord>| {
-        let shown = |record: &NodeRecord| serde_json::to_string(&seen(record.clone())).ok();
-        Shared::ptr_eq(known, kept) || known.slot == kept.slot && shown(known) == shown(kept)
+    let mut stored = scene.disk.records();
+    let same = |known: &Shared<NodeRecord>, stored: &Shared<NodeRecord>| {
+        let shown = |record: &NodeRecord| serde_json::to_string(&normalize(record.clone())).ok();
+        Shared::ptr_eq(known, stored) || known.slot == stored.slot && shown(known) == shown(stored)
     };
     loop {
-        match (known.next(), kept.next()) {
+        match (known.next(), stored.next()) {
             (None, None) => break,
-            (Some(known), Some(kept)) if same(known, kept) => {}
-            (known, kept) => return Err(differs(known, kept)),
+            (Some(known), Some(stored)) if same(known, stored) => {}
+            (known, stored) => return Err(differs(known, stored)),
         }
     }
     let holds = state.cluster().groups().filter_map(|(name, group)| Some((name, group.hold()?)));
     if !holds.eq(scene.disk.holds()) {
-        return Err("the holds of groups that are known are not those that are synced".to_owned());
+        return Err("the group holds in memory differ from the journal".to_owned());
     }
     let has_passed = driver.first_round_over();
-    let kept = scene.disk.rollouts().map(|(group, kept)| {
-        let is_as_kept = has_passed || state.cluster().rollout(group) == Some(kept);
-        (group, if is_as_kept { kept.clone() } else { with_respite(kept) })
+    let stored = scene.disk.rollouts().map(|(group, stored)| {
+        let is_unchanged = has_passed || state.cluster().rollout(group) == Some(stored);
+        (group, if is_unchanged { stored.clone() } else { with_paused_deadline(stored) })
     });
-    if !state.cluster().rollouts().map(|(group, known)| (group, known.clone())).eq(kept) {
-        return Err("the updates that are known are not those that are synced".to_owned());
+    if !state.cluster().rollouts().map(|(group, known)| (group, known.clone())).eq(stored) {
+        return Err("the updates in memory differ from the journal".to_owned());
     }
     let shape = scene.disk.shape().is_none_or(|row| row.shape.same_content(state.shape()));
-    let why = || "the shape that is known is not the one that is synced".to_owned();
+    let why = || "the shape in memory differs from the journal".to_owned();
     if shape { Ok(()) } else { Err(why()) }
 }
 
-/// An update as a driver takes it over, which its first pass writes: its clock stands, with all of its time left.
-fn with_respite(kept: &Rollout) -> Rollout {
+/// Returns an update as a new driver has it before its first pass: the deadline is paused with its
+/// full time left.
+fn with_paused_deadline(stored: &Rollout) -> Rollout {
     let respite =
-        DeadlinePause { left: Some(kept.patience), takeovers: kept.respite.takeovers + 1 };
-    Rollout { deadline: None, respite, ..kept.clone() }
+        DeadlinePause { left: Some(stored.patience), takeovers: stored.respite.takeovers + 1 };
+    Rollout { deadline: None, respite, ..stored.clone() }
 }
 
-/// How two records differ, field by field as they are written.
-fn differs(known: Option<&Shared<NodeRecord>>, kept: Option<&Shared<NodeRecord>>) -> String {
-    let (Some(known), Some(kept)) = (known, kept) else {
+/// Describes the serialized fields in which two records differ.
+fn differs(known: Option<&Shared<NodeRecord>>, stored: Option<&Shared<NodeRecord>>) -> String {
+    let (Some(known), Some(stored)) = (known, stored) else {
         let slot =
             |record: Option<&Shared<NodeRecord>>| record.map(|record| record.slot.to_string());
-        return format!("known is {:?}, synced is {:?}", slot(known), slot(kept));
+        return format!("memory has {:?}, the journal has {:?}", slot(known), slot(stored));
     };
     let fields = |record| serde_json::to_value(record).unwrap_or_default();
-    let (one, other) = (fields(known.as_ref()), fields(kept.as_ref()));
+    let (one, other) = (fields(known.as_ref()), fields(stored.as_ref()));
     let names = one.as_object().into_iter().flatten().map(|(name, _)| name);
     let differing = names.filter(|name| one.get(name) != other.get(name));
     let texts = differing.map(|name| format!("{name}: {} / {}", one[name], other[name]));
     let texts: Vec<String> = texts.collect();
-    format!("{} as it is known and as it is synced differs: {}", known.slot, texts.join("; "))
+    format!("{} differs between memory and the journal: {}", known.slot, texts.join("; "))
 }
 
 pub(crate) fn all_accounted(scene: &Scene, event: &Event<'_>) -> Verdict {
@@ -133,7 +136,7 @@ pub(crate) fn all_accounted(scene: &Scene, event: &Event<'_>) -> Verdict {
         !owned && !reported
     });
     lost.map_or(Ok(()), |(id, thing)| {
-        Err(format!("{id} of {} exists, and nobody knows of it", thing.slot))
+        Err(format!("{id} of {} exists, but is neither owned nor an orphan", thing.slot))
     })
 }
 

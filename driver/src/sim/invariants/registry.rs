@@ -1,7 +1,7 @@
-//! The registry of invariants: each law with what it comes from, held against every event of a story.
+//! The list of invariants, which are checked after every event of a simulation.
 //!
-//! A law sees the event, the world, what is synced, and the book; of the driver's own state it sees only what
-//! [`Event::Stepped`](crate::sim::scenario::event::Event::Stepped) shows. What each law asks stands in the `law_` files.
+//! A check sees the event, the simulated world, the journal and the history. It sees the driver's
+//! memory only in the events that carry the driver.
 
 use std::fmt;
 
@@ -11,30 +11,30 @@ use crate::sim::{
     simulation::Scene,
 };
 
-/// What a law says of an event: why it is broken, if it is.
+/// Checks one event, and describes the violation if there is one.
 pub(crate) type Check = fn(&Scene, &Event<'_>) -> Result<(), String>;
 
-/// One invariant.
+/// A property that must hold throughout every simulation.
 pub struct Invariant {
-    /// Its name.
+    /// The name that a violation reports.
     pub name: &'static str,
-    /// Where it comes from: promises, requirements, fault classes, decisions.
+    /// The guarantee that it belongs to, such as `durability` or `fencing`.
     pub cites: &'static str,
-    /// What it says.
+    /// A one-line description.
     pub says: &'static str,
     pub(crate) check: Check,
 }
 
 impl fmt::Debug for Invariant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Law")
+        f.debug_struct("Invariant")
             .field("name", &self.name)
             .field("cites", &self.cites)
             .finish_non_exhaustive()
     }
 }
 
-const fn law(
+const fn invariant(
     name: &'static str,
     cites: &'static str,
     says: &'static str,
@@ -43,69 +43,64 @@ const fn law(
     Invariant { name, cites, says, check }
 }
 
-/// Every law.
+/// All invariants.
 pub const LAWS: [Invariant; 25] = [
-    law("intent-first", "P2 R64 R93", "an effect comes after its intent", effects::intent_first),
-    law("one-effect", "R66", "an attempt has one effect under way", effects::one_effect),
-    law("parallelism", "R98", "no more effects than allowed are under way", effects::parallelism),
-    law("fresh-fence", "P5 D11 R141", "no effect is sent with a stale fence", effects::fresh_fence),
-    law(
+    invariant("intent-first", "durability", "an intent is journaled before its effect is sent", effects::intent_first),
+    invariant("one-effect", "ordering", "an attempt has at most one effect in flight", effects::one_effect),
+    invariant("parallelism", "limits", "the effects in flight stay within the limit", effects::parallelism),
+    invariant("fresh-fence", "fencing", "no effect is sent with a stale fence", effects::fresh_fence),
+    invariant(
         "doubt-looked-at",
-        "D7 R68 R102",
-        "no effect while one is in doubt",
-        effects::doubt_looked_at,
+        "ordering", "an ambiguous outcome is inspected before the next effect",
+        effects::inspected_before_retry,
     ),
-    law("waits-out", "D5 R61", "no lease is asked for before its time", effects::waits_out),
-    law("attempt-once", "D8", "no attempt is made a second time", effects::attempt_once),
-    law(
+    invariant("waits-out", "backoff", "no lease is requested during backoff", effects::respects_backoff),
+    invariant("attempt-once", "identity", "an attempt is never reused", effects::attempt_once),
+    invariant(
         "identity-new",
-        "D2 R30",
-        "an identity that went with its record never comes back",
+        "identity", "the attempt UUIDs of a removed record are never reused",
         commits::identity_new,
     ),
-    law("own-only", "R150 C4", "what is not ours is not touched", effects::own_only),
-    law("one-lease", "R30 D10", "a slot has one lease, or two by surge", effects::one_lease),
-    law("within-count", "D10 C10", "no more exists than count and surge", effects::within_count),
-    law(
+    invariant("own-only", "ownership", "foreign resources are never touched", effects::own_only),
+    invariant("one-lease", "limits", "a slot has one lease, or two with surge", effects::one_lease),
+    invariant("within-count", "limits", "a group never exceeds its count plus surge", effects::within_count),
+    invariant(
         "lease-kept",
-        "D8 C5 R70 R147",
-        "a lease that exists is not forgotten",
+        "ownership", "an existing lease is never forgotten",
         commits::lease_kept,
     ),
-    law(
+    invariant(
         "loss-proven",
-        "P1 D6 C1",
-        "nothing fails without a sign of the world",
+        "evidence", "no attempt fails without an observed cause",
         commits::loss_proven,
     ),
-    law("backoff-kept", "D5 C6", "a due time of backoff never moves nearer", commits::backoff_kept),
-    law("deletion-final", "D8", "a deletion is never cancelled", commits::deletion_final),
-    law("one-open-step", "R66 R102", "an attempt has one open step", commits::one_open_step),
-    law("step-backs-record", "R93", "what a record waits for stands as a step", commits::backed),
-    law("gates-shut", "R167", "nothing is made or started at a shut gate", commits::gates_shut),
-    law("numbers-rise", "C16 R22", "numbers and fences only rise", commits::numbers_rise),
-    law("promise-kept", "P2", "what an operator was told stands", quiescence::promise_kept),
-    law("sleeps", "P4 R57", "a driver with nothing to do waits", quiescence::sleeps),
-    law("all-taken-over", "R101 R177", "who takes the run forgets nothing", quiescence::taken_over),
-    law(
+    invariant("backoff-kept", "backoff", "a backoff is never shortened", commits::backoff_kept),
+    invariant("deletion-final", "ownership", "a deletion is never cancelled", commits::deletion_final),
+    invariant("one-open-step", "ordering", "an attempt has at most one open step", commits::one_open_step),
+    invariant("step-backs-record", "durability", "every pending effect has a journaled step", commits::backed),
+    invariant("gates-shut", "ordering", "no node is created or started before its dependencies", commits::gates_shut),
+    invariant("numbers-rise", "fencing", "sequence numbers and fences only increase", commits::numbers_rise),
+    invariant("promise-kept", "durability", "an acknowledged change is never lost", quiescence::promise_kept),
+    invariant("sleeps", "efficiency", "an idle driver does not spin", quiescence::sleeps),
+    invariant("all-taken-over", "recovery", "a new driver recovers all journaled state", quiescence::taken_over),
+    invariant(
         "disk-is-memory",
-        "R74 R101",
-        "what is synced is what is known",
+        "durability", "the driver's memory matches the journal",
         quiescence::disk_is_memory,
     ),
-    law("all-accounted", "C4 R152", "what exists is owned or reported", quiescence::all_accounted),
-    law("steady-writes-nothing", "R73", "a settled run decides nothing", quiescence::steady),
+    invariant("all-accounted", "ownership", "every resource is owned or reported as an orphan", quiescence::all_accounted),
+    invariant("steady-writes-nothing", "efficiency", "a settled run decides nothing", quiescence::steady),
 ];
 
-/// Holds every law against an event; the first that breaks is kept.
+/// Checks every invariant against an event, and records the first violation.
 pub(crate) fn check(scene: &mut Scene, event: &Event<'_>) {
     if scene.broken.is_some() {
         return;
     }
-    let broken = |law: &Invariant| Some((law.name, (law.check)(scene, event).err()?));
-    if let Some((law, why)) = LAWS.iter().find_map(broken) {
+    let broken = |invariant: &Invariant| Some((invariant.name, (invariant.check)(scene, event).err()?));
+    if let Some((invariant, why)) = LAWS.iter().find_map(broken) {
         let at = scene.now();
-        scene.tell(&format!("BROKEN {law}: {why}"));
-        scene.broken = Some(Broken { law, why, at });
+        scene.tell(&format!("BROKEN {invariant}: {why}"));
+        scene.broken = Some(Broken { law: invariant, why, at });
     }
 }

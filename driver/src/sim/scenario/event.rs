@@ -1,4 +1,4 @@
-//! What happens in a story as laws see it, and the law that broke.
+//! The events that invariants are checked against, and the description of a violation.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -10,37 +10,36 @@ use reconciler_core::{
 
 use crate::{runtime::event_loop::EventLoop, sim::invariants::history::Call};
 
-/// Something that laws are held against.
 pub(crate) enum Event<'a> {
-    /// An effect came to a provider.
+    /// An effect reached a provider.
     Entered(&'a Call),
-    /// An effect took hold.
+    /// A provider applied an effect.
     Applied {
         call: &'a Call,
-        /// True if there is one thing more.
+        /// True if it created a resource.
         new: bool,
     },
-    /// A commit was synced.
+    /// A commit became durable.
     Written(&'a Written<'a>),
-    /// A driver took the run, and has done nothing yet.
+    /// A driver took over the run and has not acted yet.
     Began { driver: &'a EventLoop },
-    /// A driver did all that it could do at a moment.
+    /// A driver finished one step of its event loop.
     Stepped { life: usize, driver: &'a EventLoop },
-    /// The faults are over and the run rests.
+    /// The faults have stopped and the run has settled.
     Settled { driver: &'a EventLoop },
 }
 
-/// A commit that was synced.
+/// A durable commit, with the state before it.
 pub(crate) struct Written<'a> {
     pub(crate) life: usize,
-    /// The fence of its driver.
+    /// The fence of the driver that wrote it.
     pub(crate) mine: Fence,
     pub(crate) commit: &'a Commit,
-    /// The records of its slots before it.
+    /// The previous records of the slots that it writes.
     pub(crate) before: &'a BTreeMap<LogicalNodeId, Option<Shared<NodeRecord>>>,
-    /// Every record before it, where it has intents.
+    /// All previous records. Empty unless the commit has intents.
     pub(crate) all: &'a [Shared<NodeRecord>],
-    /// The newest numbers before it.
+    /// The previous highest pass, operation and step numbers.
     pub(crate) numbers: (PassNumber, OperationId, StepId),
 }
 
@@ -67,13 +66,13 @@ impl fmt::Display for Written<'_> {
     }
 }
 
-/// A law that broke.
+/// An invariant violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broken {
-    /// Which.
+    /// The name of the invariant.
     pub law: &'static str,
-    /// Why, in one line.
+    /// A one-line description.
     pub why: String,
-    /// When, in milliseconds of the story.
+    /// When it happened, in simulated milliseconds.
     pub at: u64,
 }

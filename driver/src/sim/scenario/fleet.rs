@@ -1,4 +1,4 @@
-//! The fleet of a story as the product declares it: groups, policies, shapes and the run's identity.
+//! Converts a scenario's groups into a cluster shape.
 
 use std::sync::Arc;
 
@@ -13,20 +13,20 @@ use reconciler_core::{
 
 use super::model::Group;
 
-/// The run of every story.
+/// The run UUID of every scenario.
 pub(crate) const RUN: Uuid = Uuid::from_bytes([0x51; 16]);
-/// The wall clock at the beginning of every story, in milliseconds; far enough from zero for jumps back.
+/// The wall clock at the start, in milliseconds. It leaves room for backward jumps.
 pub(crate) const DAWN_MS: u64 = 1_000_000_000;
 
-/// Effects under way at once, at most: fewer than most fleets have nodes, so that some wait for a place.
+/// The limit on effects in flight. It is below most fleet sizes, so that some effects have to
+/// queue.
 pub(crate) const PARALLELISM: u32 = 4;
 
-/// The names of the providers of every story.
+/// The names of the simulated providers.
 pub(crate) const NAMES: [&str; 2] = ["strict", "lax"];
 
-/// The name of that run.
 pub(crate) fn run_name() -> RunName {
-    "sim".parse().expect("a run may be called so")
+    "sim".parse().expect("a valid run name")
 }
 
 fn policy(group: &Group) -> Policy {
@@ -43,7 +43,7 @@ fn policy(group: &Group) -> Policy {
     }
 }
 
-/// Probes that a story of minutes has time for.
+/// Probes that are fast enough for a scenario of a few minutes.
 fn probes() -> Probes {
     let check = ProbeCheck::Exec { argv: vec!["ask".to_owned()] };
     let every = |seconds, failures| {
@@ -58,7 +58,7 @@ fn probes() -> Probes {
     }
 }
 
-/// What the nodes of a group are at one revision.
+/// Returns the node spec of a group at a revision.
 pub(crate) fn spec(group: &Group, revision: u32) -> NodeSpec {
     let command = vec!["serve".to_owned(), format!("--revision={revision}")];
     NodeSpec {
@@ -70,7 +70,6 @@ pub(crate) fn spec(group: &Group, revision: u32) -> NodeSpec {
     }
 }
 
-/// The shape that declares `groups`.
 pub(crate) fn shape(groups: &[Group]) -> Result<ClusterShape, ShapeError> {
     let specs = groups.iter().filter_map(|group| {
         let name = group.name.parse().ok()?;
@@ -79,7 +78,7 @@ pub(crate) fn shape(groups: &[Group]) -> Result<ClusterShape, ShapeError> {
     ClusterShape::new(run_name(), RUN, Generation::new(1), specs)
 }
 
-/// `shape` with one group changed by `change`.
+/// Returns `shape` with one group replaced by the result of `change`.
 pub(crate) fn changed(
     shape: &ClusterShape,
     group: &str,

@@ -1,4 +1,4 @@
-//! Telling a story from a seed: a fleet, a mix of faults of which some are off, and what happens when.
+//! Generates a scenario from a seed: a fleet, a random subset of fault kinds, and timed inputs.
 
 use reconciler_core::{
     desired::{GateCondition, GroupKind},
@@ -12,10 +12,10 @@ use super::{
     rng::Dice,
 };
 
-/// How long things happen, in milliseconds; the tail comes after that.
+/// The period in which inputs are scheduled, in milliseconds. The liveness phase follows.
 pub(crate) const LENGTH_MS: u64 = 300_000;
 
-/// The kinds of things that happen; each story leaves some of them out, so that the others come together more often.
+/// The kinds of input. Each scenario omits some, so that the others interact more often.
 #[derive(Clone, Copy)]
 enum Kind {
     Counts,
@@ -26,9 +26,9 @@ enum Kind {
     Releases,
     Effects,
     Listings,
-    Looks,
+    Inspections,
     Nodes,
-    Strangers,
+    ForeignResources,
     Crashes,
     Drivers,
     Clocks,
@@ -44,17 +44,17 @@ const KINDS: [Kind; 15] = [
     Kind::Releases,
     Kind::Effects,
     Kind::Listings,
-    Kind::Looks,
+    Kind::Inspections,
     Kind::Nodes,
-    Kind::Strangers,
+    Kind::ForeignResources,
     Kind::Crashes,
     Kind::Drivers,
     Kind::Clocks,
     Kind::Disks,
 ];
 
-/// The story of a seed.
-pub fn tell(seed: u64) -> Scenario {
+/// Generates the scenario for a seed.
+pub fn generate(seed: u64) -> Scenario {
     let mut dice = Dice::new(seed, "story");
     let groups = fleet(&mut dice);
     let mut kinds: Vec<Kind> = KINDS.into_iter().filter(|_| !dice.one_in(2)).collect();
@@ -63,7 +63,8 @@ pub fn tell(seed: u64) -> Scenario {
     let mut last = 0;
     let mut inputs: Vec<Timed> = (0..n)
         .map(|_| {
-            // What happens early meets a fleet that comes up, and what follows soon meets what the last thing left.
+            // Favour the start, while the fleet comes up, and the moments just after the previous
+            // input.
             let at = match dice.below(4) {
                 0 => dice.below(LENGTH_MS / 10),
                 1 => dice.below(LENGTH_MS),
@@ -71,10 +72,10 @@ pub fn tell(seed: u64) -> Scenario {
             };
             last = at;
             let kind = *dice.pick(&kinds);
-            Timed { at, input: happening(kind, &groups, &mut dice) }
+            Timed { at, input: random_input(kind, &groups, &mut dice) }
         })
         .collect();
-    let groups = asked(groups, &mut inputs, seed);
+    let groups = add_probes(groups, &mut inputs, seed);
     inputs.sort_by_key(|timed| timed.at);
     Scenario { seed, bug: None, groups, inputs }
 }
@@ -106,10 +107,10 @@ fn fleet(dice: &mut Dice) -> Vec<Group> {
     groups
 }
 
-/// Some groups are asked by probes, and their nodes ail at times.
+/// Adds probes and probe faults to some groups.
 ///
-/// The dice are of its own, so that everything else in the story of a seed is as if there were no probes.
-fn asked(groups: Vec<Group>, inputs: &mut Vec<Timed>, seed: u64) -> Vec<Group> {
+/// This uses its own random stream, so it does not affect the rest of a seed's scenario.
+fn add_probes(groups: Vec<Group>, inputs: &mut Vec<Timed>, seed: u64) -> Vec<Group> {
     let mut dice = Dice::new(seed, "probes");
     let groups: Vec<Group> =
         groups.into_iter().map(|group| Group { probed: dice.one_in(3), ..group }).collect();
@@ -129,7 +130,7 @@ fn small(n: u64) -> u32 {
     u32::try_from(n).unwrap_or(u32::MAX)
 }
 
-fn happening(kind: Kind, groups: &[Group], dice: &mut Dice) -> Input {
+fn random_input(kind: Kind, groups: &[Group], dice: &mut Dice) -> Input {
     let group = dice.pick(groups).name.clone();
     let slot = format!("{group}-{}", dice.below(4));
     match kind {
@@ -154,10 +155,10 @@ fn happening(kind: Kind, groups: &[Group], dice: &mut Dice) -> Input {
         Kind::Releases => Input::Release(if dice.one_in(2) { group } else { slot }),
         Kind::Effects => Input::Fault(*dice.pick(&CommandKind::ALL), fate(dice)),
         Kind::Listings => Input::Listing((*dice.pick(&NAMES)).to_owned(), sight(dice)),
-        Kind::Looks => Input::BlindLook,
+        Kind::Inspections => Input::BlindLook,
         Kind::Nodes if dice.one_in(3) => Input::Vanish(slot),
         Kind::Nodes => Input::Exit(slot, i32::from(dice.one_in(2))),
-        Kind::Strangers => Input::Foreign(group, small(dice.below(6))),
+        Kind::ForeignResources => Input::Foreign(group, small(dice.below(6))),
         Kind::Crashes => Input::Crash(moment(dice), dice.between(1, 5_000)),
         Kind::Drivers => match dice.below(3) {
             0 => Input::Stall(dice.between(100, 30_000)),
@@ -169,7 +170,7 @@ fn happening(kind: Kind, groups: &[Group], dice: &mut Dice) -> Input {
             Input::Clock(if dice.one_in(2) { length } else { -length })
         }
         Kind::Disks if dice.one_in(3) => Input::FullDisk,
-        // Not longer than a driver leaves between an intent and its effect.
+        // Stay below the time that a driver allows between an intent and its effect.
         Kind::Disks => Input::SlowDisk(dice.between(50, 4_000)),
     }
 }

@@ -1,7 +1,7 @@
-//! A story: the fleet that it begins with, and what happens when. It is all that a run depends on.
+//! A scenario: the initial fleet and the timed inputs. It fully determines a simulation.
 //!
-//! On disk a story is one JSON value per line: the opening, then each input, so that a story of ten inputs is read at
-//! a glance and edited by deleting lines.
+//! The text format is one JSON value per line: a header, then each input. A scenario can be reduced
+//! by hand by deleting lines.
 
 use reconciler_core::{
     desired::{GateCondition, GroupKind},
@@ -11,39 +11,39 @@ use serde::{Deserialize, Serialize};
 
 use crate::sim::bugs::catalog::Bug;
 
-/// The form of stories that this version reads.
-const FORM: u32 = 1;
+/// The version of the text format.
+const FORMAT_VERSION: u32 = 1;
 
-/// What happens in one run.
+/// The input of one simulation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
-    /// Where latencies come from; also names the story.
+    /// The seed for latencies. It also names the scenario.
     pub seed: u64,
-    /// The fault that the program under test is given, if any.
+    /// The seeded bug to inject, if any.
     pub bug: Option<Bug>,
-    /// The groups that are declared at the beginning.
+    /// The initial groups.
     pub groups: Vec<Group>,
-    /// What happens, in the order of time.
+    /// The inputs, in time order.
     pub inputs: Vec<Timed>,
 }
 
-/// A group that is declared at the beginning.
+/// A group in the initial fleet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Group {
-    /// Its name.
+    /// The group's name.
     pub name: String,
-    /// How many nodes.
+    /// The number of nodes.
     pub count: u32,
-    /// At which provider: `strict` or `lax`.
+    /// The provider: `strict` or `lax`.
     pub provider: String,
-    /// Services or jobs.
+    /// Whether it is a service or a job.
     pub kind: GroupKind,
-    /// How many may exist beyond the count while it is updated.
+    /// The number of extra nodes allowed during an update.
     pub surge: u32,
-    /// The group that it waits for, and until when.
+    /// The group that it depends on, and the condition.
     pub after: Option<(String, GateCondition)>,
-    /// True if its nodes are asked by probes.
+    /// True if its nodes have probes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub probed: bool,
 }
@@ -52,142 +52,142 @@ pub struct Group {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Timed {
-    /// Milliseconds since the beginning.
+    /// Milliseconds since the start.
     pub at: u64,
-    /// What happens.
+    /// The input.
     pub input: Input,
 }
 
-/// Something that happens.
+/// An operator action or a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Input {
-    /// An operator confirms another count.
+    /// An operator scales a group.
     Scale(String, u32),
-    /// An operator confirms another revision of a group.
+    /// An operator changes a group's revision.
     Revise(String, u32),
-    /// The followed file changes: another count.
+    /// A group's count changes in the watched file.
     File(String, u32),
-    /// The followed file changes to something that cannot be read.
+    /// The watched file becomes unreadable.
     BadFile,
-    /// An operator asks a group or slot to begin anew.
+    /// An operator restarts a group or slot.
     Restart(String),
-    /// An operator asks a group or slot to rest.
+    /// An operator stops a group or slot.
     Stop(String),
-    /// An operator asks a group or slot to run.
+    /// An operator starts a group or slot.
     Start(String),
     /// An operator pauses a group's update.
     Pause(String),
-    /// An operator lets a group's update go on.
+    /// An operator resumes a group's update.
     Resume(String),
-    /// An operator takes a group's update back.
+    /// An operator rolls back a group's update.
     Rollback(String),
-    /// An operator ends the holds of a slot or group.
+    /// An operator releases the holds of a slot or group.
     Release(String),
-    /// The next effect of this kind ends so.
+    /// The next effect of this kind has a fault.
     Fault(CommandKind, Fate),
-    /// The next listing of a provider shows this.
+    /// The next listing of a provider has a fault.
     Listing(String, Sight),
-    /// The next look by id shows nothing.
+    /// The next inspection gives no answer.
     BlindLook,
-    /// The workload of a slot ends with this status.
+    /// The workload of a slot exits with this status.
     Exit(String, i32),
-    /// For so many milliseconds the workloads of a slot fail every probe.
+    /// The workloads of a slot fail every probe for this many milliseconds.
     Ill(String, u64),
-    /// For so many milliseconds the workloads of a slot cannot be asked.
+    /// The workloads of a slot cannot be probed for this many milliseconds.
     Mute(String, u64),
-    /// What a provider holds for a slot is gone.
+    /// The resources of a slot disappear from their provider.
     Vanish(String),
-    /// A provider holds something with the run's mark that nobody here made.
+    /// A resource appears that carries the run's labels but that no driver created.
     Foreign(String, u32),
-    /// The driver dies there, and another starts so many milliseconds later.
+    /// The driver crashes at this point, and another starts this many milliseconds later.
     Crash(Moment, u64),
-    /// The driver does nothing for so many milliseconds.
+    /// The driver stalls for this many milliseconds.
     Stall(u64),
-    /// As soon as the driver has written its next intents it does nothing for so many milliseconds, and another one
-    /// takes the run meanwhile.
+    /// After journaling its next intents, the driver stalls for this many milliseconds while
+    /// another one takes over.
     Takeover(u64),
-    /// The driver is told to stop, and another starts so many milliseconds later.
+    /// The driver shuts down gracefully, and another starts this many milliseconds later.
     Quit(u64),
-    /// The wall clock jumps by so many milliseconds.
+    /// The wall clock jumps by this many milliseconds.
     Clock(i64),
-    /// The next write of the journal takes so many milliseconds.
+    /// The next journal write takes this many milliseconds.
     SlowDisk(u64),
-    /// The next write of the journal fails.
+    /// The next journal write fails.
     FullDisk,
 }
 
-/// How an effect ends.
+/// A fault in an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
-    /// It surely fails.
+    /// It fails definitely.
     Refused(FailureClass),
-    /// Its answer is lost, and it was not done.
+    /// It is not applied, and the response is lost.
     LostUndone,
-    /// Its answer is lost, and it was done.
+    /// It is applied, and the response is lost.
     LostDone,
-    /// It is done, and said to have surely failed.
+    /// It is applied, but reported as a definite failure.
     DeniedDone,
-    /// It is not done, and said to be.
+    /// It is not applied, but reported as a success.
     ClaimedUndone,
-    /// It is done long after its time is up.
+    /// It is applied long after its deadline.
     Late,
-    /// The provider's code crashes; whether it was done before.
+    /// The provider panics. True if the effect was applied first.
     Crashed(bool),
 }
 
-/// What a listing shows.
+/// A fault in a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Sight {
-    /// Nothing, as if that were all.
+    /// It is empty, but claims to be complete.
     Empty,
-    /// All but the first thing, as if that were all.
+    /// It omits the first resource, but claims to be complete.
     Short,
-    /// A half, and says so.
+    /// It has half of the resources, and is marked as partial.
     Partial,
-    /// An error.
+    /// It fails.
     Failed,
-    /// Every workload as ended.
+    /// It reports every workload as exited.
     Ended,
-    /// What there is, after this many seconds.
+    /// It is correct, but arrives this many seconds late.
     Slow(u64),
 }
 
-/// Where a driver dies.
+/// The point at which a driver crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Moment {
     /// Between two steps.
     Now,
-    /// When it hands over the next commit: nothing of it is kept.
+    /// On submitting the next commit, which is lost.
     BeforeCommit,
-    /// When the next commit was synced: it never hears of that.
+    /// After the next commit is durable, before the acknowledgement.
     AfterCommit,
-    /// When it is about to ask a provider for the next effect.
+    /// Just before sending the next effect.
     BeforeEffect,
-    /// While its next effect is on its way, which goes on.
+    /// While the next effect is in flight. The effect still runs.
     DuringEffect,
-    /// When its next effect was done, before it hears of that.
+    /// After the next effect is applied, before the response.
     AfterEffect,
 }
 
-/// Why a story cannot be read.
+/// An error from parsing a scenario.
 #[derive(Debug, thiserror::Error)]
 pub enum ScenarioError {
-    /// There is nothing.
-    #[error("the story is empty; its first line must be an opening")]
+    /// The text is empty.
+    #[error("the scenario is empty; its first line must be a header")]
     Empty,
-    /// It has another form.
-    #[error("the story has form {0}, this version reads form {FORM}")]
+    /// The format version is not supported.
+    #[error("unsupported scenario format {0}, expected {FORMAT_VERSION}")]
     Form(u32),
-    /// A line makes no sense.
-    #[error("line {line} makes no sense")]
+    /// A line is invalid.
+    #[error("line {line} is invalid")]
     Line {
-        /// Which, from 1.
+        /// The 1-based line number.
         line: usize,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: serde_json::Error,
     },
@@ -195,38 +195,39 @@ pub enum ScenarioError {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-struct Opening {
-    story: u32,
+struct Header {
+    #[serde(rename = "story")] version: u32,
     seed: u64,
     bug: Option<Bug>,
     groups: Vec<Group>,
 }
 
 impl Scenario {
-    /// Reads a story.
+    /// Parses a scenario.
     ///
     /// # Errors
-    /// Names the first line that makes no sense.
+    ///
+    /// Fails if the text is empty, has another format version, or has an invalid line.
     pub fn read(text: &str) -> Result<Self, ScenarioError> {
         let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
         let mut lines = lines.map(|(at, line)| (at + 1, line));
         let (line, first) = lines.next().ok_or(ScenarioError::Empty)?;
         let wrong = |line| move |source| ScenarioError::Line { line, source };
-        let opening: Opening = serde_json::from_str(first).map_err(wrong(line))?;
-        if opening.story != FORM {
-            return Err(ScenarioError::Form(opening.story));
+        let header: Header = serde_json::from_str(first).map_err(wrong(line))?;
+        if header.version != FORMAT_VERSION {
+            return Err(ScenarioError::Form(header.version));
         }
         let inputs = lines.map(|(line, text)| serde_json::from_str(text).map_err(wrong(line)));
         let inputs = inputs.collect::<Result<_, _>>()?;
-        let Opening { seed, bug, groups, .. } = opening;
+        let Header { seed, bug, groups, .. } = header;
         Ok(Self { seed, bug, groups, inputs })
     }
 
-    /// The story as text that [`Scenario::read`] reads.
+    /// Serializes the scenario in the format that [`Scenario::read`] parses.
     pub fn write(&self) -> String {
         let Self { seed, bug, groups, inputs } = self.clone();
-        let opening = Opening { story: FORM, seed, bug, groups };
-        let mut text = line(&opening);
+        let header = Header { version: FORMAT_VERSION, seed, bug, groups };
+        let mut text = line(&header);
         for input in &inputs {
             text.push_str(&line(input));
         }
@@ -235,27 +236,26 @@ impl Scenario {
 }
 
 fn line(value: &impl Serialize) -> String {
-    let text = serde_json::to_string(value).expect("a story holds nothing that JSON does not");
+    let text = serde_json::to_string(value).expect("a scenario is always valid JSON");
     text + "\n"
 }
 
 #[cfg(test)]
 mod tests {
     use super::{Scenario, ScenarioError};
-    use crate::sim::tell;
+    use crate::sim::generate;
 
-    /// R74: a story that was written is the story that is read.
     #[test]
-    fn a_story_survives_being_written() {
+    fn a_scenario_round_trips_through_text() {
         for seed in 0..20 {
-            let story = tell(seed);
+            let story = generate(seed);
             assert_eq!(Scenario::read(&story.write()).unwrap(), story);
         }
     }
 
     #[test]
-    fn a_line_that_makes_no_sense_is_named() {
-        let text = tell(1).write() + "{\"at\":1,\"input\":\"sleep\"}\n";
+    fn an_invalid_line_is_reported_by_number() {
+        let text = generate(1).write() + "{\"at\":1,\"input\":\"sleep\"}\n";
         let last = text.lines().count();
         let error = Scenario::read(&text).unwrap_err();
         assert!(matches!(error, ScenarioError::Line { line, .. } if line == last), "{error}");

@@ -1,12 +1,13 @@
-//! Random numbers of a story: one stream per purpose, so that taking one input out of a story moves no other draw.
+//! Deterministic random numbers. Each purpose has its own stream, so removing one input from a
+//! scenario changes no other draw.
 
 use std::hash::{Hash, Hasher};
 
-/// A stream of numbers (`SplitMix64`): equal seeds and labels give equal streams on every machine.
+/// A `SplitMix64` stream. The same seed and label give the same numbers on every machine.
 #[derive(Clone, Debug)]
 pub(crate) struct Dice(u64);
 
-/// FNV-1a: the standard library's hasher is keyed anew by each process.
+/// FNV-1a, because the standard hasher is not stable across processes.
 struct Fnv(u64);
 
 impl Hasher for Fnv {
@@ -22,7 +23,6 @@ impl Hasher for Fnv {
 }
 
 impl Dice {
-    /// The stream of `seed` for what `label` names.
     pub(crate) fn new(seed: u64, label: impl Hash) -> Self {
         let mut hasher = Fnv(0xcbf2_9ce4_8422_2325 ^ seed);
         label.hash(&mut hasher);
@@ -36,22 +36,22 @@ impl Dice {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `n`; 0 if `n` is 0.
+    /// Returns a number below `n`, or 0 if `n` is 0.
     pub(crate) fn below(&mut self, n: u64) -> u64 {
         self.next().checked_rem(n).unwrap_or(0)
     }
 
-    /// A number from `low` to `high`, both included.
+    /// Returns a number in `low..=high`.
     pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high.saturating_sub(low) + 1)
     }
 
-    /// True once in `n` times.
+    /// Returns true with probability `1/n`.
     pub(crate) fn one_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
 
-    /// One of `some`; they must not be empty.
+    /// Returns a random element. The slice must not be empty.
     pub(crate) fn pick<'a, T>(&mut self, some: &'a [T]) -> &'a T {
         let at = self.below(some.len() as u64);
         &some[usize::try_from(at).unwrap_or(0)]

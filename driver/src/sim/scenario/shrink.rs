@@ -1,30 +1,31 @@
-//! Making a story that breaks a law short: inputs are taken out while the same law still breaks.
+//! Minimizes a failing scenario by removing parts while it still violates the same invariant.
 
 use super::model::Scenario;
 use crate::sim::run::run;
 
-/// Plays at most so many stories; a few hundred halve every story that a seed tells.
+/// The maximum number of simulations. A few hundred are enough for any generated scenario.
 const RUNS_MAX: usize = 400;
 
-/// The shortest story found that breaks the same law as `story`; `story` itself if it breaks none.
+/// Returns the smallest scenario found that violates the same invariant, or a copy of `scenario` if
+/// it violates none.
 pub fn shrink(story: &Scenario) -> Scenario {
     let Some(law) = run(story).broken.map(|broken| broken.law) else { return story.clone() };
-    let mut shrinking = Shrinking { law, best: story.clone(), left: RUNS_MAX };
-    shrinking.inputs();
-    shrinking.groups();
-    shrinking.counts();
-    shrinking.inputs();
-    shrinking.best
+    let mut shrinker = Shrinker { law, best: story.clone(), left: RUNS_MAX };
+    shrinker.inputs();
+    shrinker.groups();
+    shrinker.counts();
+    shrinker.inputs();
+    shrinker.best
 }
 
-struct Shrinking {
+struct Shrinker {
     law: &'static str,
     best: Scenario,
     left: usize,
 }
 
-impl Shrinking {
-    /// Takes `smaller` if it breaks the same law.
+impl Shrinker {
+    /// Keeps `smaller` if it violates the same invariant.
     fn offer(&mut self, smaller: Scenario) -> bool {
         if self.left == 0 {
             return false;
@@ -37,7 +38,7 @@ impl Shrinking {
         breaks
     }
 
-    /// Takes out runs of inputs, the long ones first.
+    /// Removes ranges of inputs, longest first.
     fn inputs(&mut self) {
         let mut width = self.best.inputs.len().div_ceil(2);
         while width > 0 {

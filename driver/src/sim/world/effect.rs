@@ -1,4 +1,4 @@
-//! An effect on its way through the world: when it comes, when it takes hold, and when its driver is answered.
+//! The life of a simulated effect: it reaches a provider, is applied, and gets a response.
 
 use executor::plugin::EffectContext;
 use reconciler_core::effect::{Certainty, CommandKind, EffectFailure, FailureClass};
@@ -14,21 +14,21 @@ use crate::sim::{
     simulation::{Scene, Stage},
 };
 
-/// Longest that an effect may take by policy, and then some: what comes so late finds its driver gone on.
+/// The delay of a late effect. It exceeds every policy timeout, so the driver has moved on.
 const LATE_MS: u64 = 310_000;
 
-/// How a call goes.
+/// The fault and latencies of one call.
 pub(crate) struct Turn {
-    /// The number of the call in the book.
+    /// The index of the call in the history.
     pub(crate) call: usize,
     pub(crate) fate: Option<Fate>,
-    /// How long the request takes, and the answer, in milliseconds.
+    /// The latencies of the request and the response, in milliseconds.
     pub(crate) there: u64,
     pub(crate) back: u64,
 }
 
 impl Stage {
-    /// Notes that an effect comes to a provider; nothing if its driver is dead before that.
+    /// Records that an effect reaches a provider. Returns `None` if its driver dies first.
     pub(crate) fn enter(
         &self,
         life: usize,
@@ -60,8 +60,8 @@ impl Stage {
             };
             let fate = scene.land.fate(kind);
             let (slot, ordinal) = (&call.slot, call.attempt.ordinal);
-            let how = fate.map_or(String::new(), |fate| format!(" to be {fate:?}"));
-            scene.tell(&format!("driver {life} asks {} of {slot} #{ordinal}{how}", kind.as_str()));
+            let how = fate.map_or(String::new(), |fate| format!(" with fault {fate:?}"));
+            scene.tell(&format!("driver {life} sends {} of {slot} #{ordinal}{how}", kind.as_str()));
             registry::check(scene, &Event::Entered(&call));
             let nth = scene.book.calls.iter().filter(|c| c.attempt == call.attempt).count();
             let mut dice = Dice::new(scene.seed, (ctx.attempt.uuid.as_bytes(), kind, nth));
@@ -76,7 +76,7 @@ impl Stage {
         })
     }
 
-    /// Lets an effect take hold.
+    /// Applies an effect to the resources.
     pub(crate) fn apply<T>(
         &self,
         at: usize,
@@ -102,7 +102,7 @@ impl Stage {
         })
     }
 
-    /// Notes what its driver is answered; dead drivers hear nothing.
+    /// Records the response to a call.
     pub(crate) fn answer<T>(&self, at: usize, result: &Result<T, EffectFailure>) {
         self.with(|scene| {
             let now = scene.now();
@@ -119,7 +119,7 @@ impl Stage {
         });
     }
 
-    /// Notes that what the provider says of a call is not so.
+    /// Records that the provider's response to a call is false.
     pub(crate) fn denies(&self, at: usize) {
         self.with(|scene| {
             let Some(call) = scene.book.calls.get(at) else { return };
@@ -132,13 +132,13 @@ impl Stage {
     }
 }
 
-/// The circumstances of an effect that takes hold.
+/// The context in which an effect is applied.
 pub(crate) struct Doing<'a> {
     pub(crate) call: &'a Call,
     pub(crate) now: u64,
-    /// How long what is made now stays invisible.
+    /// How long a resource that is created now stays invisible.
     pub(crate) hidden_ms: u64,
-    /// True if its driver may know what it does: it lives, drives, and still waits.
+    /// True if the driver can learn the outcome: it is alive, owns the run and is still waiting.
     pub(crate) known: bool,
 }
 

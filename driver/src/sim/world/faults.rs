@@ -1,4 +1,4 @@
-//! What happens to providers, workloads, clocks and disks as a story has it.
+//! Injects a scenario's faults into providers, workloads, the clock and the disk.
 
 use reconciler_core::id::{Fence, Uuid};
 
@@ -8,7 +8,6 @@ use crate::sim::{
     simulation::Scene,
 };
 
-/// Lets an input happen.
 pub(crate) fn happens(scene: &mut Scene, input: &Input) {
     match input {
         Input::Fault(kind, fate) => scene.land.fates.push((*kind, *fate)),

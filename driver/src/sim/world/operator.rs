@@ -1,4 +1,5 @@
-//! The people of a story: they ask a driver for changes as a face does, and ask again while what they saw is stale.
+//! A simulated operator. It requests changes as a front end does, and retries when its plan is
+//! stale.
 
 use std::collections::BTreeMap;
 
@@ -20,55 +21,54 @@ use crate::{
     view::{AcceptedView, Edit, Refusal, RefusalKind, ReleaseView},
 };
 
-/// How often somebody asks again when what they saw was stale.
+/// The maximum number of tries for a request whose plan is stale.
 const TRIES: u32 = 5;
 
 type Reply<T> = oneshot::Receiver<Result<T, Refusal>>;
 
-/// What was asked and is not answered.
-enum Open {
+/// A request that is waiting for its response.
+enum Pending {
     Change(Reply<AcceptedView>),
-    Look(Reply<ReleaseView>),
+    Preview(Reply<ReleaseView>),
     Release(Reply<ReleaseView>),
 }
 
-/// Who asks one driver.
+/// The operator of one driver.
 pub(crate) struct Operator {
     stage: Stage,
     inbox: UnboundedSender<Message>,
-    open: Option<Open>,
+    pending: Option<Pending>,
     tries: u32,
 }
 
 impl Operator {
-    /// Nobody has asked yet.
     pub(crate) fn new(stage: Stage, inbox: UnboundedSender<Message>) -> Self {
-        Self { stage, inbox, open: None, tries: 0 }
+        Self { stage, inbox, pending: None, tries: 0 }
     }
 
-    /// Hears answers, and asks for the next thing.
+    /// Polls the pending request, and sends the next one when it is done.
     pub(crate) fn turn(&mut self, life: usize, driver: &EventLoop) {
         if self.stage.with(|scene| life + 1 < scene.lives.len()) {
             return;
         }
-        if let Some(open) = self.open.take() {
-            self.open = self.hear(open);
+        if let Some(pending) = self.pending.take() {
+            self.pending = self.poll_response(pending);
         }
-        if self.open.is_some() || !driver.first_round_over() {
+        if self.pending.is_some() || !driver.first_round_over() {
             return;
         }
         let Some(input) = self.stage.with(|scene| scene.asks.front().cloned()) else { return };
-        self.open = if let Input::Release(subject) = &input {
-            Some(Open::Look(self.release(subject, None)))
+        self.pending = if let Input::Release(subject) = &input {
+            Some(Pending::Preview(self.release(subject, None)))
         } else {
             self.change(&input, driver)
         };
     }
 
-    fn hear(&mut self, open: Open) -> Option<Open> {
-        match open {
-            Open::Change(mut reply) => match reply.try_recv() {
-                Err(oneshot::error::TryRecvError::Empty) => return Some(Open::Change(reply)),
+    fn poll_response(&mut self, pending: Pending) -> Option<Pending> {
+        match pending {
+            Pending::Change(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Change(reply)),
                 Err(oneshot::error::TryRecvError::Closed) => {}
                 Ok(Ok(accepted)) => {
                     self.stage.with(|scene| {
@@ -78,16 +78,16 @@ impl Operator {
                 }
                 Ok(Err(refusal)) => self.refused(&refusal),
             },
-            Open::Look(mut reply) => match reply.try_recv() {
-                Err(oneshot::error::TryRecvError::Empty) => return Some(Open::Look(reply)),
+            Pending::Preview(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Preview(reply)),
                 Err(oneshot::error::TryRecvError::Closed) => {}
                 Ok(Ok(view)) => {
-                    return Some(Open::Release(self.release(&view.subject, Some(view.hash))));
+                    return Some(Pending::Release(self.release(&view.subject, Some(view.hash))));
                 }
                 Ok(Err(refusal)) => self.refused(&refusal),
             },
-            Open::Release(mut reply) => match reply.try_recv() {
-                Err(oneshot::error::TryRecvError::Empty) => return Some(Open::Release(reply)),
+            Pending::Release(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Release(reply)),
                 Err(oneshot::error::TryRecvError::Closed) => {}
                 Ok(Ok(_)) => self.done("released"),
                 Ok(Err(refusal)) => self.refused(&refusal),
@@ -100,7 +100,7 @@ impl Operator {
         self.tries = 0;
         self.stage.with(|scene| {
             let input = scene.asks.pop_front();
-            scene.tell(&format!("{what}: {}", said(input.as_ref())));
+            scene.tell(&format!("{what}: {}", describe(input.as_ref())));
         });
     }
 
@@ -119,10 +119,10 @@ impl Operator {
         reply
     }
 
-    /// Plans a change, and asks for what the plan showed.
-    fn change(&mut self, input: &Input, driver: &EventLoop) -> Option<Open> {
+    /// Plans a change and requests that exact plan.
+    fn change(&mut self, input: &Input, driver: &EventLoop) -> Option<Pending> {
         let Some(edit) = edit(input, driver.controller()) else {
-            self.done("makes no sense");
+            self.done("not applicable");
             return None;
         };
         let planner = driver.controller().prepare_plan(&edit, driver.now());
@@ -137,17 +137,17 @@ impl Operator {
                     Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
                 let ask = Request::Apply { edit, consent: Consent::to(plan.hash), source, answer };
                 drop(self.inbox.send(Message::Request(ask)));
-                Some(Open::Change(reply))
+                Some(Pending::Change(reply))
             }
         }
     }
 }
 
-fn said(input: Option<&Input>) -> String {
+fn describe(input: Option<&Input>) -> String {
     input.map_or_else(String::new, |input| format!("{input:?}"))
 }
 
-/// What an input asks for, on the live shape; nothing if it is not for an operator.
+/// Converts an input into an edit of the live shape. Returns `None` if it is not an edit.
 fn edit(input: &Input, state: &Controller) -> Option<Edit> {
     let groups = |name: &str| Some(vec![name.parse().ok()?]);
     let subjects = |name: &str| vec![name.to_owned()];

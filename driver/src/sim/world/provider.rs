@@ -1,6 +1,8 @@
-//! The providers of a story: each does in the land what a call asks for, unless the story has it otherwise.
+//! The simulated providers. They apply each call to the resources unless the scenario injects a
+//! fault.
 //!
-//! `strict` refuses stale fences and reports ends of workloads; `lax` does neither, and shows what is new only later.
+//! `strict` rejects stale fences and reports workload exits. `lax` does neither, and shows new
+//! resources only after a delay.
 
 use std::{sync::Arc, time::Duration};
 
@@ -31,7 +33,7 @@ use crate::sim::{
     simulation::{Scene, Stage},
 };
 
-/// One provider as one driver has it.
+/// A provider as used by one driver.
 pub(crate) struct SimProvider {
     stage: Stage,
     life: usize,
@@ -40,7 +42,6 @@ pub(crate) struct SimProvider {
 }
 
 impl SimProvider {
-    /// The provider `name` in the hands of a driver.
     pub(crate) fn new(stage: Stage, life: usize, name: &'static str) -> Self {
         let strict = name == "strict";
         let capabilities = Capabilities {
@@ -61,7 +62,7 @@ impl SimProvider {
         Self { stage, life, name, capabilities }
     }
 
-    /// One effect from its coming to its answer.
+    /// Runs one effect, from request to response.
     async fn effect<T>(
         &self,
         ctx: &EffectContext,
@@ -96,11 +97,11 @@ impl SimProvider {
             Some(Fate::Crashed(done)) => {
                 if done {
                     drop(self.stage.apply(at, act));
-                    // A crash counts as a definite failure (D13): what it left shows up as an orphan at worst.
+                    // A panic counts as a definite failure. At worst it leaves an orphan.
                     self.stage.denies(at);
                 }
                 self.stage.answer::<T>(at, &Err(doubt()));
-                std::panic::resume_unwind(Box::new("as the story has it"));
+                std::panic::resume_unwind(Box::new("injected by the scenario"));
             }
         };
         tokio::time::sleep(Duration::from_millis(turn.back)).await;
@@ -109,7 +110,7 @@ impl SimProvider {
     }
 }
 
-/// An enforcing provider refuses a fence lower than the highest that it has seen (D11).
+/// Rejects a fence lower than the highest one seen, if the provider enforces fences.
 fn fenced(land: &mut Land, doing: &Doing<'_>) -> Result<(), EffectFailure> {
     let call = doing.call;
     if call.provider != "strict" {
@@ -123,16 +124,16 @@ fn fenced(land: &mut Land, doing: &Doing<'_>) -> Result<(), EffectFailure> {
     Ok(())
 }
 
-fn create(land: &mut Land, doing: &Doing<'_>, made_of: LeaseRevision) -> Leased {
+fn create(land: &mut Land, doing: &Doing<'_>, revision: LeaseRevision) -> Leased {
     let call = doing.call;
     let id = lease_id(call.attempt.uuid);
-    // A key that was used before adopts what it made (D7).
+    // A repeated request returns the existing resource.
     let thing = land.things.entry(id.clone()).or_insert_with(|| Thing {
         provider: call.provider.clone(),
         slot: call.slot.clone(),
         attempt: call.attempt.uuid,
         fence: call.fence,
-        revision: Some(made_of),
+        revision: Some(revision),
         session: None,
         exit: None,
         visible_at: doing.now + doing.hidden_ms,
@@ -203,7 +204,7 @@ impl Provider for SimProvider {
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(30)).await;
-            self.stage.with(|scene| look(scene, attempt))
+            self.stage.with(|scene| inspect_attempt(scene, attempt))
         })
     }
 
@@ -239,7 +240,7 @@ impl Provider for SimProvider {
             move |land, _| {
                 let thing = land.things.get_mut(start.lease.id.as_str());
                 let thing = thing.ok_or_else(|| refusal(FailureClass::NotFound))?;
-                // A session that is over, or that runs, is not begun a second time.
+                // Do not restart a session that is running or has ended.
                 if thing.session.is_none_or(|known| known < session) {
                     (thing.session, thing.exit) = (Some(session), None);
                 }
@@ -265,7 +266,7 @@ impl Provider for SimProvider {
             |land, _| {
                 let ended = session_of(workload);
                 let thing = land.things.get_mut(lease.id.as_str());
-                // What came after the session that is meant is not touched.
+                // Leave a newer session alone.
                 if let Some(thing) =
                     thing.filter(|t| ended == 0 || t.session.is_some_and(|s| s <= ended))
                 {
@@ -294,10 +295,10 @@ impl Provider for SimProvider {
         ))
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+    fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(10)).await;
-            self.stage.with(|scene| answer(scene, ask))
+            self.stage.with(|scene| answer(scene, call))
         })
     }
 
@@ -325,18 +326,18 @@ impl Provider for SimProvider {
     }
 }
 
-/// How a session's workload ended, if it did.
+/// Returns the exit status of a session's workload, if it has exited.
 fn ended(scene: &Scene, id: &str, session: u64) -> Option<ExitStatus> {
     let thing = scene.land.things.get(id)?;
     thing.exit.clone().filter(|_| thing.session == Some(session))
 }
 
-/// What a look by id shows.
-fn look(scene: &mut Scene, attempt: AttemptId) -> Inspection {
+/// Inspects one attempt.
+fn inspect_attempt(scene: &mut Scene, attempt: AttemptId) -> Inspection {
     if scene.land.blind_looks > 0 {
         scene.land.blind_looks -= 1;
         *scene.book.unanswered.entry(attempt.uuid).or_default() += 1;
-        return Inspection::Unknown { why: Redacted::new("as the story has it") };
+        return Inspection::Unknown { why: Redacted::new("injected by the scenario") };
     }
     let now = scene.now();
     scene.book.looked(attempt.uuid, now);
@@ -350,7 +351,7 @@ fn look(scene: &mut Scene, attempt: AttemptId) -> Inspection {
     })
 }
 
-/// What a listing shows, and what the book keeps of it.
+/// Builds a listing and records it in the history.
 fn listing(scene: &mut Scene, provider: &str, sight: Option<Sight>) -> Listing {
     let now = scene.now();
     let here = scene.land.things.iter();
@@ -359,7 +360,7 @@ fn listing(scene: &mut Scene, provider: &str, sight: Option<Sight>) -> Listing {
     if let Some(sight) = sight {
         scene.tell(&format!("{provider} lists {sight:?}"));
     }
-    let why = || Redacted::new("as the story has it");
+    let why = || Redacted::new("injected by the scenario");
     match sight {
         None | Some(Sight::Slow(_)) => {}
         Some(Sight::Empty) => shown.clear(),
@@ -392,14 +393,13 @@ fn listing(scene: &mut Scene, provider: &str, sight: Option<Sight>) -> Listing {
     Listing::Complete(shown)
 }
 
-/// The providers of a story in the hands of a driver.
 pub(crate) fn grounds(
     stage: &Stage,
     life: usize,
 ) -> std::collections::BTreeMap<reconciler_core::id::ProviderName, Arc<dyn Provider>> {
     let ground = |name: &'static str| {
         let provider: Arc<dyn Provider> = Arc::new(SimProvider::new(stage.clone(), life, name));
-        (name.parse().expect("a provider may be called so"), provider)
+        (name.parse().expect("a valid provider name"), provider)
     };
     NAMES.into_iter().map(ground).collect()
 }

@@ -1,4 +1,4 @@
-//! What the providers of a story really hold, and how the next calls to them are answered.
+//! The true state of the simulated providers, and the faults queued for their next calls.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,27 +15,28 @@ use tokio::sync::watch;
 
 use crate::sim::scenario::model::{Fate, Sight};
 
-/// What is wrong with the workloads of a slot.
+/// A probe fault of a slot's workloads.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ailment {
-    /// Until when, in milliseconds of the story.
+    /// When it ends, in simulated milliseconds.
     pub(crate) until: u64,
-    /// True if they cannot be asked, false if they answer badly.
+    /// True if probes give no answer, false if they fail.
     pub(crate) mute: bool,
 }
 
-/// How a thing came to be; of what nobody could know, nobody is asked to have known.
+/// How a resource was created. Invariants expect a driver to know only the resources that it could
+/// know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// By an effect whose driver could know.
+    /// By an effect whose driver could learn the outcome.
     Ours,
-    /// By an effect that came after its time, or that was denied.
+    /// By an effect that was late, or was reported as failed.
     Stray,
-    /// By somebody else, under the run's mark.
+    /// By something else, with the run's labels.
     Foreign,
 }
 
-/// Something that a provider holds.
+/// A resource at a provider.
 #[derive(Clone, Debug)]
 pub(crate) struct Thing {
     pub(crate) provider: String,
@@ -45,13 +46,12 @@ pub(crate) struct Thing {
     pub(crate) revision: Option<LeaseRevision>,
     pub(crate) session: Option<u64>,
     pub(crate) exit: Option<ExitStatus>,
-    /// From when on listings and looks show it, in milliseconds of the story.
+    /// When it appears in listings and inspections, in simulated milliseconds.
     pub(crate) visible_at: u64,
     pub(crate) origin: Origin,
 }
 
 impl Thing {
-    /// What its workload does.
     pub(crate) fn workload(&self) -> WorkloadState {
         match (self.session, &self.exit) {
             (None, _) => WorkloadState::Absent,
@@ -62,17 +62,15 @@ impl Thing {
         }
     }
 
-    /// True if its workload runs.
     pub(crate) const fn runs(&self) -> bool {
         self.session.is_some() && self.exit.is_none()
     }
 
-    /// The lease as its provider tells of it.
     pub(crate) fn facts(&self, id: &str) -> LeaseFacts {
         LeaseFacts { id: LeaseId::new(id), fence: self.fence, handle: ProviderMetadata::default() }
     }
 
-    /// The thing as a listing shows it.
+    /// Returns the resource's entry in a listing.
     pub(crate) fn owned(&self, id: &str) -> OwnedLease {
         OwnedLease {
             slot: self.slot.clone(),
@@ -87,21 +85,21 @@ impl Thing {
     }
 }
 
-/// What the providers hold.
+/// The resources and pending faults of all providers.
 pub(crate) struct Land {
-    /// By lease.
+    /// By lease ID.
     pub(crate) things: BTreeMap<String, Thing>,
     /// The highest fence that each enforcing provider has seen.
     pub(crate) highest: BTreeMap<String, Fence>,
-    /// How the next effects of a kind end.
+    /// The faults for the next effects of each kind.
     pub(crate) fates: Vec<(CommandKind, Fate)>,
-    /// What the next listings of a provider show.
+    /// The faults for the next listings of each provider.
     pub(crate) sights: VecDeque<(String, Sight)>,
-    /// How many of the next looks show nothing.
+    /// The number of upcoming inspections that give no answer.
     pub(crate) blind_looks: u32,
-    /// By slot: what is wrong with its workloads.
+    /// By slot.
     pub(crate) ailing: BTreeMap<String, Ailment>,
-    /// Tells who watches that something happened.
+    /// Notifies exit watchers of every change.
     pub(crate) changes: watch::Sender<u64>,
 }
 
@@ -120,57 +118,55 @@ impl Default for Land {
 }
 
 impl Land {
-    /// How the next effect of `kind` ends, if the story says so.
+    /// Takes the next fault for an effect of `kind`.
     pub(crate) fn fate(&mut self, kind: CommandKind) -> Option<Fate> {
         let at = self.fates.iter().position(|(of, _)| *of == kind)?;
         Some(self.fates.remove(at).1)
     }
 
-    /// What the next listing of `provider` shows, if the story says so.
+    /// Takes the next fault for a listing of `provider`.
     pub(crate) fn sight(&mut self, provider: &str) -> Option<Sight> {
         let at = self.sights.iter().position(|(of, _)| of == provider)?;
         self.sights.remove(at).map(|(_, sight)| sight)
     }
 
-    /// The things of a slot with their leases.
+    /// Returns the lease IDs of a slot's resources.
     pub(crate) fn of_slot(&self, slot: &str) -> Vec<String> {
         let mine = |(_, thing): &(&String, &Thing)| thing.slot.to_string() == slot;
         self.things.iter().filter(mine).map(|(id, _)| id.clone()).collect()
     }
 
-    /// Tells everyone who watches.
     pub(crate) fn moved(&self) {
         self.changes.send_modify(|n| *n += 1);
     }
 }
 
-/// The lease of an attempt.
 pub(crate) fn lease_id(attempt: Uuid) -> String {
     format!("lease-{attempt}")
 }
 
-/// What a provider knows of a workload.
+/// Encodes a session as a workload handle.
 pub(crate) fn handle(session: u64) -> ProviderMetadata {
     ProviderMetadata::new(BTreeMap::from([("session".to_owned(), session.to_string())]))
 }
 
-/// The session of such a workload.
+/// Decodes the session from a workload handle.
 pub(crate) fn session_of(handle: &ProviderMetadata) -> u64 {
     handle.get("session").and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-/// Where everything is reached.
+/// The endpoint of every simulated node.
 pub(crate) fn endpoint() -> Endpoint {
     Endpoint { host: "sim".into(), ports: std::sync::Arc::default() }
 }
 
-/// A failure that surely had no effect, or so it is said.
+/// A failure that claims to be definite.
 pub(crate) fn refusal(class: FailureClass) -> EffectFailure {
-    let message = Redacted::new("as the story has it");
+    let message = Redacted::new("injected by the scenario");
     EffectFailure { certainty: Certainty::Definite, class, message }
 }
 
-/// A failure that may have had its effect.
+/// A failure with an ambiguous outcome.
 pub(crate) fn doubt() -> EffectFailure {
     EffectFailure { certainty: Certainty::Ambiguous, ..refusal(FailureClass::Unavailable) }
 }

@@ -1,5 +1,5 @@
-//! The journal of a story: what was handed over is written a while later and all at once, and what was not written
-//! when its driver dies is lost.
+//! The simulated journal. It writes commits in delayed, atomic batches, and loses unwritten ones
+//! when their driver dies.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -37,7 +37,7 @@ use crate::{
     util::mutex::locked,
 };
 
-/// The journal in the hands of one driver.
+/// The journal as used by one driver.
 pub(crate) struct SimStore {
     stage: Stage,
     life: usize,
@@ -45,7 +45,7 @@ pub(crate) struct SimStore {
     last: Ticket,
     queue: Vec<(Ticket, Commit)>,
     answers: Answers,
-    /// When the writer has written what it was given so far.
+    /// When the writer finishes the batches submitted so far.
     free_at: Instant,
     wake: Arc<Mutex<StoreWake>>,
 }
@@ -53,7 +53,7 @@ pub(crate) struct SimStore {
 type Answers = Arc<Mutex<VecDeque<Committed>>>;
 
 impl SimStore {
-    /// Takes the run for the next driver, which begins with what was synced.
+    /// Takes over the run for a new driver, and returns the durable state.
     pub(crate) fn take(stage: &Stage, life: usize, wake: StoreWake) -> (Self, Recovered) {
         let (fence, bug, recovered) = stage.with(|scene| {
             let (disk, recovered) = scene.disk.restart();
@@ -80,7 +80,7 @@ impl SimStore {
         (store, recovered)
     }
 
-    /// Hands the newest settled steps out once more, as the seeded bug has it.
+    /// Acknowledges the newest settled intents again, for [`Bug::StepReplayed`].
     fn replay(&self) {
         let intents = self.stage.with(|scene| scene.book.replayable(self.fence));
         if let Some(answer) = sealed(Ticket(0), self.fence, intents) {
@@ -99,11 +99,11 @@ impl SimStore {
     }
 }
 
-/// What a driver finds is what was written as bytes.
+/// Round-trips the records through JSON, as a real journal does.
 fn through_bytes(recovered: Recovered) -> Recovered {
     let read = |record: &NodeRecord| {
         let text = serde_json::to_string(record).expect("a record is written as JSON");
-        serde_json::from_str(&text).expect("what was written is read")
+        serde_json::from_str(&text).expect("a written record can be read back")
     };
     let records = recovered.records.iter().map(read).collect();
     Recovered { records, ..recovered }
@@ -129,7 +129,7 @@ impl Store for SimStore {
         self.last
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the writer of a story is a task")]
+    #[expect(clippy::disallowed_methods, reason = "the simulated writer is a task")]
     fn flush(&mut self) {
         let batch = std::mem::take(&mut self.queue);
         if batch.is_empty() || self.stage.is_dead(self.life) {
@@ -158,7 +158,7 @@ impl Store for SimStore {
     }
 }
 
-/// Writes a batch with one sync; nothing if its driver died before that or dies right after it.
+/// Writes a batch with one sync. Returns `None` if the driver dies before or just after it.
 fn write(
     scene: &mut Scene,
     (life, fence): (usize, Fence),
@@ -171,34 +171,34 @@ fn write(
     let full = std::mem::take(&mut scene.full);
     let mut done = Vec::new();
     for (ticket, commit) in batch {
-        let said = says_at_once(scene.bug, &commit);
+        let acked = says_at_once(scene.bug, &commit);
         let result =
-            if full { Err(StoreError::WriterGone) } else { keep(scene, (life, fence), commit) };
+            if full { Err(StoreError::WriterGone) } else { commit_fenced(scene, (life, fence), commit) };
         if let Err(error) = &result {
-            scene.tell(&format!("not kept, of driver {life}: {error}"));
+            scene.tell(&format!("commit of driver {life} failed: {error}"));
         }
-        if !said || result.is_err() {
+        if !acked || result.is_err() {
             done.push(Committed { ticket, result });
         }
     }
     (!scene.dies_at(Moment::AfterCommit, life)).then_some(done)
 }
 
-type Kept = Result<Vec<reconciler_core::durable::Durable<Intent>>, StoreError>;
+type CommitResult = Result<Vec<reconciler_core::durable::Durable<Intent>>, StoreError>;
 
-fn keep(scene: &mut Scene, (life, mine): (usize, Fence), commit: Commit) -> Kept {
+fn commit_fenced(scene: &mut Scene, (life, mine): (usize, Fence), commit: Commit) -> CommitResult {
     let present = scene.disk.fence();
     if mine != present && scene.bug != Some(Bug::UnfencedWrites) {
         return Err(StoreError::Fenced { mine, present });
     }
     if let Some((first, second)) = torn(scene.bug, &commit) {
-        keep_whole(scene, (life, mine), first)?;
-        return keep_whole(scene, (life, mine), second);
+        commit_atomic(scene, (life, mine), first)?;
+        return commit_atomic(scene, (life, mine), second);
     }
-    keep_whole(scene, (life, mine), commit)
+    commit_atomic(scene, (life, mine), commit)
 }
 
-/// What passed for gone because nothing showed it yet is nobody's from now on.
+/// Marks resources as stray if the driver dropped them while they were not visible yet.
 fn disown(scene: &mut Scene, before: &BTreeMap<LogicalNodeId, Option<Shared<NodeRecord>>>) {
     let leases = |record: Option<&NodeRecord>| -> BTreeSet<String> {
         let attempts = record.into_iter().flat_map(NodeRecord::attempts);
@@ -215,7 +215,7 @@ fn disown(scene: &mut Scene, before: &BTreeMap<LogicalNodeId, Option<Shared<Node
     }
 }
 
-fn keep_whole(scene: &mut Scene, (life, mine): (usize, Fence), commit: Commit) -> Kept {
+fn commit_atomic(scene: &mut Scene, (life, mine): (usize, Fence), commit: Commit) -> CommitResult {
     let slots = commit.records.iter().map(|write| match write {
         RecordWrite::Put(record) => record.slot.clone(),
         RecordWrite::Remove(slot) => slot.clone(),
