@@ -1,4 +1,4 @@
-//! Files for their owner alone, changed as a whole.
+//! Atomically writes files that only their owner can read.
 
 use std::{
     fs::{self, OpenOptions},
@@ -9,14 +9,15 @@ use std::{
 
 use checkpoint::local::make_dir;
 
-/// Puts `bytes` in the place of what is at `path`, if anything is; it is on disk when this returns.
+/// Creates or replaces the file at `path`. The content is synced before it is renamed into place.
 ///
 /// # Errors
-/// Fails if the directory or the file cannot be written; then what was there is there still.
+///
+/// Fails if the directory or file cannot be written. The old file is then unchanged.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     make_dir(path.parent().unwrap_or(Path::new("."))).map_err(io::Error::other)?;
     let new = path.with_extension("new");
-    // One that a change left which was broken off was never in force.
+    // Remove any temporary file left by an interrupted write.
     drop(fs::remove_file(&new));
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
     file.write_all(bytes)?;

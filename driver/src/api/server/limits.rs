@@ -1,4 +1,4 @@
-//! What one driver bears from those who ask: every bound of the API with its reason, and the rate.
+//! The API's limits, with their reasons, and its rate limiter.
 
 use std::{
     sync::Mutex,
@@ -7,49 +7,52 @@ use std::{
 
 use executor::token_bucket::TokenBucket;
 
-/// Connections at once on one listener: hundreds of idle clients, and half of the files that a process may usually open.
+/// The maximum number of connections per listener. It allows hundreds of idle clients and is half
+/// of the usual file descriptor limit.
 pub(crate) const CONNECTIONS: usize = 512;
-/// Agents at once, those that were not let in yet included: each costs a file and a task.
+/// The maximum number of agent connections, including unauthenticated ones. Each costs a file
+/// descriptor and a task.
 pub(crate) const AGENTS: usize = 16_384;
-/// Watches at once: each costs a task, and a copy of the text while it is sent.
+/// The maximum number of watch streams. Each costs a task, and a copy of the snapshot while that is
+/// sent.
 pub(crate) const WATCHERS: usize = 256;
-/// Bytes of a request's head: a path, a token and the headers of a proxy.
+/// The maximum size of a request's line and headers: enough for a token and a proxy's headers.
 pub(crate) const HEAD_BYTES: usize = 64 * 1_024;
-/// Headers of a request.
+/// The maximum number of request headers.
 pub(crate) const HEADERS: usize = 64;
-/// Bytes of a body: the shape of the largest file (1 MiB of TOML) as JSON.
+/// The maximum size of a request body: enough for the largest config file (1 MiB of TOML) as JSON.
 pub(crate) const BODY_BYTES: usize = 8 * 1_024 * 1_024;
-/// How long a head may take, and a connection may rest between two requests.
+/// The timeout for reading request headers, which is also the idle timeout between requests.
 pub(crate) const HEAD_TIME: Duration = Duration::from_secs(30);
-/// How long a handshake may take.
+/// The timeout of a TLS handshake.
 pub(crate) const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
-/// How long a client may take none of what is sent to it.
+/// How long a client may go without reading any of its response.
 pub(crate) const STALL_TIME: Duration = Duration::from_secs(30);
-/// How long a request may take from its head to the head of its answer: a body that never ends is cut.
+/// The timeout from a request's headers to those of its response. It also ends a body that never
+/// finishes.
 pub(crate) const REQUEST_TIME: Duration = Duration::from_mins(1);
-/// Longest wait for news in one call.
+/// The longest wait of a long-polling request.
 pub(crate) const LONG_POLL_WAIT: Duration = Duration::from_secs(10);
-/// Events and operations in one answer.
+/// The maximum number of events or operations per response.
 pub(crate) const PAGE: u32 = 1_000;
 
-/// What a call that makes the driver work costs of the rate; any other costs one.
+/// The rate limit cost of a `POST`, which makes the driver work. Other requests cost 1.
 pub(crate) const WORK_COST: u32 = 20;
-/// What may be asked at once.
+/// The capacity of the token bucket.
 const BURST: u32 = 4_000;
-/// What is given back each second.
+/// The refill rate of the token bucket.
 const PER_SECOND: u32 = 1_000;
 
-/// The rate of one listener: a bucket that refills.
+/// The rate limiter of one listener.
 #[derive(Debug)]
 pub(crate) struct Rate(Mutex<TokenBucket>);
 
 impl Rate {
-    /// A full bucket.
     pub(crate) fn new(now: Instant) -> Self {
         Self(Mutex::new(TokenBucket::new(PER_SECOND, BURST, now)))
     }
 
-    /// Takes `cost`; if it is not there, says after how long it may be.
+    /// Takes `cost` tokens, or returns how long the client should wait.
     pub(crate) fn take(&self, cost: u32, now: Instant) -> Result<(), Duration> {
         let mut bucket = self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         // `Retry-After` counts whole seconds.
@@ -63,9 +66,8 @@ mod tests {
 
     use super::{BURST, PER_SECOND, Rate};
 
-    /// A burst is let through, what exceeds it is not, and time gives back no more than the rate.
     #[test]
-    fn a_rate_bounds_what_is_asked_in_any_time() {
+    fn allows_a_burst_and_then_the_steady_rate() {
         let begun = Instant::now();
         let rate = Rate::new(begun);
         let taken = |now| (0..10 * BURST).filter(|_| rate.take(1, now).is_ok()).count();

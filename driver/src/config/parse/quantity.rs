@@ -1,39 +1,37 @@
-//! Reads lengths of time, amounts of memory and shares of a processor from their written forms.
+//! Parses durations, sizes and CPU counts.
 //!
-//! No floats: a decimal fraction is read digit by digit, so that one text has exactly one meaning.
+//! Fractions are parsed as digits, never as floats, so there is no rounding.
 
 use reconciler_core::time::Millis;
 
 use super::duration::parse_duration;
 
-/// Why a text is not a quantity, and how to write one.
+/// A parse error with a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BadQuantity {
-    /// What is wrong, as a lower-case fragment.
     pub(crate) message: String,
-    /// What to write.
     pub(crate) hint: String,
 }
 
 const DURATION_UNITS: [(&str, u64); 5] =
     [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-const DURATION_HINT: &str = "write a number and a unit: \"250ms\", \"10s\", \"1m 30s\", \"2h\"";
+const DURATION_HINT: &str = "use a number and a unit, such as \"250ms\", \"10s\", \"1m 30s\", \"2h\"";
 const SIZE_UNITS: [(&str, u64); 3] = [("MiB", 1), ("GiB", 1_024), ("TiB", 1_048_576)];
-const SIZE_HINT: &str = "write a whole number and a unit: \"512 MiB\", \"10 GiB\"";
-const CPUS_HINT: &str = "write cpus = 2, or cpus = \"0.5\" with at most three decimals";
+const SIZE_HINT: &str = "use an integer and a unit, such as \"512 MiB\", \"10 GiB\"";
+const CPUS_HINT: &str = "use an integer, or a string with up to three decimals such as \"0.5\"";
 
 fn bad(message: impl Into<String>, hint: &str) -> BadQuantity {
     BadQuantity { message: message.into(), hint: hint.to_owned() }
 }
 
-/// Splits a leading whole number off `text`.
+/// Splits a leading integer off `text`.
 fn leading_number(text: &str) -> Option<(u64, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (digits, rest) = text.split_at(end);
     Some((digits.parse().ok()?, rest))
 }
 
-/// Reads a length of time: one or more numbers with units, the largest unit first.
+/// Parses a duration, which must be a whole number of milliseconds.
 pub(crate) fn duration(text: &str) -> Result<Millis, BadQuantity> {
     let malformed = || bad(format!("`{text}` is not a duration"), DURATION_HINT);
     let duration = parse_duration(text).ok_or_else(malformed)?;
@@ -43,7 +41,7 @@ pub(crate) fn duration(text: &str) -> Result<Millis, BadQuantity> {
     duration.as_millis().try_into().map(Millis::new).map_err(|_overflow| malformed())
 }
 
-/// Writes a length of time in the form that `duration` reads.
+/// Formats a duration in the syntax that [`duration`] parses.
 pub(crate) fn show(length: Millis) -> String {
     let mut rest = length.get();
     let mut parts = Vec::new();
@@ -56,7 +54,7 @@ pub(crate) fn show(length: Millis) -> String {
     if parts.is_empty() { "0s".to_owned() } else { parts.join(" ") }
 }
 
-/// Reads an amount of memory or disk, in mebibytes.
+/// Parses a memory or disk size into MiB.
 pub(crate) fn mebibytes(text: &str) -> Result<u64, BadQuantity> {
     let malformed = || bad(format!("`{text}` is not a size"), SIZE_HINT);
     let (number, unit) = leading_number(text.trim()).ok_or_else(malformed)?;
@@ -81,9 +79,9 @@ pub(crate) fn mebibytes(text: &str) -> Result<u64, BadQuantity> {
     })
 }
 
-/// Reads a number of processors with at most three decimals, in thousandths.
+/// Parses a CPU count with up to three decimals into thousandths.
 pub(crate) fn millicpus(text: &str) -> Result<u32, BadQuantity> {
-    let malformed = || bad(format!("`{text}` is not a number of processors"), CPUS_HINT);
+    let malformed = || bad(format!("`{text}` is not a valid CPU count"), CPUS_HINT);
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let plain = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
     if !plain(whole) || !plain(fraction) || fraction.len() > 3 {
@@ -95,7 +93,7 @@ pub(crate) fn millicpus(text: &str) -> Result<u32, BadQuantity> {
         .checked_mul(1_000)
         .and_then(|whole| whole.checked_add(thousandths))
         .filter(|millis| *millis > 0)
-        .ok_or_else(|| bad(format!("`{text}` processors are out of range"), CPUS_HINT))
+        .ok_or_else(|| bad(format!("CPU count `{text}` is out of range"), CPUS_HINT))
 }
 
 #[cfg(test)]
@@ -119,14 +117,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_reads_back() {
+    fn formatted_durations_parse_back() {
         for ms in [0, 1, 999, 1_000, 90_000, 3_723_004, 90_061_001] {
             assert_eq!(duration(&show(Millis::new(ms))), Ok(Millis::new(ms)));
         }
     }
 
     #[test]
-    fn sizes_name_the_binary_unit_that_was_meant() {
+    fn sizes_suggest_the_binary_unit() {
         assert_eq!(mebibytes("512 MiB"), Ok(512));
         assert_eq!(mebibytes("10GiB"), Ok(10_240));
         assert_eq!(mebibytes("4 GB").unwrap_err().hint, "write \"4 GiB\"");
@@ -137,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn processors_have_three_decimals_at_most() {
+    fn cpu_counts_have_at_most_three_decimals() {
         assert_eq!(millicpus("0.5"), Ok(500));
         assert_eq!(millicpus("2"), Ok(2_000));
         assert_eq!(millicpus("1.125"), Ok(1_125));

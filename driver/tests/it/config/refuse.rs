@@ -313,7 +313,7 @@ fn shapes_are_written_with_units() {
     each_alone(&[
         (shape("cpus = 0.5"), "found a float", 12, 8),
         (shape("cpus = 0"), "out of range", 12, 8),
-        (shape("cpus = \"a\""), "not a number of processors", 12, 8),
+        (shape("cpus = \"a\""), "not a valid CPU count", 12, 8),
         (shape("memory = 512"), "found an integer", 12, 10),
         (shape("memory = \"4 GB\""), "`GB` is not a known unit", 12, 10),
         (shape("disk = \"512 MiB\""), "`disk` cannot be 512 MiB", 12, 8),
