@@ -2,6 +2,7 @@
 
 pub(crate) mod effect;
 pub(crate) mod faults;
+mod observation;
 pub(crate) mod operator;
 pub(crate) mod probe_faults;
 pub(crate) mod provider;

@@ -12,8 +12,8 @@ use executor::plugin::{
 };
 use reconciler_core::{
     effect::{
-        CommandKind, EffectFailure, ExitStatus, FailureClass, HookSight, Inspection, LeaseRevision,
-        Listing, NodeRequest, OwnedLease, WorkloadState,
+        CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision,
+        Listing, NodeRequest,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProbeAnswer, ProviderMetadata, SessionStage},
@@ -22,6 +22,7 @@ use reconciler_core::{
 
 use super::{
     effect::Doing,
+    observation::{inspect_attempt, listing},
     probe_faults::answer,
     resources::{Land, Origin, Thing, doubt, endpoint, handle, lease_id, refusal, session_of},
 };
@@ -330,67 +331,6 @@ impl Provider for SimProvider {
 fn ended(scene: &Scene, id: &str, session: u64) -> Option<ExitStatus> {
     let thing = scene.land.things.get(id)?;
     thing.exit.clone().filter(|_| thing.session == Some(session))
-}
-
-/// Inspects one attempt.
-fn inspect_attempt(scene: &mut Scene, attempt: AttemptId) -> Inspection {
-    if scene.land.blind_looks > 0 {
-        scene.land.blind_looks -= 1;
-        *scene.book.unanswered.entry(attempt.uuid).or_default() += 1;
-        return Inspection::Unknown { why: Redacted::new("injected by the scenario") };
-    }
-    let now = scene.now();
-    scene.book.looked(attempt.uuid, now);
-    let id = lease_id(attempt.uuid);
-    let thing = scene.land.things.get(&id).filter(|thing| thing.visible_at <= now);
-    thing.map_or(Inspection::Absent, |thing| Inspection::Present {
-        lease: thing.facts(&id),
-        endpoint: None,
-        workload: thing.workload(),
-        hook: HookSight::Untold,
-    })
-}
-
-/// Builds a listing and records it in the history.
-fn listing(scene: &mut Scene, provider: &str, sight: Option<Sight>) -> Listing {
-    let now = scene.now();
-    let here = scene.land.things.iter();
-    let here = here.filter(|(_, thing)| thing.provider == provider && thing.visible_at <= now);
-    let mut shown: Vec<OwnedLease> = here.map(|(id, thing)| thing.owned(id)).collect();
-    if let Some(sight) = sight {
-        scene.tell(&format!("{provider} lists {sight:?}"));
-    }
-    let why = || Redacted::new("injected by the scenario");
-    match sight {
-        None | Some(Sight::Slow(_)) => {}
-        Some(Sight::Empty) => shown.clear(),
-        Some(Sight::Short) => drop(shown.drain(..shown.len().min(1))),
-        Some(Sight::Partial) => {
-            shown.truncate(shown.len() / 2);
-            for lease in &shown {
-                scene.book.looked(lease.attempt, now);
-            }
-            return Listing::Partial(shown, why());
-        }
-        Some(Sight::Failed) => return Listing::Unknown(why()),
-        Some(Sight::Ended) => {
-            for lease in &mut shown {
-                let (status, tail) = (ExitStatus::Unknown, Redacted::default());
-                lease.workload = WorkloadState::Exited { status, tail };
-                scene.book.causes.insert(lease.attempt);
-            }
-        }
-    }
-    let attempts: std::collections::BTreeSet<Uuid> = shown.iter().map(|l| l.attempt).collect();
-    for attempt in &attempts {
-        scene.book.looked(*attempt, now);
-    }
-    let lacking = scene.land.things.values().filter(|thing| thing.provider == provider);
-    let lacking: Vec<Uuid> = lacking.map(|t| t.attempt).filter(|a| !attempts.contains(a)).collect();
-    for attempt in lacking {
-        scene.book.unlisted(attempt, now);
-    }
-    Listing::Complete(shown)
 }
 
 pub(crate) fn grounds(
