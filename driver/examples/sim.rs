@@ -9,7 +9,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use driver::sim::{Scenario, run, shrink, tell};
+use driver::sim::{Scenario, generate, run, shrink};
 
 const USAGE: &str = "usage: sim --seeds N | --seed S | --replay FILE";
 
@@ -47,7 +47,7 @@ fn fresh(n: u64) -> Done {
 fn seeds(seeds: impl IntoIterator<Item = u64>) -> Done {
     let mut n = 0_u64;
     for seed in seeds {
-        let story = tell(seed);
+        let story = generate(seed);
         n += 1;
         if run(&story).broken.is_some() {
             say(&format!("seed {seed} breaks a law; its story is made short"))?;

@@ -17,7 +17,10 @@ pub(crate) mod config {
 
 #[cfg(feature = "sim")]
 pub(crate) mod sim {
-    pub use crate::sim::{Invariant as Law, Scenario as Story, ScenarioError as StoryError};
+    pub use crate::sim::{
+        INVARIANTS as LAWS, Invariant as Law, Scenario as Story, ScenarioError as StoryError,
+        generate as tell,
+    };
 }
 
 pub(crate) mod view {

@@ -13,8 +13,8 @@ use super::{
         event::Event,
         fleet::{PARALLELISM, RUN, run_name},
     },
-    simulation::{Fortune, Scene, Seen, Stage},
-    world::{operator::Operator, provider::grounds, store::SimStore},
+    simulation::{ProcessState, RunStatus, SharedSim, Simulation},
+    world::{operator::Operator, provider::sim_providers, store::SimStore},
 };
 use crate::{
     Backends, ConfigWatch, Content, Options, StartMode, config::ProviderRegistry,
@@ -26,56 +26,55 @@ use crate::{
 /// provider.
 const QUIET_MS: u64 = 70_000;
 
-pub(crate) struct Life {
+pub(crate) struct DriverProcess {
     pub(crate) number: usize,
     pub(crate) inbox: UnboundedSender<Message>,
 }
 
 /// Starts a driver that takes over the run. The supervisor is notified when it exits.
 #[expect(clippy::disallowed_methods, reason = "each simulated driver is a task")]
-pub(crate) fn begin(stage: &Stage) -> Life {
-    let number = stage.with(|scene| {
-        scene.lives.push(Fortune::default());
-        scene.lives.len() - 1
+pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
+    let number = shared.with(|sim| {
+        sim.processes.push(ProcessState::default());
+        sim.processes.len() - 1
     });
-    let driver = start_on(options(stage), |_, wake| Ok::<_, ()>(ground(stage, number, wake)));
+    let driver = start_on(options(shared), |_, wake| Ok::<_, ()>(backends(shared, number, wake)));
     let (driver, inbox) = match driver {
         Ok(driver) => driver.into_parts(),
         // Unreachable: building the simulated backends cannot fail.
-        Err(()) => return Life { number, inbox: unbounded_channel().0 },
+        Err(()) => return DriverProcess { number, inbox: unbounded_channel().0 },
     };
-    stage.with(|scene| {
-        let fence = scene.disk.fence();
-        scene.tell(&format!("driver {number} starts with fence {fence}"));
+    shared.with(|sim| {
+        let fence = sim.disk.fence();
+        sim.log(&format!("driver {number} starts with fence {fence}"));
     });
     drop(inbox.send(Message::FileChanged));
-    let stage = stage.clone();
-    let operator = Operator::new(stage.clone(), inbox.clone());
+    let shared = shared.clone();
+    let operator = Operator::new(shared.clone(), inbox.clone());
     tokio::spawn(async move {
-        run_event_loop(&stage, number, driver, operator).await;
-        stage.with(|scene| {
-            scene.kill(number);
-            scene.ended.send(number).unwrap_or_default();
+        run_event_loop(&shared, number, driver, operator).await;
+        shared.with(|sim| {
+            sim.kill(number);
+            sim.ended.send(number).unwrap_or_default();
         });
     });
-    Life { number, inbox }
+    DriverProcess { number, inbox }
 }
 
-fn ground(stage: &Stage, number: usize, wake: crate::StoreWake) -> Backends {
-    let (store, recovered) = SimStore::take(stage, number, wake);
-    let (mine, frozen) = stage.with(|s| (s.disk.fence(), s.bug == Some(Bug::StaleFence)));
-    let reader = stage.clone();
-    let fence =
-        Arc::new(move || if frozen { mine } else { reader.with(|scene| scene.disk.fence()) });
-    let providers = grounds(stage, number).into_iter();
-    let providers = providers.map(|(name, ground)| (name, faulty(stage, ground))).collect();
+fn backends(shared: &SharedSim, number: usize, wake: crate::StoreWake) -> Backends {
+    let (store, recovered) = SimStore::take(shared, number, wake);
+    let (mine, frozen) = shared.with(|s| (s.disk.fence(), s.bug == Some(Bug::StaleFence)));
+    let reader = shared.clone();
+    let fence = Arc::new(move || if frozen { mine } else { reader.with(|sim| sim.disk.fence()) });
+    let providers = sim_providers(shared, number).into_iter();
+    let providers = providers.map(|(name, backends)| (name, faulty(shared, backends))).collect();
     Backends { store: Box::new(store), recovered, fence, providers }
 }
 
-fn options(stage: &Stage) -> Options {
-    let file = stage.clone();
+fn options(shared: &SharedSim) -> Options {
+    let file = shared.clone();
     let load = move || {
-        let (number, shape) = file.with(|scene| scene.file.clone());
+        let (number, shape) = file.with(|sim| sim.file.clone());
         let shape = shape.ok_or("the file cannot be read")?;
         let shape = reconciler_core::desired::ClusterShape::clone(&shape);
         let digest = format!("content {number}");
@@ -94,51 +93,56 @@ fn options(stage: &Stage) -> Options {
         agents: None,
         follow: Some(ConfigWatch { path: PathBuf::from("sim.toml"), load: Arc::new(load) }),
         begin: StartMode::Driving,
-        clock: stage.clock(),
+        clock: shared.clock(),
     }
 }
 
 /// Steps the event loop until the driver exits.
-async fn run_event_loop(stage: &Stage, number: usize, mut driver: EventLoop, mut operator: Operator) {
-    let mut news = stage.with(|scene| scene.news.subscribe());
-    stage.with(|scene| registry::check(scene, &Event::Began { driver: &driver }));
+async fn run_event_loop(
+    shared: &SharedSim,
+    number: usize,
+    mut driver: EventLoop,
+    mut operator: Operator,
+) {
+    let mut wakeups = shared.with(|sim| sim.wakeups.subscribe());
+    shared.with(|sim| registry::check(sim, &Event::Began { driver: &driver }));
     driver.begin();
     loop {
-        if stage.is_dead(number) {
+        if shared.is_dead(number) {
             return;
         }
         if let Some(reason) = driver.stop_reason() {
             let ended = driver.finish(reason).await;
-            return stage.with(|scene| scene.tell(&format!("driver {number} ended: {ended:?}")));
+            return shared.with(|sim| sim.log(&format!("driver {number} ended: {ended:?}")));
         }
         tokio::select! {
             biased;
-            changed = news.changed() => drop(changed),
+            changed = wakeups.changed() => drop(changed),
             wake = driver.woken() => {
-                stall(stage, number).await;
-                if stage.is_dead(number) {
+                stall(shared, number).await;
+                if shared.is_dead(number) {
                     return;
                 }
                 if let Err(error) = driver.step(wake) {
-                    return stage.with(|scene| scene.tell(&format!("driver {number} failed: {error}")));
+                    return shared.with(|sim| sim.log(&format!("driver {number} failed: {error}")));
                 }
                 driver.log_events();
             }
         }
-        if stage.is_dead(number) {
+        if shared.is_dead(number) {
             return;
         }
         operator.turn(number, &driver);
-        stage.with(|scene| stepped(scene, number, &driver));
+        shared.with(|sim| stepped(sim, number, &driver));
     }
 }
 
 /// Sleeps for as long as the scenario stalls this driver.
-async fn stall(stage: &Stage, number: usize) {
+async fn stall(shared: &SharedSim, number: usize) {
     loop {
-        let left = stage.with(|scene| {
-            let until = scene.lives.get(number).map_or(0, |fortune| fortune.stalled_until);
-            until.saturating_sub(scene.now())
+        let left = shared.with(|sim| {
+            let until = sim.processes.get(number).map_or(0, |state| state.stalled_until);
+            until.saturating_sub(sim.now())
         });
         if left == 0 {
             return;
@@ -148,26 +152,26 @@ async fn stall(stage: &Stage, number: usize) {
 }
 
 /// Checks the invariants after a step, and records the run's status if the liveness phase needs it.
-fn stepped(scene: &mut Scene, number: usize, driver: &EventLoop) {
-    let now = scene.now();
-    scene.book.stepped(now);
-    registry::check(scene, &Event::Stepped { life: number, driver });
-    if scene.broken.is_some() {
+fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
+    let now = sim.now();
+    sim.history.stepped(now);
+    registry::check(sim, &Event::Stepped { process: number, driver });
+    if sim.broken.is_some() {
         // A spinning driver would keep the simulation from ending.
-        return scene.kill(number);
+        return sim.kill(number);
     }
-    if number + 1 < scene.lives.len() || scene.seen.is_none() {
+    if number + 1 < sim.processes.len() || sim.status.is_none() {
         return;
     }
-    let published = driver.snapshot(scene.wall());
-    let resting = driver.is_idle();
+    let published = driver.snapshot(sim.wall());
+    let quiescent = driver.is_idle();
     // Treat a rolled-back run as converged.
     let shape = published.shape.as_ref().clone().with_failed_updates([]);
     let published = Snapshot { shape: shape.into(), ..published };
-    let seen = Seen::of(driver, published.state(), resting, scene.wall());
-    if scene.settles && seen.settled() && scene.now() - scene.stirred_at >= QUIET_MS {
-        registry::check(scene, &Event::Settled { driver });
-        scene.over = true;
+    let status = RunStatus::of(driver, published.state(), quiescent, sim.wall());
+    if sim.settles && status.settled() && sim.now() - sim.last_activity >= QUIET_MS {
+        registry::check(sim, &Event::Settled { driver });
+        sim.over = true;
     }
-    scene.seen = Some(seen);
+    sim.status = Some(status);
 }

@@ -17,11 +17,11 @@ mod supervisor;
 mod world;
 
 pub use bugs::catalog::Bug;
-pub use invariants::registry::{Invariant, LAWS};
+pub use invariants::registry::{INVARIANTS, Invariant};
 pub use run::{Outcome, run};
 pub use scenario::{
     event::Broken,
-    generate::tell,
+    generate::generate,
     model::{Group, Input, Scenario, ScenarioError, Timed},
     shrink::shrink,
 };

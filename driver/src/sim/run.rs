@@ -5,8 +5,8 @@ use tokio::sync::mpsc::unbounded_channel;
 use super::{
     invariants::liveness,
     scenario::{event::Broken, model::Scenario},
-    simulation::Stage,
-    supervisor::Cast,
+    simulation::SharedSim,
+    supervisor::Supervisor,
 };
 
 /// The result of a simulation.
@@ -23,25 +23,22 @@ pub struct Outcome {
 /// # Panics
 ///
 /// Panics if a tokio runtime cannot be built.
-pub fn run(story: &Scenario) -> Outcome {
+pub fn run(scenario: &Scenario) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .build()
         .expect("a runtime without threads or I/O can always be built");
-    let scene = runtime.block_on(async {
+    let sim = runtime.block_on(async {
         let (notify_ended, ended) = unbounded_channel();
-        let stage = Stage::new(story, notify_ended);
-        let mut cast = Cast::begin(&stage, story, ended);
-        if cast.play(story).await {
-            liveness::play(&mut cast).await;
+        let shared = SharedSim::new(scenario, notify_ended);
+        let mut supervisor = Supervisor::begin(&shared, scenario, ended);
+        if supervisor.play(scenario).await {
+            liveness::play(&mut supervisor).await;
         }
-        stage
+        shared
     });
     // Drop the runtime first, so that effects of dead drivers cannot add to the trace.
     drop(runtime);
-    scene.with(|scene| Outcome {
-        trace: std::mem::take(&mut scene.trace),
-        broken: scene.broken.take(),
-    })
+    sim.with(|sim| Outcome { trace: std::mem::take(&mut sim.trace), broken: sim.broken.take() })
 }

@@ -6,13 +6,13 @@ use reconciler_core::desired::{ClusterShape, RunNodeGroupSpec};
 use tokio::{sync::mpsc::UnboundedReceiver, time::Instant};
 
 use super::{
-    driver_process::{Life, begin},
+    driver_process::{DriverProcess, begin},
     scenario::{
         fleet,
         fleet::changed,
-        model::{Input, Moment, Scenario},
+        model::{CrashPoint, Input, Scenario},
     },
-    simulation::{Scene, Stage},
+    simulation::{SharedSim, Simulation},
     world::faults,
 };
 use crate::mailbox::message::{Message, StopReason};
@@ -20,70 +20,74 @@ use crate::mailbox::message::{Message, StopReason};
 /// The default delay before restarting a driver, in milliseconds.
 const RESTART_MS: u64 = 1_000;
 
-pub(crate) struct Cast {
-    pub(crate) stage: Stage,
+pub(crate) struct Supervisor {
+    pub(crate) shared: SharedSim,
     begun: Instant,
-    life: Life,
+    process: DriverProcess,
     ended: UnboundedReceiver<usize>,
     /// The delay before the next driver starts, in milliseconds.
     pause: u64,
     /// When the next driver starts.
-    next_life: Option<Instant>,
+    next_start: Option<Instant>,
 }
 
-impl Cast {
+impl Supervisor {
     /// Starts the first driver.
-    pub(crate) fn begin(stage: &Stage, story: &Scenario, ended: UnboundedReceiver<usize>) -> Self {
-        let shape = fleet::shape(&story.groups).ok().map(Arc::new);
-        stage.with(|scene| scene.file = (1, shape));
+    pub(crate) fn begin(
+        shared: &SharedSim,
+        scenario: &Scenario,
+        ended: UnboundedReceiver<usize>,
+    ) -> Self {
+        let shape = fleet::shape(&scenario.groups).ok().map(Arc::new);
+        shared.with(|sim| sim.file = (1, shape));
         Self {
-            stage: stage.clone(),
+            shared: shared.clone(),
             begun: Instant::now(),
-            life: begin(stage),
+            process: begin(shared),
             ended,
             pause: RESTART_MS,
-            next_life: None,
+            next_start: None,
         }
     }
 
     /// Applies all inputs. Returns false if an invariant was violated.
-    pub(crate) async fn play(&mut self, story: &Scenario) -> bool {
-        for timed in &story.inputs {
+    pub(crate) async fn play(&mut self, scenario: &Scenario) -> bool {
+        for timed in &scenario.inputs {
             self.until(self.begun + Duration::from_millis(timed.at)).await;
             if self.is_broken() {
                 return false;
             }
-            self.happens(&timed.input);
+            self.apply_input(&timed.input);
         }
         true
     }
 
     pub(crate) fn is_broken(&self) -> bool {
-        self.stage.with(|scene| scene.broken.is_some())
+        self.shared.with(|sim| sim.broken.is_some())
     }
 
     /// Runs the simulation until `at`, restarting drivers as they exit.
     pub(crate) async fn until(&mut self, at: Instant) {
         loop {
-            let next_life = self.next_life.unwrap_or(at);
+            let next_start = self.next_start.unwrap_or(at);
             tokio::select! {
                 biased;
                 ended = self.ended.recv() => {
-                    if ended != Some(self.life.number) {
+                    if ended != Some(self.process.number) {
                         continue;
                     }
-                    if self.stage.is_dead(self.life.number) {
+                    if self.shared.is_dead(self.process.number) {
                         let pause = std::mem::replace(&mut self.pause, RESTART_MS);
-                        self.next_life = Some(Instant::now() + Duration::from_millis(pause));
+                        self.next_start = Some(Instant::now() + Duration::from_millis(pause));
                     } else {
                         // The driver is stalled, not dead: start another one to take over.
-                        self.life = begin(&self.stage);
+                        self.process = begin(&self.shared);
                     }
                 }
-                () = tokio::time::sleep_until(next_life.min(at)) => {
-                    if self.next_life.is_some_and(|next| next <= Instant::now()) {
-                        self.next_life = None;
-                        self.life = begin(&self.stage);
+                () = tokio::time::sleep_until(next_start.min(at)) => {
+                    if self.next_start.is_some_and(|next| next <= Instant::now()) {
+                        self.next_start = None;
+                        self.process = begin(&self.shared);
                     }
                     if Instant::now() >= at {
                         return;
@@ -93,34 +97,34 @@ impl Cast {
         }
     }
 
-    fn happens(&mut self, input: &Input) {
-        self.stage.with(|scene| scene.tell(&format!("> {input:?}")));
+    fn apply_input(&mut self, input: &Input) {
+        self.shared.with(|sim| sim.log(&format!("> {input:?}")));
         match input {
             Input::Crash(moment, pause) => {
                 self.pause = *pause;
-                self.stage.with(|scene| match moment {
-                    Moment::Now => scene.kill(self.life.number),
-                    Moment::BeforeCommit
-                    | Moment::AfterCommit
-                    | Moment::BeforeEffect
-                    | Moment::DuringEffect
-                    | Moment::AfterEffect => scene.doom = Some(*moment),
+                self.shared.with(|sim| match moment {
+                    CrashPoint::Now => sim.kill(self.process.number),
+                    CrashPoint::BeforeCommit
+                    | CrashPoint::AfterCommit
+                    | CrashPoint::BeforeEffect
+                    | CrashPoint::DuringEffect
+                    | CrashPoint::AfterEffect => sim.crash_at = Some(*moment),
                 });
             }
-            Input::Takeover(length) => self.stage.with(|scene| scene.usurped = Some(*length)),
+            Input::Takeover(length) => self.shared.with(|sim| sim.takeover = Some(*length)),
             Input::Quit(pause) => {
                 self.pause = *pause;
-                drop(self.life.inbox.send(Message::Stop(StopReason::Terminated)));
+                drop(self.process.inbox.send(Message::Stop(StopReason::Terminated)));
             }
-            Input::Stall(length) => self.stage.with(|scene| {
-                let until = scene.now() + length;
-                if let Some(fortune) = scene.lives.last_mut() {
-                    fortune.stalled_until = until;
+            Input::Stall(length) => self.shared.with(|sim| {
+                let until = sim.now() + length;
+                if let Some(state) = sim.processes.last_mut() {
+                    state.stalled_until = until;
                 }
             }),
             Input::File(..) | Input::BadFile => {
-                self.stage.with(|scene| file(scene, input));
-                drop(self.life.inbox.send(Message::FileChanged));
+                self.shared.with(|sim| file(sim, input));
+                drop(self.process.inbox.send(Message::FileChanged));
             }
             Input::Scale(..)
             | Input::Revise(..)
@@ -130,7 +134,7 @@ impl Cast {
             | Input::Pause(..)
             | Input::Resume(..)
             | Input::Rollback(..)
-            | Input::Release(..) => self.stage.with(|scene| scene.ask(input.clone())),
+            | Input::Release(..) => self.shared.with(|sim| sim.request(input.clone())),
             Input::Fault(..)
             | Input::Listing(..)
             | Input::BlindLook
@@ -141,13 +145,13 @@ impl Cast {
             | Input::Foreign(..)
             | Input::Clock(..)
             | Input::SlowDisk(..)
-            | Input::FullDisk => self.stage.with(|scene| faults::happens(scene, input)),
+            | Input::FullDisk => self.shared.with(|sim| faults::inject(sim, input)),
         }
     }
 }
 
-fn file(scene: &mut Scene, input: &Input) {
-    let (number, content) = &scene.file;
+fn file(sim: &mut Simulation, input: &Input) {
+    let (number, content) = &sim.file;
     let next = if let Input::File(group, count) = input {
         content.as_deref().and_then(|shape| {
             let count =
@@ -158,5 +162,5 @@ fn file(scene: &mut Scene, input: &Input) {
         None
     };
     let keeps = |shape: ClusterShape| Some(Arc::new(shape));
-    scene.file = (number + 1, next.and_then(keeps));
+    sim.file = (number + 1, next.and_then(keeps));
 }

@@ -1,12 +1,12 @@
 //! The seeded bugs: the test of the simulator. A simulator that does not find what is known to be there says nothing.
 
-use driver::sim::{Bug, LAWS, Scenario, run, shrink, tell};
+use driver::sim::{Bug, INVARIANTS, Scenario, generate, run, shrink};
 
 /// Every bug is to be found within so many seeds.
 const SEEDS: u64 = 64;
 
 fn with(bug: Bug, seed: u64) -> Scenario {
-    Scenario { bug: Some(bug), ..tell(seed) }
+    Scenario { bug: Some(bug), ..generate(seed) }
 }
 
 /// The first story in which a bug is found.
@@ -52,9 +52,9 @@ fn a_finding_is_made_short() {
 /// The registry is a table: each law has its own name, and says where it comes from.
 #[test]
 fn every_law_is_named_once_and_cites_its_source() {
-    let mut names: Vec<&str> = LAWS.iter().map(|law| law.name).collect();
+    let mut names: Vec<&str> = INVARIANTS.iter().map(|law| law.name).collect();
     names.sort_unstable();
     names.dedup();
-    assert_eq!(names.len(), LAWS.len());
-    assert!(LAWS.iter().all(|law| !law.cites.is_empty() && !law.says.is_empty()));
+    assert_eq!(names.len(), INVARIANTS.len());
+    assert!(INVARIANTS.iter().all(|law| !law.cites.is_empty() && !law.says.is_empty()));
 }

@@ -3,13 +3,13 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use driver::sim::{Scenario, run, shrink, tell};
+use driver::sim::{Scenario, generate, run, shrink};
 
 /// Plays seeds; the first that breaks a law is told as the shortest story that breaks it.
 #[track_caller]
 fn lawful(seeds: impl IntoIterator<Item = u64>) {
     for seed in seeds {
-        let story = tell(seed);
+        let story = generate(seed);
         if let Some(broken) = run(&story).broken {
             let short = shrink(&story);
             panic!(
@@ -64,7 +64,7 @@ fn fresh_seeds_break_no_law() {
 #[test]
 fn equal_seeds_give_equal_bytes() {
     for seed in [3, 17, 40, 185] {
-        let story = tell(seed);
+        let story = generate(seed);
         let (one, other) = (run(&story), run(&story));
         assert_eq!(one, other, "seed {seed}");
         let read = Scenario::read(&story.write()).unwrap();

@@ -15,7 +15,8 @@ pub(crate) struct BadQuantity {
 
 const DURATION_UNITS: [(&str, u64); 5] =
     [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-const DURATION_HINT: &str = "use a number and a unit, such as \"250ms\", \"10s\", \"1m 30s\", \"2h\"";
+const DURATION_HINT: &str =
+    "use a number and a unit, such as \"250ms\", \"10s\", \"1m 30s\", \"2h\"";
 const SIZE_UNITS: [(&str, u64); 3] = [("MiB", 1), ("GiB", 1_024), ("TiB", 1_048_576)];
 const SIZE_HINT: &str = "use an integer and a unit, such as \"512 MiB\", \"10 GiB\"";
 const CPUS_HINT: &str = "use an integer, or a string with up to three decimals such as \"0.5\"";

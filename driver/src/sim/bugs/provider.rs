@@ -17,11 +17,11 @@ use reconciler_core::{
 };
 
 use super::catalog::Bug;
-use crate::sim::simulation::Stage;
+use crate::sim::simulation::SharedSim;
 
 /// Wraps `inner` if the scenario's seeded bug is a provider bug.
-pub(crate) fn faulty(stage: &Stage, inner: Arc<dyn Provider>) -> Arc<dyn Provider> {
-    match stage.with(|scene| scene.bug) {
+pub(crate) fn faulty(shared: &SharedSim, inner: Arc<dyn Provider>) -> Arc<dyn Provider> {
+    match shared.with(|sim| sim.bug) {
         Some(
             bug @ (Bug::ListingIsProof
             | Bug::BlindIsAbsent

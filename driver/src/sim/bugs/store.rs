@@ -68,7 +68,7 @@ fn without_gates(shape: &ClusterShape) -> ClusterShape {
 }
 
 /// Returns true if `bug` makes the journal acknowledge `commit` before writing it.
-pub(crate) fn says_at_once(bug: Option<Bug>, commit: &Commit) -> bool {
+pub(crate) fn acks_early(bug: Option<Bug>, commit: &Commit) -> bool {
     match bug {
         Some(Bug::EffectBeforeIntent) => !commit.intents.is_empty(),
         Some(Bug::PromiseBeforeSync) => commit.used_plan.is_some() && commit.intents.is_empty(),
@@ -87,7 +87,7 @@ pub(crate) fn torn(bug: Option<Bug>, commit: &Commit) -> Option<(Commit, Commit)
 }
 
 /// Fakes an acknowledgement of `intents` without writing them.
-pub(crate) fn sealed(ticket: Ticket, fence: Fence, intents: Vec<Intent>) -> Option<Committed> {
+pub(crate) fn fake_ack(ticket: Ticket, fence: Fence, intents: Vec<Intent>) -> Option<Committed> {
     let mut store = MemoryStore::new();
     while store.fence() < fence {
         store = store.restart().0;

@@ -10,20 +10,20 @@ use reconciler_core::{
 
 use crate::sim::{
     scenario::event::{Event, Written},
-    simulation::Scene,
+    simulation::Simulation,
 };
 
-type Verdict = Result<(), String>;
+type CheckResult = Result<(), String>;
 
-fn unless(broken: bool, why: impl FnOnce() -> String) -> Verdict {
+fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
     if broken { Err(why()) } else { Ok(()) }
 }
 
 /// Calls `check` with the slot, the old record and the new record of each write in a commit.
 fn each(
     event: &Event<'_>,
-    mut check: impl FnMut(&LogicalNodeId, Option<&NodeRecord>, Option<&NodeRecord>) -> Verdict,
-) -> Verdict {
+    mut check: impl FnMut(&LogicalNodeId, Option<&NodeRecord>, Option<&NodeRecord>) -> CheckResult,
+) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
     written.commit.records.iter().try_for_each(|write| {
         let (slot, after) = match write {
@@ -39,23 +39,26 @@ fn attempts(record: Option<&NodeRecord>) -> impl Iterator<Item = &NodeRecord> {
     record.into_iter().flat_map(NodeRecord::attempts)
 }
 
-pub(crate) fn lease_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let kept = |id: &str| {
             attempts(after).any(|r| r.stage.lease().is_some_and(|l| l.id.as_str() == id))
         };
         let lost = attempts(before).find_map(|record| {
             let lease = record.stage.lease()?.id.as_str();
-            let proven = scene.book.lacked.contains(&record.attempt.uuid);
-            let there = scene.land.things.get(lease).is_some_and(|thing| !scene.hides(thing));
+            let proven = sim.history.lacked.contains(&record.attempt.uuid);
+            let there =
+                sim.resources.leases.get(lease).is_some_and(|resource| !sim.hides(resource));
             (there && !proven && !kept(lease)).then_some(lease)
         });
-        lost.map_or(Ok(()), |lease| Err(format!("{slot} lost track of {lease}, which still exists")))
+        lost.map_or(Ok(()), |lease| {
+            Err(format!("{slot} lost track of {lease}, which still exists"))
+        })
     })
 }
 
-pub(crate) fn loss_proven(scene: &Scene, event: &Event<'_>) -> Verdict {
-    if scene.book.jumped {
+pub(crate) fn loss_proven(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if sim.history.jumped {
         return Ok(());
     }
     let failed = |record: &NodeRecord| matches!(record.stage, NodeStage::Failed { .. });
@@ -64,17 +67,17 @@ pub(crate) fn loss_proven(scene: &Scene, event: &Event<'_>) -> Verdict {
             let was = before.and_then(|record| record.of_attempt(one.attempt));
             failed(one)
                 && !was.is_some_and(failed)
-                && !scene.book.causes.contains(&one.attempt.uuid)
+                && !sim.history.causes.contains(&one.attempt.uuid)
         });
         new.map_or(Ok(()), |one| Err(format!("{slot} failed without a cause: {:?}", one.stage)))
     })
 }
 
-pub(crate) fn backoff_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
-    if scene.book.jumped {
+pub(crate) fn backoff_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if sim.history.jumped {
         return Ok(());
     }
-    let wall = scene.wall();
+    let wall = sim.wall();
     each(event, |slot, before, after| {
         let (Some(before), Some(after)) = (before, after) else { return Ok(()) };
         let (was, is) = (&before.backoff, &after.backoff);
@@ -86,20 +89,22 @@ pub(crate) fn backoff_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
     })
 }
 
-pub(crate) fn deletion_final(_scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn deletion_final(_scene: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let back = attempts(after).find(|one| {
             let was = before.and_then(|record| record.of_attempt(one.attempt));
             let going = was.is_some_and(|was| was.deletion.is_some());
             going && one.deletion.is_none() && !one.is_destroyed()
         });
-        back.map_or(Ok(()), |one| Err(format!("the deletion of {slot} #{} was cancelled", one.attempt.ordinal)))
+        back.map_or(Ok(()), |one| {
+            Err(format!("the deletion of {slot} #{} was cancelled", one.attempt.ordinal))
+        })
     })
 }
 
-pub(crate) fn identity_new(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn identity_new(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, _, after| {
-        let back = attempts(after).find(|one| scene.book.buried.contains(&one.attempt.uuid));
+        let back = attempts(after).find(|one| sim.history.retired.contains(&one.attempt.uuid));
         back.map_or(Ok(()), |one| {
             let AttemptId { ordinal, uuid } = one.attempt;
             Err(format!("{slot} #{ordinal} reuses {uuid} from a removed record"))
@@ -107,10 +112,10 @@ pub(crate) fn identity_new(scene: &Scene, event: &Event<'_>) -> Verdict {
     })
 }
 
-pub(crate) fn one_open_step(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn one_open_step(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
     written.commit.intents.iter().try_for_each(|intent| {
-        let open = scene.book.open.get(&intent.attempt.uuid);
+        let open = sim.history.open.get(&intent.attempt.uuid);
         let settled =
             |step| written.commit.steps.iter().any(|s| s.step == step && s.finished_at.is_some());
         let other = open.into_iter().flatten().find(|step| !settled(**step));
@@ -120,30 +125,30 @@ pub(crate) fn one_open_step(scene: &Scene, event: &Event<'_>) -> Verdict {
     })
 }
 
-pub(crate) fn backed(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn backed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, _, after| {
         let bare = attempts(after)
             .filter_map(|one| one.pending.as_ref())
-            .find(|pending| scene.disk.step(pending.step).is_none());
+            .find(|pending| sim.disk.step(pending.step).is_none());
         bare.map_or(Ok(()), |p| {
             Err(format!("{slot} waits for step {}, which is not in the journal", p.step))
         })
     })
 }
 
-pub(crate) fn gates_shut(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn gates_shut(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
-    let Some(row) = scene.disk.shape() else { return Ok(()) };
+    let Some(row) = sim.disk.shape() else { return Ok(()) };
     let gated =
         |kind: ActionKind| kind == CommandKind::CreateLease || kind == CommandKind::StartBootstrap;
     let intents = written.commit.intents.iter().filter(|intent| gated(intent.action.kind()));
     for intent in intents {
         let Some(group) = row.shape.group(&intent.slot.group) else { continue };
         for (on, condition) in &group.policy.after {
-            if *condition == GateCondition::Completed && is_repaired(scene, &intent.slot) {
+            if *condition == GateCondition::Completed && is_repaired(sim, &intent.slot) {
                 continue;
             }
-            let (have, want) = opened(scene, written, &row.shape, on, *condition);
+            let (have, want) = opened(sim, written, &row.shape, on, *condition);
             unless(have < want, || {
                 format!(
                     "{} proceeds although {on} has {have} of {want} {}",
@@ -158,8 +163,8 @@ pub(crate) fn gates_shut(scene: &Scene, event: &Event<'_>) -> Verdict {
 
 /// Returns true for a service slot whose node failed or was lost. Its repair does not wait for a
 /// job again.
-fn is_repaired(scene: &Scene, slot: &LogicalNodeId) -> bool {
-    let records = scene.disk.records().filter(|record| record.slot == *slot);
+fn is_repaired(sim: &Simulation, slot: &LogicalNodeId) -> bool {
+    let records = sim.disk.records().filter(|record| record.slot == *slot);
     let mut attempts = records.flat_map(|record| record.attempts());
     attempts.any(|one| one.policy.kind == GroupKind::Service && one.backoff.failures > 0)
 }
@@ -167,7 +172,7 @@ fn is_repaired(scene: &Scene, slot: &LogicalNodeId) -> bool {
 /// Returns how many nodes of a group met a gate's condition before or after a commit, and how many
 /// must.
 fn opened(
-    scene: &Scene,
+    sim: &Simulation,
     written: &Written<'_>,
     shape: &ClusterShape,
     on: &GroupId,
@@ -180,7 +185,7 @@ fn opened(
         GateCondition::Completed => record.is_completed(),
     };
     let before = written.all.iter().map(AsRef::as_ref);
-    let after = scene.disk.records().map(AsRef::as_ref);
+    let after = sim.disk.records().map(AsRef::as_ref);
     let slots: std::collections::BTreeSet<&LogicalNodeId> = before
         .chain(after)
         .filter(|record| record.slot.group == *on && there(record))
@@ -189,11 +194,11 @@ fn opened(
     (u32::try_from(slots.len()).unwrap_or(u32::MAX), want)
 }
 
-pub(crate) fn numbers_rise(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn numbers_rise(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
-    let present = scene.disk.fence();
+    let present = sim.disk.fence();
     unless(written.mine < present, || {
-        format!("driver {} writes with fence {} after {present}", written.life, written.mine)
+        format!("driver {} writes with fence {} after {present}", written.process, written.mine)
     })?;
     let (pass, _, step) = written.numbers;
     let old = written.commit.pass.as_ref().is_some_and(|row| row.pass <= pass);

@@ -25,7 +25,7 @@ const GRACE_MS: u64 = 60_000;
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     /// The index of the driver that sent it.
-    pub(crate) life: usize,
+    pub(crate) process: usize,
     /// When it arrived, in simulated milliseconds.
     pub(crate) at: u64,
     /// When the driver times out.
@@ -45,17 +45,17 @@ pub(crate) struct Call {
 }
 
 #[derive(Default)]
-pub(crate) struct Book {
+pub(crate) struct History {
     /// Every call, in order.
     pub(crate) calls: Vec<Call>,
     /// Attempts for which the driver was given a reason to fail them.
     pub(crate) causes: BTreeSet<Uuid>,
     /// Attempts with an ambiguous outcome, and since when.
-    pub(crate) doubts: BTreeMap<Uuid, u64>,
+    pub(crate) ambiguous_since: BTreeMap<Uuid, u64>,
     /// How many inspections of each attempt gave no answer.
     pub(crate) unanswered: BTreeMap<Uuid, u32>,
     /// When each attempt was last observed.
-    pub(crate) looks: BTreeMap<Uuid, u64>,
+    pub(crate) observed_at: BTreeMap<Uuid, u64>,
     /// When each attempt was first missing from a complete listing.
     pub(crate) lacking: BTreeMap<Uuid, u64>,
     /// Attempts that were missing from two complete listings at least `GRACE_MS` apart.
@@ -73,7 +73,7 @@ pub(crate) struct Book {
     /// Every attempt that a slot's current record has had.
     attempts: BTreeMap<LogicalNodeId, BTreeSet<Uuid>>,
     /// Attempts of records that were removed.
-    pub(crate) buried: BTreeSet<Uuid>,
+    pub(crate) retired: BTreeSet<Uuid>,
     /// The newest generation that was acknowledged to an operator.
     pub(crate) promised: Generation,
     /// The highest pass, operation and step numbers in the journal.
@@ -84,7 +84,7 @@ pub(crate) struct Book {
     pub(crate) jumped: bool,
 }
 
-impl Book {
+impl History {
     /// Records one step of the event loop.
     pub(crate) fn stepped(&mut self, now: u64) {
         let (at, n) = self.steps;
@@ -92,8 +92,12 @@ impl Book {
     }
 
     /// Returns a driver's calls that are in flight.
-    pub(crate) fn under_way(&self, life: usize) -> impl Iterator<Item = &Call> {
-        self.calls.iter().rev().take(256).filter(move |call| call.life == life && !call.answered)
+    pub(crate) fn in_flight(&self, process: usize) -> impl Iterator<Item = &Call> {
+        self.calls
+            .iter()
+            .rev()
+            .take(256)
+            .filter(move |call| call.process == process && !call.answered)
     }
 
     /// Records that an effect reached a provider.
@@ -113,7 +117,7 @@ impl Book {
 
     /// Records that an attempt's outcome is ambiguous from `since` on.
     pub(crate) fn doubt(&mut self, attempt: Uuid, since: u64) {
-        self.doubts.insert(attempt, since);
+        self.ambiguous_since.insert(attempt, since);
         self.causes.insert(attempt);
     }
 
@@ -121,16 +125,16 @@ impl Book {
     pub(crate) fn taken(&mut self, now: u64) {
         let open = self.open.iter().filter(|(_, steps)| !steps.is_empty());
         for attempt in open.map(|(attempt, _)| *attempt).collect::<Vec<_>>() {
-            self.doubts.insert(attempt, now);
+            self.ambiguous_since.insert(attempt, now);
         }
     }
 
     /// Records a reliable observation of an attempt.
-    pub(crate) fn looked(&mut self, attempt: Uuid, now: u64) {
-        self.looks.insert(attempt, now);
+    pub(crate) fn observed(&mut self, attempt: Uuid, now: u64) {
+        self.observed_at.insert(attempt, now);
         self.lacking.remove(&attempt);
-        if self.doubts.get(&attempt).is_some_and(|since| *since <= now) {
-            self.doubts.remove(&attempt);
+        if self.ambiguous_since.get(&attempt).is_some_and(|since| *since <= now) {
+            self.ambiguous_since.remove(&attempt);
         }
     }
 
@@ -154,7 +158,7 @@ impl Book {
                 RecordWrite::Remove(slot) => {
                     // The slot's next record numbers its attempts from the start, with new UUIDs.
                     self.ordinals.remove(slot);
-                    self.buried.extend(self.attempts.remove(slot).into_iter().flatten());
+                    self.retired.extend(self.attempts.remove(slot).into_iter().flatten());
                 }
             }
         }

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use crate::sim::{
     scenario::{event::Broken, model::Input},
-    simulation::Scene,
-    supervisor::Cast,
+    simulation::Simulation,
+    supervisor::Supervisor,
 };
 
 /// How long the run has to converge without help. It exceeds every policy deadline.
@@ -20,102 +20,102 @@ const ROUNDS: u32 = 64;
 const ROUND: Duration = Duration::from_mins(1);
 
 /// Runs the liveness phase.
-pub(crate) async fn play(cast: &mut Cast) {
-    cast.stage.with(heal);
+pub(crate) async fn play(supervisor: &mut Supervisor) {
+    supervisor.shared.with(heal);
     let alone = Instant::now() + UNAIDED;
     while Instant::now() < alone {
-        if run_round(cast).await {
+        if run_round(supervisor).await {
             return;
         }
     }
-    if cast.stage.with(stuck) {
+    if supervisor.shared.with(stuck) {
         return;
     }
     for _ in 0..ROUNDS {
-        cast.stage.with(help);
-        if run_round(cast).await {
+        supervisor.shared.with(help);
+        if run_round(supervisor).await {
             return;
         }
     }
-    cast.stage.with(|scene| {
-        let reasons = scene.seen.as_ref().map(|seen| seen.reasons.clone());
-        let why = format!("the run does not settle: {reasons:?}; {:?}", scene.seen);
-        fail(scene, why);
+    supervisor.shared.with(|sim| {
+        let reasons = sim.status.as_ref().map(|status| status.reasons.clone());
+        let why = format!("the run does not settle: {reasons:?}; {:?}", sim.status);
+        fail(sim, why);
     });
 }
 
 /// Runs one round. Returns true if the simulation is over.
-async fn run_round(cast: &mut Cast) -> bool {
-    cast.stage.with(finish_jobs);
-    cast.until(Instant::now() + ROUND).await;
-    cast.stage.with(|scene| scene.over || scene.broken.is_some())
+async fn run_round(supervisor: &mut Supervisor) -> bool {
+    supervisor.shared.with(finish_jobs);
+    supervisor.until(Instant::now() + ROUND).await;
+    supervisor.shared.with(|sim| sim.over || sim.broken.is_some())
 }
 
 /// Stops all faults.
-fn heal(scene: &mut Scene) {
-    scene.tell("faults stop");
-    scene.land.fates.clear();
-    scene.land.sights.clear();
-    scene.land.blind_looks = 0;
-    scene.land.ailing.clear();
-    scene.doom = None;
-    scene.usurped = None;
-    scene.slow_write = None;
-    scene.full = false;
-    scene.settles = true;
-    scene.seen = Some(crate::sim::simulation::Seen::default());
-    let now = scene.now();
-    for fortune in &mut scene.lives {
-        fortune.stalled_until = fortune.stalled_until.min(now + 1);
+fn heal(sim: &mut Simulation) {
+    sim.log("faults stop");
+    sim.resources.effect_faults.clear();
+    sim.resources.listing_faults.clear();
+    sim.resources.failing_inspections = 0;
+    sim.resources.probe_faults.clear();
+    sim.crash_at = None;
+    sim.takeover = None;
+    sim.slow_write = None;
+    sim.full = false;
+    sim.settles = true;
+    sim.status = Some(crate::sim::simulation::RunStatus::default());
+    let now = sim.now();
+    for state in &mut sim.processes {
+        state.stalled_until = state.stalled_until.min(now + 1);
     }
-    scene.stir();
+    sim.record_activity();
 }
 
 /// Makes every running job exit successfully.
-fn finish_jobs(scene: &mut Scene) {
-    let Some(row) = scene.disk.shape().cloned() else { return };
-    let job = |thing: &crate::sim::world::resources::Thing| {
-        let group = row.shape.group(&thing.slot.group);
-        thing.runs() && group.is_some_and(|group| group.policy.kind == GroupKind::Job)
+fn finish_jobs(sim: &mut Simulation) {
+    let Some(row) = sim.disk.shape().cloned() else { return };
+    let job = |resource: &crate::sim::world::resources::Resource| {
+        let group = row.shape.group(&resource.slot.group);
+        resource.runs() && group.is_some_and(|group| group.policy.kind == GroupKind::Job)
     };
-    let jobs = scene.land.things.iter().filter(|(_, thing)| job(thing));
+    let jobs = sim.resources.leases.iter().filter(|(_, resource)| job(resource));
     for id in jobs.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-        scene.exit(&id, 0);
+        sim.exit(&id, 0);
     }
 }
 
 /// Fails the simulation and returns true if the run is idle, has not converged and gives no reason.
-fn stuck(scene: &mut Scene) -> bool {
-    let Some(seen) = scene.seen.clone() else { return false };
-    let stuck = !seen.converged && seen.resting && seen.idle && !seen.explained();
+fn stuck(sim: &mut Simulation) -> bool {
+    let Some(status) = sim.status.clone() else { return false };
+    let stuck = !status.converged && status.quiescent && status.idle && !status.explained();
     if stuck {
-        fail(scene, format!("the run is idle, has not converged and gives no reason: {seen:?}"));
+        fail(sim, format!("the run is idle, has not converged and gives no reason: {status:?}"));
     }
     stuck
 }
 
 /// Acts as an operator: releases holds, resumes updates, starts stopped groups and removes orphans.
-fn help(scene: &mut Scene) {
-    let Some(seen) = scene.seen.clone() else { return };
-    for subject in seen.held {
-        scene.ask(Input::Release(subject));
+fn help(sim: &mut Simulation) {
+    let Some(status) = sim.status.clone() else { return };
+    for subject in status.held {
+        sim.request(Input::Release(subject));
     }
-    for group in seen.paused {
-        scene.ask(Input::Resume(group));
+    for group in status.paused {
+        sim.request(Input::Resume(group));
     }
-    for group in seen.off {
-        scene.ask(Input::Start(group));
+    for group in status.off {
+        sim.request(Input::Start(group));
     }
-    for id in seen.orphans {
-        if scene.land.things.remove(&id).is_some() {
-            scene.tell(&format!("an operator removes {id}"));
-            scene.stir();
+    for id in status.orphans {
+        if sim.resources.leases.remove(&id).is_some() {
+            sim.log(&format!("an operator removes {id}"));
+            sim.record_activity();
         }
     }
 }
 
-fn fail(scene: &mut Scene, why: String) {
-    let at = scene.now();
-    scene.tell(&format!("BROKEN converges: {why}"));
-    scene.broken.get_or_insert(Broken { law: "converges", why, at });
+fn fail(sim: &mut Simulation, why: String) {
+    let at = sim.now();
+    sim.log(&format!("BROKEN converges: {why}"));
+    sim.broken.get_or_insert(Broken { law: "converges", why, at });
 }

@@ -9,15 +9,15 @@ use reconciler_core::{
 use super::effects::owns;
 use crate::{
     runtime::event_loop::EventLoop,
-    sim::{scenario::event::Event, simulation::Scene},
+    sim::{scenario::event::Event, simulation::Simulation},
 };
 
-type Verdict = Result<(), String>;
+type CheckResult = Result<(), String>;
 
-pub(crate) fn promise_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn promise_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { .. } = event else { return Ok(()) };
-    let promised = scene.book.promised;
-    let stored = scene.disk.shape().map(|row| row.shape.generation).unwrap_or_default();
+    let promised = sim.history.promised;
+    let stored = sim.disk.shape().map(|row| row.shape.generation).unwrap_or_default();
     if stored < promised {
         return Err(format!("generation {promised} was acknowledged, but {stored} is stored"));
     }
@@ -28,36 +28,36 @@ pub(crate) fn promise_kept(scene: &Scene, event: &Event<'_>) -> Verdict {
 /// effects.
 const STEPS_MAX: u32 = 400;
 
-pub(crate) fn sleeps(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn sleeps(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { driver, .. } = event else { return Ok(()) };
-    if scene.book.steps.1 <= STEPS_MAX {
+    if sim.history.steps.1 <= STEPS_MAX {
         return Ok(());
     }
     let due = driver.controller().next_due();
     Err(format!(
         "the driver spins at {:?}; next due {due:?}, trigger {}",
-        scene.wall(),
+        sim.wall(),
         driver.trigger()
     ))
 }
 
-pub(crate) fn disk_is_memory(scene: &Scene, event: &Event<'_>) -> Verdict {
-    let Event::Stepped { life, driver } = event else { return Ok(()) };
+pub(crate) fn disk_is_memory(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Stepped { process, driver } = event else { return Ok(()) };
     let state = driver.controller();
-    let over = life + 1 < scene.lives.len() || scene.is_dead(*life);
-    if over || scene.book.jumped || driver.has_open_commits() || state.cluster().has_dirty() {
+    let over = process + 1 < sim.processes.len() || sim.is_dead(*process);
+    if over || sim.history.jumped || driver.has_open_commits() || state.cluster().has_dirty() {
         return Ok(());
     }
-    agree(scene, driver, |record| record)
+    agree(sim, driver, |record| record)
 }
 
-pub(crate) fn taken_over(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn taken_over(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Began { driver } = event else { return Ok(()) };
-    if scene.book.jumped {
+    if sim.history.jumped {
         return Ok(());
     }
     // Effects in flight become ambiguous in a takeover. Everything else must match.
-    agree(scene, driver, |mut record| {
+    agree(sim, driver, |mut record| {
         (record.pending, record.ambiguity) = (None, None);
         if let Some(second) = &mut record.second {
             (second.record.pending, second.record.ambiguity) = (None, None);
@@ -67,10 +67,14 @@ pub(crate) fn taken_over(scene: &Scene, event: &Event<'_>) -> Verdict {
 }
 
 /// Checks that the driver's memory matches the journal, after normalizing records with `normalize`.
-fn agree(scene: &Scene, driver: &EventLoop, normalize: impl Fn(NodeRecord) -> NodeRecord) -> Verdict {
+fn agree(
+    sim: &Simulation,
+    driver: &EventLoop,
+    normalize: impl Fn(NodeRecord) -> NodeRecord,
+) -> CheckResult {
     let state = driver.controller();
     let mut known = state.cluster().groups().flat_map(|(_, group)| group.records());
-    let mut stored = scene.disk.records();
+    let mut stored = sim.disk.records();
     let same = |known: &Shared<NodeRecord>, stored: &Shared<NodeRecord>| {
         let shown = |record: &NodeRecord| serde_json::to_string(&normalize(record.clone())).ok();
         Shared::ptr_eq(known, stored) || known.slot == stored.slot && shown(known) == shown(stored)
@@ -83,18 +87,18 @@ fn agree(scene: &Scene, driver: &EventLoop, normalize: impl Fn(NodeRecord) -> No
         }
     }
     let holds = state.cluster().groups().filter_map(|(name, group)| Some((name, group.hold()?)));
-    if !holds.eq(scene.disk.holds()) {
+    if !holds.eq(sim.disk.holds()) {
         return Err("the group holds in memory differ from the journal".to_owned());
     }
     let has_passed = driver.first_round_over();
-    let stored = scene.disk.rollouts().map(|(group, stored)| {
+    let stored = sim.disk.rollouts().map(|(group, stored)| {
         let is_unchanged = has_passed || state.cluster().rollout(group) == Some(stored);
         (group, if is_unchanged { stored.clone() } else { with_paused_deadline(stored) })
     });
     if !state.cluster().rollouts().map(|(group, known)| (group, known.clone())).eq(stored) {
         return Err("the updates in memory differ from the journal".to_owned());
     }
-    let shape = scene.disk.shape().is_none_or(|row| row.shape.same_content(state.shape()));
+    let shape = sim.disk.shape().is_none_or(|row| row.shape.same_content(state.shape()));
     let why = || "the shape in memory differs from the journal".to_owned();
     if shape { Ok(()) } else { Err(why()) }
 }
@@ -123,26 +127,26 @@ fn differs(known: Option<&Shared<NodeRecord>>, stored: Option<&Shared<NodeRecord
     format!("{} differs between memory and the journal: {}", known.slot, texts.join("; "))
 }
 
-pub(crate) fn all_accounted(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { driver } = event else { return Ok(()) };
-    let lost = scene.land.things.iter().find(|(id, thing)| {
-        let record = driver.controller().cluster().record(&thing.slot);
+    let lost = sim.resources.leases.iter().find(|(id, resource)| {
+        let record = driver.controller().cluster().record(&resource.slot);
         let mut attempts = record.into_iter().flat_map(|record| record.attempts());
-        let owned = attempts.any(|one| one.attempt.uuid == thing.attempt && owns(one));
-        let group = driver.controller().cluster().group(&thing.slot.group);
+        let owned = attempts.any(|one| one.attempt.uuid == resource.attempt && owns(one));
+        let group = driver.controller().cluster().group(&resource.slot.group);
         let reported = group.is_some_and(|group| {
             group.orphans().any(|(_, orphan)| orphan.lease.id.as_str() == id.as_str())
         });
         !owned && !reported
     });
-    lost.map_or(Ok(()), |(id, thing)| {
-        Err(format!("{id} of {} exists, but is neither owned nor an orphan", thing.slot))
+    lost.map_or(Ok(()), |(id, resource)| {
+        Err(format!("{id} of {} exists, but is neither owned nor an orphan", resource.slot))
     })
 }
 
-pub(crate) fn steady(scene: &Scene, event: &Event<'_>) -> Verdict {
+pub(crate) fn steady(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { driver } = event else { return Ok(()) };
     let state = driver.controller();
-    let plan = reconcile(state.cluster(), state.shape(), scene.wall());
+    let plan = reconcile(state.cluster(), state.shape(), sim.wall());
     if plan.is_empty() { Ok(()) } else { Err(format!("a settled run still decides {plan:?}")) }
 }

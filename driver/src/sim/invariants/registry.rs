@@ -8,11 +8,11 @@ use std::fmt;
 use super::{commits, effects, quiescence};
 use crate::sim::{
     scenario::event::{Broken, Event},
-    simulation::Scene,
+    simulation::Simulation,
 };
 
 /// Checks one event, and describes the violation if there is one.
-pub(crate) type Check = fn(&Scene, &Event<'_>) -> Result<(), String>;
+pub(crate) type Check = fn(&Simulation, &Event<'_>) -> Result<(), String>;
 
 /// A property that must hold throughout every simulation.
 pub struct Invariant {
@@ -44,63 +44,144 @@ const fn invariant(
 }
 
 /// All invariants.
-pub const LAWS: [Invariant; 25] = [
-    invariant("intent-first", "durability", "an intent is journaled before its effect is sent", effects::intent_first),
-    invariant("one-effect", "ordering", "an attempt has at most one effect in flight", effects::one_effect),
-    invariant("parallelism", "limits", "the effects in flight stay within the limit", effects::parallelism),
-    invariant("fresh-fence", "fencing", "no effect is sent with a stale fence", effects::fresh_fence),
+pub const INVARIANTS: [Invariant; 25] = [
+    invariant(
+        "intent-first",
+        "durability",
+        "an intent is journaled before its effect is sent",
+        effects::intent_first,
+    ),
+    invariant(
+        "one-effect",
+        "ordering",
+        "an attempt has at most one effect in flight",
+        effects::one_effect,
+    ),
+    invariant(
+        "parallelism",
+        "limits",
+        "the effects in flight stay within the limit",
+        effects::parallelism,
+    ),
+    invariant(
+        "fresh-fence",
+        "fencing",
+        "no effect is sent with a stale fence",
+        effects::fresh_fence,
+    ),
     invariant(
         "doubt-looked-at",
-        "ordering", "an ambiguous outcome is inspected before the next effect",
+        "ordering",
+        "an ambiguous outcome is inspected before the next effect",
         effects::inspected_before_retry,
     ),
-    invariant("waits-out", "backoff", "no lease is requested during backoff", effects::respects_backoff),
+    invariant(
+        "waits-out",
+        "backoff",
+        "no lease is requested during backoff",
+        effects::respects_backoff,
+    ),
     invariant("attempt-once", "identity", "an attempt is never reused", effects::attempt_once),
     invariant(
         "identity-new",
-        "identity", "the attempt UUIDs of a removed record are never reused",
+        "identity",
+        "the attempt UUIDs of a removed record are never reused",
         commits::identity_new,
     ),
     invariant("own-only", "ownership", "foreign resources are never touched", effects::own_only),
     invariant("one-lease", "limits", "a slot has one lease, or two with surge", effects::one_lease),
-    invariant("within-count", "limits", "a group never exceeds its count plus surge", effects::within_count),
+    invariant(
+        "within-count",
+        "limits",
+        "a group never exceeds its count plus surge",
+        effects::within_count,
+    ),
     invariant(
         "lease-kept",
-        "ownership", "an existing lease is never forgotten",
+        "ownership",
+        "an existing lease is never forgotten",
         commits::lease_kept,
     ),
     invariant(
         "loss-proven",
-        "evidence", "no attempt fails without an observed cause",
+        "evidence",
+        "no attempt fails without an observed cause",
         commits::loss_proven,
     ),
     invariant("backoff-kept", "backoff", "a backoff is never shortened", commits::backoff_kept),
-    invariant("deletion-final", "ownership", "a deletion is never cancelled", commits::deletion_final),
-    invariant("one-open-step", "ordering", "an attempt has at most one open step", commits::one_open_step),
-    invariant("step-backs-record", "durability", "every pending effect has a journaled step", commits::backed),
-    invariant("gates-shut", "ordering", "no node is created or started before its dependencies", commits::gates_shut),
-    invariant("numbers-rise", "fencing", "sequence numbers and fences only increase", commits::numbers_rise),
-    invariant("promise-kept", "durability", "an acknowledged change is never lost", quiescence::promise_kept),
+    invariant(
+        "deletion-final",
+        "ownership",
+        "a deletion is never cancelled",
+        commits::deletion_final,
+    ),
+    invariant(
+        "one-open-step",
+        "ordering",
+        "an attempt has at most one open step",
+        commits::one_open_step,
+    ),
+    invariant(
+        "step-backs-record",
+        "durability",
+        "every pending effect has a journaled step",
+        commits::backed,
+    ),
+    invariant(
+        "gates-shut",
+        "ordering",
+        "no node is created or started before its dependencies",
+        commits::gates_shut,
+    ),
+    invariant(
+        "numbers-rise",
+        "fencing",
+        "sequence numbers and fences only increase",
+        commits::numbers_rise,
+    ),
+    invariant(
+        "promise-kept",
+        "durability",
+        "an acknowledged change is never lost",
+        quiescence::promise_kept,
+    ),
     invariant("sleeps", "efficiency", "an idle driver does not spin", quiescence::sleeps),
-    invariant("all-taken-over", "recovery", "a new driver recovers all journaled state", quiescence::taken_over),
+    invariant(
+        "all-taken-over",
+        "recovery",
+        "a new driver recovers all journaled state",
+        quiescence::taken_over,
+    ),
     invariant(
         "disk-is-memory",
-        "durability", "the driver's memory matches the journal",
+        "durability",
+        "the driver's memory matches the journal",
         quiescence::disk_is_memory,
     ),
-    invariant("all-accounted", "ownership", "every resource is owned or reported as an orphan", quiescence::all_accounted),
-    invariant("steady-writes-nothing", "efficiency", "a settled run decides nothing", quiescence::steady),
+    invariant(
+        "all-accounted",
+        "ownership",
+        "every resource is owned or reported as an orphan",
+        quiescence::all_accounted,
+    ),
+    invariant(
+        "steady-writes-nothing",
+        "efficiency",
+        "a settled run decides nothing",
+        quiescence::steady,
+    ),
 ];
 
 /// Checks every invariant against an event, and records the first violation.
-pub(crate) fn check(scene: &mut Scene, event: &Event<'_>) {
-    if scene.broken.is_some() {
+pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
+    if sim.broken.is_some() {
         return;
     }
-    let broken = |invariant: &Invariant| Some((invariant.name, (invariant.check)(scene, event).err()?));
-    if let Some((invariant, why)) = LAWS.iter().find_map(broken) {
-        let at = scene.now();
-        scene.tell(&format!("BROKEN {invariant}: {why}"));
-        scene.broken = Some(Broken { law: invariant, why, at });
+    let broken =
+        |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
+    if let Some((invariant, why)) = INVARIANTS.iter().find_map(broken) {
+        let at = sim.now();
+        sim.log(&format!("BROKEN {invariant}: {why}"));
+        sim.broken = Some(Broken { law: invariant, why, at });
     }
 }

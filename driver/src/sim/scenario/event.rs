@@ -24,14 +24,14 @@ pub(crate) enum Event<'a> {
     /// A driver took over the run and has not acted yet.
     Began { driver: &'a EventLoop },
     /// A driver finished one step of its event loop.
-    Stepped { life: usize, driver: &'a EventLoop },
+    Stepped { process: usize, driver: &'a EventLoop },
     /// The faults have stopped and the run has settled.
     Settled { driver: &'a EventLoop },
 }
 
 /// A durable commit, with the state before it.
 pub(crate) struct Written<'a> {
-    pub(crate) life: usize,
+    pub(crate) process: usize,
     /// The fence of the driver that wrote it.
     pub(crate) mine: Fence,
     pub(crate) commit: &'a Commit,
@@ -46,7 +46,7 @@ pub(crate) struct Written<'a> {
 impl fmt::Display for Written<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Commit { records, steps, intents, operations, shape, events, .. } = self.commit;
-        write!(f, "driver {} writes", self.life)?;
+        write!(f, "driver {} writes", self.process)?;
         if let Some(row) = shape {
             write!(f, " generation {}", row.shape.generation)?;
         }

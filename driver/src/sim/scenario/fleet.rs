@@ -16,14 +16,14 @@ use super::model::Group;
 /// The run UUID of every scenario.
 pub(crate) const RUN: Uuid = Uuid::from_bytes([0x51; 16]);
 /// The wall clock at the start, in milliseconds. It leaves room for backward jumps.
-pub(crate) const DAWN_MS: u64 = 1_000_000_000;
+pub(crate) const START_TIME_MS: u64 = 1_000_000_000;
 
 /// The limit on effects in flight. It is below most fleet sizes, so that some effects have to
 /// queue.
 pub(crate) const PARALLELISM: u32 = 4;
 
 /// The names of the simulated providers.
-pub(crate) const NAMES: [&str; 2] = ["strict", "lax"];
+pub(crate) const PROVIDER_NAMES: [&str; 2] = ["strict", "lax"];
 
 pub(crate) fn run_name() -> RunName {
     "sim".parse().expect("a valid run name")

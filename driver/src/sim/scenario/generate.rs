@@ -7,9 +7,9 @@ use reconciler_core::{
 };
 
 use super::{
-    fleet::NAMES,
-    model::{Fate, Group, Input, Moment, Scenario, Sight, Timed},
-    rng::Dice,
+    fleet::PROVIDER_NAMES,
+    model::{CrashPoint, EffectFault, Group, Input, ListingFault, Scenario, Timed},
+    rng::Rng,
 };
 
 /// The period in which inputs are scheduled, in milliseconds. The liveness phase follows.
@@ -55,24 +55,24 @@ const KINDS: [Kind; 15] = [
 
 /// Generates the scenario for a seed.
 pub fn generate(seed: u64) -> Scenario {
-    let mut dice = Dice::new(seed, "story");
-    let groups = fleet(&mut dice);
-    let mut kinds: Vec<Kind> = KINDS.into_iter().filter(|_| !dice.one_in(2)).collect();
+    let mut rng = Rng::new(seed, "story");
+    let groups = fleet(&mut rng);
+    let mut kinds: Vec<Kind> = KINDS.into_iter().filter(|_| !rng.one_in(2)).collect();
     kinds.extend([Kind::Effects, Kind::Counts, Kind::Nodes, Kind::Crashes]);
-    let n = dice.between(6, 36);
+    let n = rng.between(6, 36);
     let mut last = 0;
     let mut inputs: Vec<Timed> = (0..n)
         .map(|_| {
             // Favour the start, while the fleet comes up, and the moments just after the previous
             // input.
-            let at = match dice.below(4) {
-                0 => dice.below(LENGTH_MS / 10),
-                1 => dice.below(LENGTH_MS),
-                _ => last + dice.below(4_000),
+            let at = match rng.below(4) {
+                0 => rng.below(LENGTH_MS / 10),
+                1 => rng.below(LENGTH_MS),
+                _ => last + rng.below(4_000),
             };
             last = at;
-            let kind = *dice.pick(&kinds);
-            Timed { at, input: random_input(kind, &groups, &mut dice) }
+            let kind = *rng.pick(&kinds);
+            Timed { at, input: random_input(kind, &groups, &mut rng) }
         })
         .collect();
     let groups = add_probes(groups, &mut inputs, seed);
@@ -80,26 +80,26 @@ pub fn generate(seed: u64) -> Scenario {
     Scenario { seed, bug: None, groups, inputs }
 }
 
-fn fleet(dice: &mut Dice) -> Vec<Group> {
-    let n = dice.between(1, 3);
+fn fleet(rng: &mut Rng) -> Vec<Group> {
+    let n = rng.between(1, 3);
     let names = ["db", "web", "zip"];
     let mut groups: Vec<Group> = Vec::new();
     for name in names.into_iter().take(usize::try_from(n).unwrap_or(1)) {
-        let kind = if dice.one_in(6) { GroupKind::Job } else { GroupKind::Service };
-        let on = groups.last().filter(|_| dice.one_in(3));
+        let kind = if rng.one_in(6) { GroupKind::Job } else { GroupKind::Service };
+        let on = groups.last().filter(|_| rng.one_in(3));
         let after = on.map(|on| {
             let condition = match on.kind {
                 GroupKind::Job => GateCondition::Completed,
-                GroupKind::Service => *dice.pick(&[GateCondition::Started, GateCondition::Ready]),
+                GroupKind::Service => *rng.pick(&[GateCondition::Started, GateCondition::Ready]),
             };
             (on.name.clone(), condition)
         });
         groups.push(Group {
             name: name.to_owned(),
-            count: small(dice.between(1, 4)),
-            provider: (*dice.pick(&NAMES)).to_owned(),
+            count: small(rng.between(1, 4)),
+            provider: (*rng.pick(&PROVIDER_NAMES)).to_owned(),
             kind,
-            surge: small(dice.below(2)),
+            surge: small(rng.below(2)),
             after,
             probed: false,
         });
@@ -111,16 +111,16 @@ fn fleet(dice: &mut Dice) -> Vec<Group> {
 ///
 /// This uses its own random stream, so it does not affect the rest of a seed's scenario.
 fn add_probes(groups: Vec<Group>, inputs: &mut Vec<Timed>, seed: u64) -> Vec<Group> {
-    let mut dice = Dice::new(seed, "probes");
+    let mut rng = Rng::new(seed, "probes");
     let groups: Vec<Group> =
-        groups.into_iter().map(|group| Group { probed: dice.one_in(3), ..group }).collect();
+        groups.into_iter().map(|group| Group { probed: rng.one_in(3), ..group }).collect();
     for group in groups.iter().filter(|group| group.probed) {
-        for _ in 0..dice.below(5) {
-            let slot = format!("{}-{}", group.name, dice.below(4));
-            let length = dice.between(1_000, 90_000);
-            let mute = dice.one_in(3);
+        for _ in 0..rng.below(5) {
+            let slot = format!("{}-{}", group.name, rng.below(4));
+            let length = rng.between(1_000, 90_000);
+            let mute = rng.one_in(3);
             let input = if mute { Input::Mute(slot, length) } else { Input::Ill(slot, length) };
-            inputs.push(Timed { at: dice.below(LENGTH_MS), input });
+            inputs.push(Timed { at: rng.below(LENGTH_MS), input });
         }
     }
     groups
@@ -130,53 +130,55 @@ fn small(n: u64) -> u32 {
     u32::try_from(n).unwrap_or(u32::MAX)
 }
 
-fn random_input(kind: Kind, groups: &[Group], dice: &mut Dice) -> Input {
-    let group = dice.pick(groups).name.clone();
-    let slot = format!("{group}-{}", dice.below(4));
+fn random_input(kind: Kind, groups: &[Group], rng: &mut Rng) -> Input {
+    let group = rng.pick(groups).name.clone();
+    let slot = format!("{group}-{}", rng.below(4));
     match kind {
-        Kind::Counts => Input::Scale(group, small(dice.below(6))),
-        Kind::Revisions => Input::Revise(group, small(dice.below(4))),
+        Kind::Counts => Input::Scale(group, small(rng.below(6))),
+        Kind::Revisions => Input::Revise(group, small(rng.below(4))),
         Kind::Power => {
-            let subject = if dice.one_in(2) { group } else { slot };
-            match dice.below(3) {
+            let subject = if rng.one_in(2) { group } else { slot };
+            match rng.below(3) {
                 0 => Input::Restart(subject),
                 1 => Input::Stop(subject),
                 _ => Input::Start(subject),
             }
         }
-        Kind::Updates => match dice.below(4) {
+        Kind::Updates => match rng.below(4) {
             0 => Input::Pause(group),
             1 => Input::Resume(group),
             2 => Input::Rollback(group),
-            _ => Input::Revise(group, small(dice.below(4))),
+            _ => Input::Revise(group, small(rng.below(4))),
         },
-        Kind::Files if dice.one_in(4) => Input::BadFile,
-        Kind::Files => Input::File(group, small(dice.below(6))),
-        Kind::Releases => Input::Release(if dice.one_in(2) { group } else { slot }),
-        Kind::Effects => Input::Fault(*dice.pick(&CommandKind::ALL), fate(dice)),
-        Kind::Listings => Input::Listing((*dice.pick(&NAMES)).to_owned(), sight(dice)),
+        Kind::Files if rng.one_in(4) => Input::BadFile,
+        Kind::Files => Input::File(group, small(rng.below(6))),
+        Kind::Releases => Input::Release(if rng.one_in(2) { group } else { slot }),
+        Kind::Effects => Input::Fault(*rng.pick(&CommandKind::ALL), effect_fault(rng)),
+        Kind::Listings => {
+            Input::Listing((*rng.pick(&PROVIDER_NAMES)).to_owned(), listing_fault(rng))
+        }
         Kind::Inspections => Input::BlindLook,
-        Kind::Nodes if dice.one_in(3) => Input::Vanish(slot),
-        Kind::Nodes => Input::Exit(slot, i32::from(dice.one_in(2))),
-        Kind::ForeignResources => Input::Foreign(group, small(dice.below(6))),
-        Kind::Crashes => Input::Crash(moment(dice), dice.between(1, 5_000)),
-        Kind::Drivers => match dice.below(3) {
-            0 => Input::Stall(dice.between(100, 30_000)),
-            1 => Input::Takeover(dice.between(1, 20_000)),
-            _ => Input::Quit(dice.between(1, 5_000)),
+        Kind::Nodes if rng.one_in(3) => Input::Vanish(slot),
+        Kind::Nodes => Input::Exit(slot, i32::from(rng.one_in(2))),
+        Kind::ForeignResources => Input::Foreign(group, small(rng.below(6))),
+        Kind::Crashes => Input::Crash(moment(rng), rng.between(1, 5_000)),
+        Kind::Drivers => match rng.below(3) {
+            0 => Input::Stall(rng.between(100, 30_000)),
+            1 => Input::Takeover(rng.between(1, 20_000)),
+            _ => Input::Quit(rng.between(1, 5_000)),
         },
         Kind::Clocks => {
-            let length = i64::try_from(dice.between(1, 200_000)).unwrap_or(0);
-            Input::Clock(if dice.one_in(2) { length } else { -length })
+            let length = i64::try_from(rng.between(1, 200_000)).unwrap_or(0);
+            Input::Clock(if rng.one_in(2) { length } else { -length })
         }
-        Kind::Disks if dice.one_in(3) => Input::FullDisk,
+        Kind::Disks if rng.one_in(3) => Input::FullDisk,
         // Stay below the time that a driver allows between an intent and its effect.
-        Kind::Disks => Input::SlowDisk(dice.between(50, 4_000)),
+        Kind::Disks => Input::SlowDisk(rng.between(50, 4_000)),
     }
 }
 
-fn fate(dice: &mut Dice) -> Fate {
-    let class = *dice.pick(&[
+fn effect_fault(rng: &mut Rng) -> EffectFault {
+    let class = *rng.pick(&[
         FailureClass::Unavailable,
         FailureClass::Capacity,
         FailureClass::Quota,
@@ -184,35 +186,35 @@ fn fate(dice: &mut Dice) -> Fate {
         FailureClass::Invalid,
         FailureClass::RateLimited { retry_after: Millis::from_secs(20) },
     ]);
-    match dice.below(9) {
-        0..=2 => Fate::Refused(class),
-        3 => Fate::LostUndone,
-        4 => Fate::LostDone,
-        5 => Fate::DeniedDone,
-        6 => Fate::ClaimedUndone,
-        7 => Fate::Late,
-        _ => Fate::Crashed(dice.one_in(2)),
+    match rng.below(9) {
+        0..=2 => EffectFault::Refused(class),
+        3 => EffectFault::LostUndone,
+        4 => EffectFault::LostDone,
+        5 => EffectFault::DeniedDone,
+        6 => EffectFault::ClaimedUndone,
+        7 => EffectFault::Late,
+        _ => EffectFault::Crashed(rng.one_in(2)),
     }
 }
 
-fn sight(dice: &mut Dice) -> Sight {
-    match dice.below(6) {
-        0 => Sight::Empty,
-        1 => Sight::Short,
-        2 => Sight::Partial,
-        3 => Sight::Failed,
-        4 => Sight::Ended,
-        _ => Sight::Slow(dice.between(1, 90)),
+fn listing_fault(rng: &mut Rng) -> ListingFault {
+    match rng.below(6) {
+        0 => ListingFault::Empty,
+        1 => ListingFault::Short,
+        2 => ListingFault::Partial,
+        3 => ListingFault::Failed,
+        4 => ListingFault::Ended,
+        _ => ListingFault::Slow(rng.between(1, 90)),
     }
 }
 
-fn moment(dice: &mut Dice) -> Moment {
-    *dice.pick(&[
-        Moment::Now,
-        Moment::BeforeCommit,
-        Moment::AfterCommit,
-        Moment::BeforeEffect,
-        Moment::DuringEffect,
-        Moment::AfterEffect,
+fn moment(rng: &mut Rng) -> CrashPoint {
+    *rng.pick(&[
+        CrashPoint::Now,
+        CrashPoint::BeforeCommit,
+        CrashPoint::AfterCommit,
+        CrashPoint::BeforeEffect,
+        CrashPoint::DuringEffect,
+        CrashPoint::AfterEffect,
     ])
 }

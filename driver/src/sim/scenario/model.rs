@@ -85,9 +85,9 @@ pub enum Input {
     /// An operator releases the holds of a slot or group.
     Release(String),
     /// The next effect of this kind has a fault.
-    Fault(CommandKind, Fate),
+    Fault(CommandKind, EffectFault),
     /// The next listing of a provider has a fault.
-    Listing(String, Sight),
+    Listing(String, ListingFault),
     /// The next inspection gives no answer.
     BlindLook,
     /// The workload of a slot exits with this status.
@@ -101,7 +101,7 @@ pub enum Input {
     /// A resource appears that carries the run's labels but that no driver created.
     Foreign(String, u32),
     /// The driver crashes at this point, and another starts this many milliseconds later.
-    Crash(Moment, u64),
+    Crash(CrashPoint, u64),
     /// The driver stalls for this many milliseconds.
     Stall(u64),
     /// After journaling its next intents, the driver stalls for this many milliseconds while
@@ -120,7 +120,7 @@ pub enum Input {
 /// A fault in an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Fate {
+pub enum EffectFault {
     /// It fails definitely.
     Refused(FailureClass),
     /// It is not applied, and the response is lost.
@@ -140,7 +140,7 @@ pub enum Fate {
 /// A fault in a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Sight {
+pub enum ListingFault {
     /// It is empty, but claims to be complete.
     Empty,
     /// It omits the first resource, but claims to be complete.
@@ -158,7 +158,7 @@ pub enum Sight {
 /// The point at which a driver crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Moment {
+pub enum CrashPoint {
     /// Between two steps.
     Now,
     /// On submitting the next commit, which is lost.
@@ -196,7 +196,8 @@ pub enum ScenarioError {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 struct Header {
-    #[serde(rename = "story")] version: u32,
+    #[serde(rename = "story")]
+    version: u32,
     seed: u64,
     bug: Option<Bug>,
     groups: Vec<Group>,
@@ -248,8 +249,8 @@ mod tests {
     #[test]
     fn a_scenario_round_trips_through_text() {
         for seed in 0..20 {
-            let story = generate(seed);
-            assert_eq!(Scenario::read(&story.write()).unwrap(), story);
+            let scenario = generate(seed);
+            assert_eq!(Scenario::read(&scenario.write()).unwrap(), scenario);
         }
     }
 

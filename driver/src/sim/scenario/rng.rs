@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 
 /// A `SplitMix64` stream. The same seed and label give the same numbers on every machine.
 #[derive(Clone, Debug)]
-pub(crate) struct Dice(u64);
+pub(crate) struct Rng(u64);
 
 /// FNV-1a, because the standard hasher is not stable across processes.
 struct Fnv(u64);
@@ -22,7 +22,7 @@ impl Hasher for Fnv {
     }
 }
 
-impl Dice {
+impl Rng {
     pub(crate) fn new(seed: u64, label: impl Hash) -> Self {
         let mut hasher = Fnv(0xcbf2_9ce4_8422_2325 ^ seed);
         label.hash(&mut hasher);

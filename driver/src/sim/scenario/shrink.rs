@@ -8,9 +8,9 @@ const RUNS_MAX: usize = 400;
 
 /// Returns the smallest scenario found that violates the same invariant, or a copy of `scenario` if
 /// it violates none.
-pub fn shrink(story: &Scenario) -> Scenario {
-    let Some(law) = run(story).broken.map(|broken| broken.law) else { return story.clone() };
-    let mut shrinker = Shrinker { law, best: story.clone(), left: RUNS_MAX };
+pub fn shrink(scenario: &Scenario) -> Scenario {
+    let Some(law) = run(scenario).broken.map(|broken| broken.law) else { return scenario.clone() };
+    let mut shrinker = Shrinker { law, best: scenario.clone(), left: RUNS_MAX };
     shrinker.inputs();
     shrinker.groups();
     shrinker.counts();

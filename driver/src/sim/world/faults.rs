@@ -2,43 +2,45 @@
 
 use reconciler_core::id::{Fence, Uuid};
 
-use super::resources::{Ailment, Origin, Thing};
+use super::resources::{Origin, ProbeFault, Resource};
 use crate::sim::{
-    scenario::{fleet::NAMES, model::Input, rng::Dice},
-    simulation::Scene,
+    scenario::{fleet::PROVIDER_NAMES, model::Input, rng::Rng},
+    simulation::Simulation,
 };
 
-pub(crate) fn happens(scene: &mut Scene, input: &Input) {
+pub(crate) fn inject(sim: &mut Simulation, input: &Input) {
     match input {
-        Input::Fault(kind, fate) => scene.land.fates.push((*kind, *fate)),
-        Input::Listing(provider, sight) => {
-            scene.land.sights.push_back((provider.clone(), *sight));
+        Input::Fault(kind, effect_fault) => {
+            sim.resources.effect_faults.push((*kind, *effect_fault))
         }
-        Input::BlindLook => scene.land.blind_looks += 1,
+        Input::Listing(provider, listing_fault) => {
+            sim.resources.listing_faults.push_back((provider.clone(), *listing_fault));
+        }
+        Input::BlindLook => sim.resources.failing_inspections += 1,
         Input::Exit(slot, code) => {
-            for id in scene.land.of_slot(slot) {
-                scene.exit(&id, *code);
+            for id in sim.resources.of_slot(slot) {
+                sim.exit(&id, *code);
             }
         }
         Input::Ill(slot, length) | Input::Mute(slot, length) => {
-            let until = scene.now().saturating_add(*length);
-            let ails = Ailment { until, mute: matches!(input, Input::Mute(..)) };
-            scene.land.ailing.insert(slot.clone(), ails);
+            let until = sim.now().saturating_add(*length);
+            let fault = ProbeFault { until, mute: matches!(input, Input::Mute(..)) };
+            sim.resources.probe_faults.insert(slot.clone(), fault);
         }
         Input::Vanish(slot) => {
-            for id in scene.land.of_slot(slot) {
-                if let Some(thing) = scene.land.things.remove(&id) {
-                    scene.book.causes.insert(thing.attempt);
+            for id in sim.resources.of_slot(slot) {
+                if let Some(resource) = sim.resources.leases.remove(&id) {
+                    sim.history.causes.insert(resource.attempt);
                 }
             }
         }
-        Input::Foreign(group, index) => foreign(scene, group, *index),
+        Input::Foreign(group, index) => foreign(sim, group, *index),
         Input::Clock(length) => {
-            scene.skew = scene.skew.saturating_add(*length);
-            scene.book.jumped = true;
+            sim.skew = sim.skew.saturating_add(*length);
+            sim.history.jumped = true;
         }
-        Input::SlowDisk(length) => scene.slow_write = Some(*length),
-        Input::FullDisk => scene.full = true,
+        Input::SlowDisk(length) => sim.slow_write = Some(*length),
+        Input::FullDisk => sim.full = true,
         Input::Scale(..)
         | Input::Revise(..)
         | Input::Restart(..)
@@ -55,16 +57,16 @@ pub(crate) fn happens(scene: &mut Scene, input: &Input) {
         | Input::File(..)
         | Input::BadFile => {}
     }
-    scene.stir();
+    sim.record_activity();
 }
 
-fn foreign(scene: &mut Scene, group: &str, index: u32) {
+fn foreign(sim: &mut Simulation, group: &str, index: u32) {
     let Ok(slot) = format!("{group}-{index}").parse() else { return };
-    let mut dice = Dice::new(scene.seed, ("foreign", group, index));
-    let bytes: Vec<u8> = (0..16).map(|_| u8::try_from(dice.below(256)).unwrap_or(0)).collect();
+    let mut rng = Rng::new(sim.seed, ("foreign", group, index));
+    let bytes: Vec<u8> = (0..16).map(|_| u8::try_from(rng.below(256)).unwrap_or(0)).collect();
     let bytes = <[u8; 16]>::try_from(bytes).unwrap_or_default();
-    let thing = Thing {
-        provider: (*dice.pick(&NAMES)).to_owned(),
+    let resource = Resource {
+        provider: (*rng.pick(&PROVIDER_NAMES)).to_owned(),
         slot,
         attempt: Uuid::from_bytes(bytes),
         fence: Fence::new(0),
@@ -74,5 +76,5 @@ fn foreign(scene: &mut Scene, group: &str, index: u32) {
         visible_at: 0,
         origin: Origin::Foreign,
     };
-    scene.land.things.insert(format!("foreign-{group}-{index}"), thing);
+    sim.resources.leases.insert(format!("foreign-{group}-{index}"), resource);
 }

@@ -7,65 +7,70 @@ use reconciler_core::{
 };
 
 use super::resources::lease_id;
-use crate::sim::{scenario::model::Sight, simulation::Scene};
+use crate::sim::{scenario::model::ListingFault, simulation::Simulation};
 
 /// Inspects one attempt.
-pub(super) fn inspect_attempt(scene: &mut Scene, attempt: AttemptId) -> Inspection {
-    if scene.land.blind_looks > 0 {
-        scene.land.blind_looks -= 1;
-        *scene.book.unanswered.entry(attempt.uuid).or_default() += 1;
+pub(super) fn inspect_attempt(sim: &mut Simulation, attempt: AttemptId) -> Inspection {
+    if sim.resources.failing_inspections > 0 {
+        sim.resources.failing_inspections -= 1;
+        *sim.history.unanswered.entry(attempt.uuid).or_default() += 1;
         return Inspection::Unknown { why: Redacted::new("injected by the scenario") };
     }
-    let now = scene.now();
-    scene.book.looked(attempt.uuid, now);
+    let now = sim.now();
+    sim.history.observed(attempt.uuid, now);
     let id = lease_id(attempt.uuid);
-    let thing = scene.land.things.get(&id).filter(|thing| thing.visible_at <= now);
-    thing.map_or(Inspection::Absent, |thing| Inspection::Present {
-        lease: thing.facts(&id),
+    let resource = sim.resources.leases.get(&id).filter(|resource| resource.visible_at <= now);
+    resource.map_or(Inspection::Absent, |resource| Inspection::Present {
+        lease: resource.facts(&id),
         endpoint: None,
-        workload: thing.workload(),
+        workload: resource.workload(),
         hook: HookSight::Untold,
     })
 }
 
 /// Builds a listing and records it in the history.
-pub(super) fn listing(scene: &mut Scene, provider: &str, sight: Option<Sight>) -> Listing {
-    let now = scene.now();
-    let here = scene.land.things.iter();
-    let here = here.filter(|(_, thing)| thing.provider == provider && thing.visible_at <= now);
-    let mut shown: Vec<OwnedLease> = here.map(|(id, thing)| thing.owned(id)).collect();
-    if let Some(sight) = sight {
-        scene.tell(&format!("{provider} lists {sight:?}"));
+pub(super) fn listing(
+    sim: &mut Simulation,
+    provider: &str,
+    listing_fault: Option<ListingFault>,
+) -> Listing {
+    let now = sim.now();
+    let here = sim.resources.leases.iter();
+    let here =
+        here.filter(|(_, resource)| resource.provider == provider && resource.visible_at <= now);
+    let mut shown: Vec<OwnedLease> = here.map(|(id, resource)| resource.owned(id)).collect();
+    if let Some(listing_fault) = listing_fault {
+        sim.log(&format!("{provider} lists {listing_fault:?}"));
     }
     let why = || Redacted::new("injected by the scenario");
-    match sight {
-        None | Some(Sight::Slow(_)) => {}
-        Some(Sight::Empty) => shown.clear(),
-        Some(Sight::Short) => drop(shown.drain(..shown.len().min(1))),
-        Some(Sight::Partial) => {
+    match listing_fault {
+        None | Some(ListingFault::Slow(_)) => {}
+        Some(ListingFault::Empty) => shown.clear(),
+        Some(ListingFault::Short) => drop(shown.drain(..shown.len().min(1))),
+        Some(ListingFault::Partial) => {
             shown.truncate(shown.len() / 2);
             for lease in &shown {
-                scene.book.looked(lease.attempt, now);
+                sim.history.observed(lease.attempt, now);
             }
             return Listing::Partial(shown, why());
         }
-        Some(Sight::Failed) => return Listing::Unknown(why()),
-        Some(Sight::Ended) => {
+        Some(ListingFault::Failed) => return Listing::Unknown(why()),
+        Some(ListingFault::Ended) => {
             for lease in &mut shown {
                 let (status, tail) = (ExitStatus::Unknown, Redacted::default());
                 lease.workload = WorkloadState::Exited { status, tail };
-                scene.book.causes.insert(lease.attempt);
+                sim.history.causes.insert(lease.attempt);
             }
         }
     }
     let attempts: std::collections::BTreeSet<Uuid> = shown.iter().map(|l| l.attempt).collect();
     for attempt in &attempts {
-        scene.book.looked(*attempt, now);
+        sim.history.observed(*attempt, now);
     }
-    let lacking = scene.land.things.values().filter(|thing| thing.provider == provider);
+    let lacking = sim.resources.leases.values().filter(|resource| resource.provider == provider);
     let lacking: Vec<Uuid> = lacking.map(|t| t.attempt).filter(|a| !attempts.contains(a)).collect();
     for attempt in lacking {
-        scene.book.unlisted(attempt, now);
+        sim.history.unlisted(attempt, now);
     }
     Listing::Complete(shown)
 }

@@ -16,7 +16,7 @@ use crate::{
             fleet,
             model::{Group, Input},
         },
-        simulation::Stage,
+        simulation::SharedSim,
     },
     view::{AcceptedView, Edit, Refusal, RefusalKind, ReleaseView},
 };
@@ -35,20 +35,20 @@ enum Pending {
 
 /// The operator of one driver.
 pub(crate) struct Operator {
-    stage: Stage,
+    shared: SharedSim,
     inbox: UnboundedSender<Message>,
     pending: Option<Pending>,
     tries: u32,
 }
 
 impl Operator {
-    pub(crate) fn new(stage: Stage, inbox: UnboundedSender<Message>) -> Self {
-        Self { stage, inbox, pending: None, tries: 0 }
+    pub(crate) fn new(shared: SharedSim, inbox: UnboundedSender<Message>) -> Self {
+        Self { shared, inbox, pending: None, tries: 0 }
     }
 
     /// Polls the pending request, and sends the next one when it is done.
-    pub(crate) fn turn(&mut self, life: usize, driver: &EventLoop) {
-        if self.stage.with(|scene| life + 1 < scene.lives.len()) {
+    pub(crate) fn turn(&mut self, process: usize, driver: &EventLoop) {
+        if self.shared.with(|sim| process + 1 < sim.processes.len()) {
             return;
         }
         if let Some(pending) = self.pending.take() {
@@ -57,7 +57,7 @@ impl Operator {
         if self.pending.is_some() || !driver.first_round_over() {
             return;
         }
-        let Some(input) = self.stage.with(|scene| scene.asks.front().cloned()) else { return };
+        let Some(input) = self.shared.with(|sim| sim.requests.front().cloned()) else { return };
         self.pending = if let Input::Release(subject) = &input {
             Some(Pending::Preview(self.release(subject, None)))
         } else {
@@ -71,8 +71,8 @@ impl Operator {
                 Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Change(reply)),
                 Err(oneshot::error::TryRecvError::Closed) => {}
                 Ok(Ok(accepted)) => {
-                    self.stage.with(|scene| {
-                        scene.book.promised = scene.book.promised.max(accepted.generation);
+                    self.shared.with(|sim| {
+                        sim.history.promised = sim.history.promised.max(accepted.generation);
                     });
                     self.done("confirmed");
                 }
@@ -98,9 +98,9 @@ impl Operator {
 
     fn done(&mut self, what: &str) {
         self.tries = 0;
-        self.stage.with(|scene| {
-            let input = scene.asks.pop_front();
-            scene.tell(&format!("{what}: {}", describe(input.as_ref())));
+        self.shared.with(|sim| {
+            let input = sim.requests.pop_front();
+            sim.log(&format!("{what}: {}", describe(input.as_ref())));
         });
     }
 

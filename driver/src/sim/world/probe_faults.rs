@@ -3,22 +3,22 @@
 use executor::plugin::ProbeCall;
 use reconciler_core::{desired::ProbeKind, observed::ProbeAnswer, redact::Redacted};
 
-use super::resources::{Thing, lease_id};
-use crate::sim::simulation::Scene;
+use super::resources::{Resource, lease_id};
+use crate::sim::simulation::Simulation;
 
-pub(crate) fn answer(scene: &mut Scene, call: &ProbeCall) -> ProbeAnswer {
+pub(crate) fn answer(sim: &mut Simulation, call: &ProbeCall) -> ProbeAnswer {
     let attempt = call.request.attempt.uuid;
-    let runs = scene.land.things.get(&lease_id(attempt)).is_some_and(Thing::runs);
-    let now = scene.now();
-    let ails = scene.land.ailing.get(&call.request.slot.to_string());
+    let runs = sim.resources.leases.get(&lease_id(attempt)).is_some_and(Resource::runs);
+    let now = sim.now();
+    let fault = sim.resources.probe_faults.get(&call.request.slot.to_string());
     let why = Redacted::new("injected by the scenario");
-    match ails.filter(|ails| runs && ails.until > now) {
+    match fault.filter(|fault| runs && fault.until > now) {
         None if runs => ProbeAnswer::Passed,
         None => ProbeAnswer::Unknown(why),
-        Some(ails) if ails.mute => ProbeAnswer::Unknown(why),
+        Some(fault) if fault.mute => ProbeAnswer::Unknown(why),
         Some(_) => {
             if call.kind != ProbeKind::Readiness {
-                scene.book.causes.insert(attempt);
+                sim.history.causes.insert(attempt);
             }
             ProbeAnswer::Failed(why)
         }

@@ -12,8 +12,8 @@ use executor::plugin::{
 };
 use reconciler_core::{
     effect::{
-        CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision,
-        Listing, NodeRequest,
+        CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision, Listing,
+        NodeRequest,
     },
     id::{AttemptId, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProbeAnswer, ProviderMetadata, SessionStage},
@@ -21,29 +21,31 @@ use reconciler_core::{
 };
 
 use super::{
-    effect::Doing,
+    effect::ApplyContext,
     observation::{inspect_attempt, listing},
     probe_faults::answer,
-    resources::{Land, Origin, Thing, doubt, endpoint, handle, lease_id, refusal, session_of},
+    resources::{
+        Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal, session_of,
+    },
 };
 use crate::sim::{
     scenario::{
-        fleet::NAMES,
-        model::{Fate, Sight},
+        fleet::PROVIDER_NAMES,
+        model::{EffectFault, ListingFault},
     },
-    simulation::{Scene, Stage},
+    simulation::{SharedSim, Simulation},
 };
 
 /// A provider as used by one driver.
 pub(crate) struct SimProvider {
-    stage: Stage,
-    life: usize,
+    shared: SharedSim,
+    process: usize,
     name: &'static str,
     capabilities: Capabilities,
 }
 
 impl SimProvider {
-    pub(crate) fn new(stage: Stage, life: usize, name: &'static str) -> Self {
+    pub(crate) fn new(shared: SharedSim, process: usize, name: &'static str) -> Self {
         let strict = name == "strict";
         let capabilities = Capabilities {
             kind: name,
@@ -60,7 +62,7 @@ impl SimProvider {
             secrets: false,
             mounts: Vec::new(),
         };
-        Self { stage, life, name, capabilities }
+        Self { shared, process, name, capabilities }
     }
 
     /// Runs one effect, from request to response.
@@ -69,55 +71,55 @@ impl SimProvider {
         ctx: &EffectContext,
         (kind, lease): (CommandKind, Option<&LeaseFacts>),
         claim: impl FnOnce() -> T + Send,
-        act: impl FnOnce(&mut Land, &Doing<'_>) -> Result<T, EffectFailure> + Send,
+        act: impl FnOnce(&mut Resources, &ApplyContext<'_>) -> Result<T, EffectFailure> + Send,
     ) -> Result<T, EffectFailure> {
         let lease = lease.map(|lease| lease.id.as_str());
-        let Some(turn) = self.stage.enter(self.life, ctx, kind, (self.name, lease)) else {
+        let Some(turn) = self.shared.enter(self.process, ctx, kind, (self.name, lease)) else {
             return std::future::pending().await;
         };
-        let act = |land: &mut Land, doing: &Doing<'_>| {
-            fenced(land, doing)?;
-            act(land, doing)
+        let act = |resources: &mut Resources, context: &ApplyContext<'_>| {
+            fenced(resources, context)?;
+            act(resources, context)
         };
         let at = turn.call;
         tokio::time::sleep(Duration::from_millis(turn.there)).await;
-        let result = match turn.fate {
-            None | Some(Fate::Late) => self.stage.apply(at, act),
-            Some(Fate::Refused(class)) => Err(refusal(class)),
-            Some(Fate::LostUndone) => Err(doubt()),
-            Some(Fate::LostDone) => self.stage.apply(at, act).and(Err(doubt())),
-            Some(Fate::DeniedDone) => {
-                let done = self.stage.apply(at, act);
-                self.stage.denies(at);
+        let result = match turn.effect_fault {
+            None | Some(EffectFault::Late) => self.shared.apply(at, act),
+            Some(EffectFault::Refused(class)) => Err(refusal(class)),
+            Some(EffectFault::LostUndone) => Err(doubt()),
+            Some(EffectFault::LostDone) => self.shared.apply(at, act).and(Err(doubt())),
+            Some(EffectFault::DeniedDone) => {
+                let done = self.shared.apply(at, act);
+                self.shared.misreported(at);
                 done.and(Err(refusal(FailureClass::Unavailable)))
             }
-            Some(Fate::ClaimedUndone) => {
-                self.stage.denies(at);
+            Some(EffectFault::ClaimedUndone) => {
+                self.shared.misreported(at);
                 Ok(claim())
             }
-            Some(Fate::Crashed(done)) => {
+            Some(EffectFault::Crashed(done)) => {
                 if done {
-                    drop(self.stage.apply(at, act));
+                    drop(self.shared.apply(at, act));
                     // A panic counts as a definite failure. At worst it leaves an orphan.
-                    self.stage.denies(at);
+                    self.shared.misreported(at);
                 }
-                self.stage.answer::<T>(at, &Err(doubt()));
+                self.shared.answer::<T>(at, &Err(doubt()));
                 std::panic::resume_unwind(Box::new("injected by the scenario"));
             }
         };
         tokio::time::sleep(Duration::from_millis(turn.back)).await;
-        self.stage.answer(at, &result);
+        self.shared.answer(at, &result);
         result
     }
 }
 
 /// Rejects a fence lower than the highest one seen, if the provider enforces fences.
-fn fenced(land: &mut Land, doing: &Doing<'_>) -> Result<(), EffectFailure> {
-    let call = doing.call;
+fn fenced(resources: &mut Resources, context: &ApplyContext<'_>) -> Result<(), EffectFailure> {
+    let call = context.call;
     if call.provider != "strict" {
         return Ok(());
     }
-    let highest = land.highest.entry(call.provider.clone()).or_default();
+    let highest = resources.highest.entry(call.provider.clone()).or_default();
     if call.fence < *highest {
         return Err(refusal(FailureClass::Fenced));
     }
@@ -125,11 +127,15 @@ fn fenced(land: &mut Land, doing: &Doing<'_>) -> Result<(), EffectFailure> {
     Ok(())
 }
 
-fn create(land: &mut Land, doing: &Doing<'_>, revision: LeaseRevision) -> Leased {
-    let call = doing.call;
+fn create(
+    resources: &mut Resources,
+    context: &ApplyContext<'_>,
+    revision: LeaseRevision,
+) -> Leased {
+    let call = context.call;
     let id = lease_id(call.attempt.uuid);
     // A repeated request returns the existing resource.
-    let thing = land.things.entry(id.clone()).or_insert_with(|| Thing {
+    let resource = resources.leases.entry(id.clone()).or_insert_with(|| Resource {
         provider: call.provider.clone(),
         slot: call.slot.clone(),
         attempt: call.attempt.uuid,
@@ -137,10 +143,10 @@ fn create(land: &mut Land, doing: &Doing<'_>, revision: LeaseRevision) -> Leased
         revision: Some(revision),
         session: None,
         exit: None,
-        visible_at: doing.now + doing.hidden_ms,
-        origin: if doing.known { Origin::Ours } else { Origin::Stray },
+        visible_at: context.now + context.hidden_ms,
+        origin: if context.known { Origin::Ours } else { Origin::Stray },
     });
-    Leased { lease: thing.facts(&id), endpoint: None }
+    Leased { lease: resource.facts(&id), endpoint: None }
 }
 
 impl Provider for SimProvider {
@@ -157,9 +163,9 @@ impl Provider for SimProvider {
         let lease = LeaseFacts { id, fence: ctx.fence, handle: ProviderMetadata::default() };
         let claim = move || Leased { lease, endpoint: None };
         let (kind, of) = (CommandKind::CreateLease, LeaseRevision::new(request.revision));
-        Box::pin(
-            self.effect(ctx, (kind, None), claim, move |land, doing| Ok(create(land, doing, of))),
-        )
+        Box::pin(self.effect(ctx, (kind, None), claim, move |resources, context| {
+            Ok(create(resources, context, of))
+        }))
     }
 
     fn lookup_endpoint<'a>(
@@ -172,11 +178,11 @@ impl Provider for SimProvider {
             ctx,
             (kind, Some(lease)),
             || None,
-            |land, doing| {
-                let thing = land.things.get(lease.id.as_str());
-                match thing.filter(|thing| thing.visible_at <= doing.now) {
+            |resources, context| {
+                let resource = resources.leases.get(lease.id.as_str());
+                match resource.filter(|resource| resource.visible_at <= context.now) {
                     Some(_) => Ok(Some(endpoint())),
-                    None if land.things.contains_key(lease.id.as_str()) => Ok(None),
+                    None if resources.leases.contains_key(lease.id.as_str()) => Ok(None),
                     None => Err(refusal(FailureClass::NotFound)),
                 }
             },
@@ -185,14 +191,14 @@ impl Provider for SimProvider {
 
     fn list_owned(&self, _run: Uuid) -> BoxFuture<'_, Listing> {
         Box::pin(async move {
-            let sight = self.stage.with(|scene| scene.land.sight(self.name));
-            if let Some(Sight::Slow(seconds)) = sight {
-                let listing = self.stage.with(|scene| listing(scene, self.name, sight));
+            let listing_fault = self.shared.with(|sim| sim.resources.listing_fault(self.name));
+            if let Some(ListingFault::Slow(seconds)) = listing_fault {
+                let listing = self.shared.with(|sim| listing(sim, self.name, listing_fault));
                 tokio::time::sleep(Duration::from_secs(seconds)).await;
                 return listing;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
-            self.stage.with(|scene| listing(scene, self.name, sight))
+            self.shared.with(|sim| listing(sim, self.name, listing_fault))
         })
     }
 
@@ -205,7 +211,7 @@ impl Provider for SimProvider {
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(30)).await;
-            self.stage.with(|scene| inspect_attempt(scene, attempt))
+            self.shared.with(|sim| inspect_attempt(sim, attempt))
         })
     }
 
@@ -219,8 +225,8 @@ impl Provider for SimProvider {
             ctx,
             (kind, Some(lease)),
             || (),
-            |land, _| {
-                land.things.remove(lease.id.as_str());
+            |resources, _| {
+                resources.leases.remove(lease.id.as_str());
                 Ok(())
             },
         ))
@@ -238,14 +244,14 @@ impl Provider for SimProvider {
             ctx,
             (kind, Some(&start.lease)),
             move || handle(session),
-            move |land, _| {
-                let thing = land.things.get_mut(start.lease.id.as_str());
-                let thing = thing.ok_or_else(|| refusal(FailureClass::NotFound))?;
+            move |resources, _| {
+                let resource = resources.leases.get_mut(start.lease.id.as_str());
+                let resource = resource.ok_or_else(|| refusal(FailureClass::NotFound))?;
                 // Do not restart a session that is running or has ended.
-                if thing.session.is_none_or(|known| known < session) {
-                    (thing.session, thing.exit) = (Some(session), None);
+                if resource.session.is_none_or(|known| known < session) {
+                    (resource.session, resource.exit) = (Some(session), None);
                 }
-                Ok(handle(thing.session.unwrap_or(session)))
+                Ok(handle(resource.session.unwrap_or(session)))
             },
         );
         sink(SessionObservation { seq: 1, stage: SessionStage::Created, line: None });
@@ -264,14 +270,14 @@ impl Provider for SimProvider {
             ctx,
             (kind, Some(lease)),
             || (),
-            |land, _| {
+            |resources, _| {
                 let ended = session_of(workload);
-                let thing = land.things.get_mut(lease.id.as_str());
+                let resource = resources.leases.get_mut(lease.id.as_str());
                 // Leave a newer session alone.
-                if let Some(thing) =
-                    thing.filter(|t| ended == 0 || t.session.is_some_and(|s| s <= ended))
+                if let Some(resource) =
+                    resource.filter(|t| ended == 0 || t.session.is_some_and(|s| s <= ended))
                 {
-                    (thing.session, thing.exit) = (None, None);
+                    (resource.session, resource.exit) = (None, None);
                 }
                 Ok(())
             },
@@ -289,8 +295,8 @@ impl Provider for SimProvider {
             ctx,
             (kind, Some(lease)),
             || (),
-            |land, _| {
-                let there = land.things.contains_key(lease.id.as_str());
+            |resources, _| {
+                let there = resources.leases.contains_key(lease.id.as_str());
                 if there { Ok(()) } else { Err(refusal(FailureClass::NotFound)) }
             },
         ))
@@ -299,7 +305,7 @@ impl Provider for SimProvider {
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(10)).await;
-            self.stage.with(|scene| answer(scene, call))
+            self.shared.with(|sim| answer(sim, call))
         })
     }
 
@@ -311,15 +317,15 @@ impl Provider for SimProvider {
         if self.name != "strict" {
             return None;
         }
-        let (stage, life) = (self.stage.clone(), self.life);
+        let (shared, process) = (self.shared.clone(), self.process);
         let (id, session) = (lease.id.to_string(), session_of(workload));
         Some(Box::pin(async move {
-            let mut changes = stage.with(|scene| scene.land.changes.subscribe());
+            let mut changes = shared.with(|sim| sim.resources.changes.subscribe());
             loop {
-                if let Some(status) = stage.with(|scene| ended(scene, &id, session)) {
+                if let Some(status) = shared.with(|sim| ended(sim, &id, session)) {
                     return Exit { status, tail: Redacted::default() };
                 }
-                if changes.changed().await.is_err() || stage.is_dead(life) {
+                if changes.changed().await.is_err() || shared.is_dead(process) {
                     return std::future::pending().await;
                 }
             }
@@ -328,18 +334,18 @@ impl Provider for SimProvider {
 }
 
 /// Returns the exit status of a session's workload, if it has exited.
-fn ended(scene: &Scene, id: &str, session: u64) -> Option<ExitStatus> {
-    let thing = scene.land.things.get(id)?;
-    thing.exit.clone().filter(|_| thing.session == Some(session))
+fn ended(sim: &Simulation, id: &str, session: u64) -> Option<ExitStatus> {
+    let resource = sim.resources.leases.get(id)?;
+    resource.exit.clone().filter(|_| resource.session == Some(session))
 }
 
-pub(crate) fn grounds(
-    stage: &Stage,
-    life: usize,
+pub(crate) fn sim_providers(
+    shared: &SharedSim,
+    process: usize,
 ) -> std::collections::BTreeMap<reconciler_core::id::ProviderName, Arc<dyn Provider>> {
-    let ground = |name: &'static str| {
-        let provider: Arc<dyn Provider> = Arc::new(SimProvider::new(stage.clone(), life, name));
+    let entry = |name: &'static str| {
+        let provider: Arc<dyn Provider> = Arc::new(SimProvider::new(shared.clone(), process, name));
         (name.parse().expect("a valid provider name"), provider)
     };
-    NAMES.into_iter().map(ground).collect()
+    PROVIDER_NAMES.into_iter().map(entry).collect()
 }

@@ -13,11 +13,11 @@ use reconciler_core::{
 };
 use tokio::sync::watch;
 
-use crate::sim::scenario::model::{Fate, Sight};
+use crate::sim::scenario::model::{EffectFault, ListingFault};
 
 /// A probe fault of a slot's workloads.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ailment {
+pub(crate) struct ProbeFault {
     /// When it ends, in simulated milliseconds.
     pub(crate) until: u64,
     /// True if probes give no answer, false if they fail.
@@ -38,7 +38,7 @@ pub(crate) enum Origin {
 
 /// A resource at a provider.
 #[derive(Clone, Debug)]
-pub(crate) struct Thing {
+pub(crate) struct Resource {
     pub(crate) provider: String,
     pub(crate) slot: LogicalNodeId,
     pub(crate) attempt: Uuid,
@@ -51,7 +51,7 @@ pub(crate) struct Thing {
     pub(crate) origin: Origin,
 }
 
-impl Thing {
+impl Resource {
     pub(crate) fn workload(&self) -> WorkloadState {
         match (self.session, &self.exit) {
             (None, _) => WorkloadState::Absent,
@@ -86,57 +86,57 @@ impl Thing {
 }
 
 /// The resources and pending faults of all providers.
-pub(crate) struct Land {
+pub(crate) struct Resources {
     /// By lease ID.
-    pub(crate) things: BTreeMap<String, Thing>,
+    pub(crate) leases: BTreeMap<String, Resource>,
     /// The highest fence that each enforcing provider has seen.
     pub(crate) highest: BTreeMap<String, Fence>,
     /// The faults for the next effects of each kind.
-    pub(crate) fates: Vec<(CommandKind, Fate)>,
+    pub(crate) effect_faults: Vec<(CommandKind, EffectFault)>,
     /// The faults for the next listings of each provider.
-    pub(crate) sights: VecDeque<(String, Sight)>,
+    pub(crate) listing_faults: VecDeque<(String, ListingFault)>,
     /// The number of upcoming inspections that give no answer.
-    pub(crate) blind_looks: u32,
+    pub(crate) failing_inspections: u32,
     /// By slot.
-    pub(crate) ailing: BTreeMap<String, Ailment>,
+    pub(crate) probe_faults: BTreeMap<String, ProbeFault>,
     /// Notifies exit watchers of every change.
     pub(crate) changes: watch::Sender<u64>,
 }
 
-impl Default for Land {
+impl Default for Resources {
     fn default() -> Self {
         Self {
-            things: BTreeMap::new(),
+            leases: BTreeMap::new(),
             highest: BTreeMap::new(),
-            fates: Vec::new(),
-            sights: VecDeque::new(),
-            blind_looks: 0,
-            ailing: BTreeMap::new(),
+            effect_faults: Vec::new(),
+            listing_faults: VecDeque::new(),
+            failing_inspections: 0,
+            probe_faults: BTreeMap::new(),
             changes: watch::Sender::new(0),
         }
     }
 }
 
-impl Land {
+impl Resources {
     /// Takes the next fault for an effect of `kind`.
-    pub(crate) fn fate(&mut self, kind: CommandKind) -> Option<Fate> {
-        let at = self.fates.iter().position(|(of, _)| *of == kind)?;
-        Some(self.fates.remove(at).1)
+    pub(crate) fn effect_fault(&mut self, kind: CommandKind) -> Option<EffectFault> {
+        let at = self.effect_faults.iter().position(|(of, _)| *of == kind)?;
+        Some(self.effect_faults.remove(at).1)
     }
 
     /// Takes the next fault for a listing of `provider`.
-    pub(crate) fn sight(&mut self, provider: &str) -> Option<Sight> {
-        let at = self.sights.iter().position(|(of, _)| of == provider)?;
-        self.sights.remove(at).map(|(_, sight)| sight)
+    pub(crate) fn listing_fault(&mut self, provider: &str) -> Option<ListingFault> {
+        let at = self.listing_faults.iter().position(|(of, _)| of == provider)?;
+        self.listing_faults.remove(at).map(|(_, listing_fault)| listing_fault)
     }
 
     /// Returns the lease IDs of a slot's resources.
     pub(crate) fn of_slot(&self, slot: &str) -> Vec<String> {
-        let mine = |(_, thing): &(&String, &Thing)| thing.slot.to_string() == slot;
-        self.things.iter().filter(mine).map(|(id, _)| id.clone()).collect()
+        let mine = |(_, resource): &(&String, &Resource)| resource.slot.to_string() == slot;
+        self.leases.iter().filter(mine).map(|(id, _)| id.clone()).collect()
     }
 
-    pub(crate) fn moved(&self) {
+    pub(crate) fn notify_changed(&self) {
         self.changes.send_modify(|n| *n += 1);
     }
 }
