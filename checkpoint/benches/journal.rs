@@ -7,7 +7,7 @@
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic")]
 
 #[expect(dead_code, reason = "the benchmark uses only some of the test fixtures")]
-#[path = "../tests/it/world.rs"]
+#[path = "../tests/it/support/builders.rs"]
 mod world;
 
 #[path = "journal/scale.rs"]

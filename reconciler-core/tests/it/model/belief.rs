@@ -9,8 +9,8 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use crate::{
-    fleet::{
+use crate::support::{
+    builders::{
         FENCE, at, group, in_stage, lease, looked, of, owned, present, provider, shape, slot,
         stage, state,
     },

@@ -24,12 +24,14 @@ use reconciler_core::{
 };
 
 use crate::{
-    fleet::{
-        FENCE, RUN, ambiguity, at, failure, group, lease, node_spec, pending, provider, session,
-        slot, stage,
+    probes::results::probed,
+    support::{
+        builders::{
+            FENCE, RUN, ambiguity, at, failure, group, lease, node_spec, pending, provider,
+            session, slot, stage,
+        },
+        trace::{hooks, updates},
     },
-    probes::probed,
-    trace::{hooks, updates},
 };
 
 /// When a thrown fleet is decided: times of its records lie before it, at it and after it.

@@ -15,8 +15,8 @@ use super::{
     dice::{Dice, NOW},
 };
 use crate::{
-    fleet::{at, powered, state},
-    ladder_table::rows,
+    rules::table::rows,
+    support::builders::{at, powered, state},
 };
 
 fn reasons(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Vec<Reason> {

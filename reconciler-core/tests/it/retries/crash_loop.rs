@@ -12,11 +12,11 @@ use reconciler_core::{
 };
 
 use crate::{
-    fleet::{
+    probes::results::{answer, decided, failed, probed, ready, web},
+    support::builders::{
         T0, ambiguous, at, command, dispatch, failure, in_stage, looked, of, provider, record,
         reported, state,
     },
-    probes::{answer, decided, failed, probed, ready, web},
 };
 
 /// Later than the longest default delay.

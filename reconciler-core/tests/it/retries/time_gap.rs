@@ -11,8 +11,8 @@ use reconciler_core::{
 };
 
 use crate::{
-    fleet::{at, in_stage, lease, pending, stage, state, with},
-    probes::{probed, web},
+    probes::results::{probed, web},
+    support::builders::{at, in_stage, lease, pending, stage, state, with},
 };
 
 const GAP: u64 = 8 * 3_600_000;

@@ -1,0 +1,7 @@
+//! Backup, restore, compaction, verification and inspection.
+
+mod backup;
+mod compact;
+mod inspect;
+mod restore;
+mod verify;

@@ -1,0 +1,7 @@
+//! Commits, reads and history retention.
+
+mod history;
+mod model;
+mod reader;
+mod refusal;
+mod size;

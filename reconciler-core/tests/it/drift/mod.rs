@@ -1,0 +1,6 @@
+//! Differences between desired and observed state.
+
+mod isolated;
+mod kinds;
+mod mounts;
+mod policy;

@@ -1,0 +1,8 @@
+//! Stopping, starting and restarting nodes, and the order that gates impose.
+
+mod gates;
+mod gates_completed_job;
+mod gates_update;
+mod node_manager;
+mod run_state;
+mod stop_order;

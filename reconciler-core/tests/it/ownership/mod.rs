@@ -1,0 +1,5 @@
+//! Resource ownership, operation leases and handoff.
+
+mod handoff;
+mod rows;
+mod rules;

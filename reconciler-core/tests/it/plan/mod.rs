@@ -1,0 +1,10 @@
+//! Plans: their steps, order, hash and refusals.
+
+mod changes;
+mod graph;
+mod guardrails;
+mod hash;
+mod images;
+mod operations;
+mod refusal;
+pub(crate) mod steps;

@@ -1,0 +1,6 @@
+//! Startup, liveness and readiness probes.
+
+mod changed;
+mod limits;
+mod plans;
+pub(crate) mod results;

@@ -1,0 +1,6 @@
+//! Invariants of the reconciler, mostly checked on random traces.
+
+mod contract;
+pub(crate) mod invariants;
+mod state_machine;
+mod traces;
