@@ -21,68 +21,68 @@ use crate::{
     util::clock::{Clock, system_clock},
 };
 
-/// How a driver begins.
+/// Whether a new driver acts at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartMode {
-    /// It drives towards the live shape at once.
+    /// It reconciles towards the live shape at once.
     Driving,
-    /// It observes, and decides nothing before a plan is confirmed.
+    /// It only observes until a plan is confirmed.
     Waiting,
 }
 
-/// The content of a desired-state file, as far as a running driver can take it over.
+/// The parts of a config file that a running driver can reload.
 #[derive(Clone, Debug)]
 pub struct Content {
-    /// The shape that it declares.
+    /// The declared shape.
     pub shape: ClusterShape,
-    /// The providers that it declares.
+    /// The declared providers. A reload is refused if they have changed.
     pub providers: BTreeMap<ProviderName, ProviderDecl>,
-    /// The digest of its bytes.
+    /// The digest of the file's bytes.
     pub digest: String,
-    /// True if it says of itself that it is applied without an operator.
+    /// True if changes are applied without an operator's confirmation.
     pub auto: bool,
 }
 
-/// Reads the file anew; the error is one line for people.
+/// Reads the config file. An error is a one-line message for the user.
 pub type Load = Arc<dyn Fn() -> Result<Content, String> + Send + Sync>;
 
-/// A desired-state file that a driver follows.
+/// A config file that a driver watches and reloads.
 #[derive(Clone)]
 pub struct ConfigWatch {
-    /// Where it is.
+    /// The path to watch.
     pub path: PathBuf,
-    /// Reads it anew.
+    /// Reads the file.
     pub load: Load,
 }
 
-/// What a driver needs to know.
+/// The configuration of a driver. See [`Options::builder`] for the defaults.
 #[derive(Clone)]
 pub struct Options {
-    /// Where the run keeps its state.
+    /// The run's state directory.
     pub paths: StatePaths,
-    /// The run.
+    /// The run's name.
     pub run: RunName,
-    /// Its identity.
+    /// The run's UUID.
     pub uuid: Uuid,
-    /// The providers that it may use.
+    /// The declared providers.
     pub providers: BTreeMap<ProviderName, ProviderDecl>,
-    /// Who makes them.
+    /// The factories that build those providers.
     pub catalogue: ProviderRegistry,
-    /// Where relative paths of providers start.
+    /// The directory against which providers resolve relative paths.
     pub base_dir: PathBuf,
-    /// The secrets of nodes; shared with the providers.
+    /// The secrets of nodes. Providers share them.
     pub secrets: Secrets,
-    /// Effects on their way at once, at most.
+    /// The maximum number of effects in flight.
     pub parallelism: u32,
-    /// Least time between two passes.
+    /// The minimum time between two passes.
     pub pace: Duration,
-    /// Where it listens to agents; without one, none can join.
+    /// The address for agents. With `None`, no agent can join.
     pub agents: Option<AgentListenConfig>,
-    /// The file to follow.
+    /// The config file to watch.
     pub follow: Option<ConfigWatch>,
-    /// How it begins.
+    /// Whether the driver acts at once.
     pub begin: StartMode,
-    /// The time.
+    /// The source of wall-clock time.
     pub clock: Clock,
 }
 

@@ -1,4 +1,5 @@
-//! Taking a run: the journal with its lock and fence, the providers, and the loop around them.
+//! Starts a driver: opens the journal with its lock and fence, builds the providers, and assembles
+//! the event loop.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -35,73 +36,73 @@ use crate::{
     },
 };
 
-/// Why a run could not be taken; nothing was changed.
+/// The reason that a driver could not start. No node was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The journal could not be opened.
     #[error(transparent)]
     Journal(#[from] OpenError),
-    /// A provider could not be made.
-    #[error("provider `{name}` cannot be used")]
+    /// A provider could not be built.
+    #[error("cannot set up provider `{name}`")]
     Provider {
-        /// Which.
+        /// The provider's name.
         name: ProviderName,
-        /// Why.
+        /// The cause.
         #[source]
         source: BuildError,
     },
-    /// A provider is of a kind that this build does not have.
-    #[error("provider `{name}` is of kind `{kind}`, which this build does not have")]
+    /// The registry has no factory for a provider's kind.
+    #[error("provider `{name}` has kind `{kind}`, which this build does not support")]
     UnknownKind {
-        /// Which.
+        /// The provider's name.
         name: ProviderName,
-        /// Its kind.
+        /// The unknown kind.
         kind: String,
     },
 }
 
-/// A driver that took its run and is about to work.
+/// A driver that owns its run and is ready to [`run`](Self::run).
 pub struct Driver {
     paths: StatePaths,
-    looping: EventLoop,
+    event_loop: EventLoop,
     listen: Option<Listen>,
 }
 
 impl Driver {
-    /// The way to ask it for things; answered once it runs.
+    /// Returns a handle to the driver. Its requests are answered once the driver runs.
     pub fn handle(&self) -> Handle {
-        self.looping.handle()
+        self.event_loop.handle()
     }
 
-    /// The same driver, which serves its API on the network as well.
+    /// Also serves the API on the network.
     #[must_use]
     pub fn listening(self, listen: Listen) -> Self {
         Self { listen: Some(listen), ..self }
     }
 
-    /// The same driver, which applies its file again if the run was last taken down.
+    /// Applies the config file again if the run was last taken down, even if the file is unchanged.
     #[must_use]
     pub fn reapplying_after_down(mut self) -> Self {
-        self.looping.forget_file_if_down();
+        self.event_loop.forget_file_if_down();
         self
     }
 
-    /// The loop itself and the way into it, for who steps it on simulated time.
+    /// The event loop and its mailbox, for the simulator.
     #[cfg(feature = "sim")]
     pub(crate) fn into_parts(self) -> (EventLoop, mpsc::UnboundedSender<Message>) {
-        let mailbox = self.looping.mailbox();
-        (self.looping, mailbox)
+        let mailbox = self.event_loop.mailbox();
+        (self.event_loop, mailbox)
     }
 
-    /// Drives until told to stop; serves the control socket meanwhile.
+    /// Supervises the run and serves the control socket until [`Handle::stop`] is called.
     ///
     /// # Errors
-    /// Fails when the journal does.
+    /// Fails if the journal does.
     ///
     /// # Cancel safety
-    /// Dropping the future is like killing the driver: the journal makes the next start safe.
+    /// Dropping the future is like killing the driver. The next one recovers from the journal.
     pub async fn run(self) -> Result<Ended, DriveError> {
-        self.looping.run_served(self.paths, self.listen).await
+        self.event_loop.run_served(self.paths, self.listen).await
     }
 }
 
@@ -116,7 +117,7 @@ pub(crate) fn build_providers(
     Ok((providers, backends))
 }
 
-/// Builds providers that believe whatever backend they point to.
+/// Builds the providers without checking which backend they point to.
 pub(crate) fn build_unguarded(options: &Options) -> Result<Providers, StartError> {
     let build =
         |(name, decl): (&ProviderName, _)| Ok((name.clone(), build_provider(options, name, decl)?));
@@ -133,35 +134,35 @@ pub(crate) fn build_provider(
         .catalogue
         .get(&decl.kind)
         .ok_or_else(|| StartError::UnknownKind { name: name.clone(), kind: decl.kind.clone() })?;
-    let place = ProviderEnv {
+    let env = ProviderEnv {
         state_dir: options.paths.provider(name),
         base_dir: options.base_dir.clone(),
         secrets: options.secrets.clone(),
     };
-    let provider = factory.build(&decl.options, &place);
+    let provider = factory.build(&decl.options, &env);
     provider.map_err(|source| StartError::Provider { name: name.clone(), source })
 }
 
-/// What a driver stands on.
+/// The store and providers that a driver runs on.
 pub struct Backends {
-    /// Where its journal goes.
+    /// Stores the journal.
     pub store: Box<dyn Store>,
-    /// What the journal held.
+    /// The contents of the journal at startup.
     pub recovered: Recovered,
-    /// Reads the fence that is in force now.
+    /// Reads the fence that is currently in force.
     pub fence: FenceReader,
-    /// The providers that it works with.
+    /// The providers, by name.
     pub providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
 }
 
-/// Tells the driver that its store has an answer.
+/// Notifies the driver that its store has the result of a commit.
 pub type StoreWake = Box<dyn Fn() + Send>;
 
-/// Takes the run.
+/// Takes ownership of the run, and returns its driver.
 ///
 /// # Errors
-/// Refuses a run that another driver has, a journal that is damaged or of another run, and providers that cannot
-/// be made.
+/// Fails if another driver owns the run, if the journal is damaged or belongs to another run, or if
+/// a provider cannot be built.
 pub fn start(options: Options) -> Result<Driver, StartError> {
     let (mailbox, inbox) = mpsc::unbounded_channel();
     let claim = OwnerClaim {
@@ -179,7 +180,8 @@ pub fn start(options: Options) -> Result<Driver, StartError> {
     Ok(assemble(options, backends, guards, (mailbox, inbox)))
 }
 
-/// Makes a driver on the ground that `make` gives, in place of the journal on disk and the providers declared.
+/// Like [`start`], but with the store and providers that `make` returns instead of the journal on
+/// disk and the declared providers.
 ///
 /// # Errors
 /// Fails if `make` does.
@@ -217,10 +219,10 @@ fn assemble(
         mailbox,
         clock: Arc::clone(&options.clock),
     };
-    Driver { looping: EventLoop::new(&options, cx, inbox), paths: options.paths, listen: None }
+    Driver { event_loop: EventLoop::new(&options, cx, inbox), paths: options.paths, listen: None }
 }
 
-/// Carries effects under what `fence` says, and reports into `inbox`.
+/// Builds a dispatcher that checks `fence` before each effect, and reports to `inbox`.
 fn dispatcher(
     options: &Options,
     providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
@@ -243,8 +245,8 @@ fn dispatcher(
 }
 
 fn controller(options: &Options, recovered: Recovered, providers: ProviderInfo) -> Controller {
-    // A driver that waits for one plan binds it to the fence that was durable when the plan was made, which is
-    // the one before its own; a driver that stays makes its plans under its own.
+    // A driver that waits for a confirmation gets a plan that was made before it started, under the
+    // previous fence. A driver that reconciles at once makes plans under its own.
     let before = recovered.previous_owner.as_ref().map_or(Fence::default(), |owner| owner.fence);
     let (mode, plan_fence) = match options.begin {
         StartMode::Driving => (Mode::Driving, recovered.fence),

@@ -15,7 +15,7 @@ pub(super) struct Held {
     pub(super) lease: Option<LeaseFacts>,
 }
 
-/// Why a provider's responses say nothing about its leases.
+/// The reason that a provider's responses are no evidence about its leases.
 pub(super) enum Mismatch {
     /// The leases were made on this other backend.
     Moved(Identity),
@@ -38,7 +38,7 @@ pub(super) struct Binding {
     held: Vec<Held>,
     /// The distinct backends that are stored with the leases.
     stamps: Vec<Identity>,
-    /// True if an attempt has no backend stored with it. The record then speaks for it.
+    /// True if an attempt has no backend stored with it. The record then applies to it.
     unstamped: bool,
     /// The highest generation that is stored with a lease.
     generation: u64,
@@ -95,7 +95,7 @@ impl Binding {
         recorded.chain(&self.stamps).chain([&self.current]).any(|backend| backend.id.is_some())
     }
 
-    /// True if leases of release 0.1 are all there is to go by.
+    /// True if there are only leases of release 0.1, which recorded no backend.
     pub(super) fn is_unrecorded(&self) -> bool {
         self.record.is_none()
             && self.stamps.is_empty()
@@ -128,7 +128,8 @@ impl Binding {
         }
     }
 
-    /// The record for the present backend. Another backend than the recorded one starts a new generation.
+    /// The record for the present backend. Another backend than the recorded one starts a new
+    /// generation.
     pub(super) fn wanted_record(&self) -> Record {
         let mut backend = self.current.clone();
         let (generation, confirmed) = match &self.record {

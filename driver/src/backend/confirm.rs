@@ -1,4 +1,4 @@
-//! Checks and confirms backends for a command. Neither needs the run's lock.
+//! Confirms that a provider's current backend is the one on which its leases were made.
 
 use std::time::Instant;
 

@@ -1,4 +1,5 @@
-//! Keeps track of the backend that one provider points to, and asks it for its id when that is needed.
+//! Keeps track of the backend that one provider points to, and asks it for its id when that is
+//! needed.
 
 use std::{
     collections::BTreeSet,
@@ -34,7 +35,8 @@ pub(super) struct Guard {
     /// False for a command that only plans.
     may_write: bool,
     binding: Mutex<Binding>,
-    /// The start and the result of the last query for the id. Callers that wait together share one query.
+    /// The start and the result of the last query for the id. Callers that wait together share one
+    /// query.
     last_query: tokio::sync::Mutex<Option<(Instant, Result<(), Redacted>)>>,
 }
 
@@ -112,7 +114,8 @@ impl Guard {
         result
     }
 
-    /// Checks that the response to a call that began at `began` came from the backend of the leases.
+    /// Checks that the response to a call that began at `began` came from the backend of the
+    /// leases.
     pub(super) async fn vouch(&self, began: Instant) -> Result<(), Redacted> {
         let asked =
             if self.note_reported(began) { Ok(()) } else { self.identify(Instant::now()).await };
@@ -121,7 +124,8 @@ impl Guard {
         asked.or_else(|why| if self.binding().has_id() { Err(why) } else { Ok(()) })
     }
 
-    /// Finds out where the provider points now. An unreachable backend leaves the last state as it is.
+    /// Finds out where the provider points now. An unreachable backend leaves the last state as it
+    /// is.
     pub(super) async fn refresh(&self, since: Instant) {
         if !self.note_reported(since) {
             let _unreachable = self.identify(since).await;
@@ -145,7 +149,8 @@ impl Guard {
         }
     }
 
-    /// Counts the leases that the present backend has. Without a complete listing, only a sample is inspected.
+    /// Counts the leases that the present backend has. Without a complete listing, only a sample is
+    /// inspected.
     pub(super) async fn count_leases(&self, listing: &Listing) -> Result<usize, Redacted> {
         let held = self.binding().held().to_vec();
         if let Listing::Complete(owned) | Listing::Partial(owned, _) = listing {
@@ -228,7 +233,8 @@ impl Guard {
     }
 }
 
-/// The hint for a backend that has none of the leases. It is not a bare command, because pasting it may leak machines.
+/// The hint for a backend that has none of the leases. It is not a bare command, because pasting it
+/// may leak machines.
 pub(super) fn force_hint(provider: &ProviderName) -> String {
     format!(
         "point the provider back; only if its nodes are gone for good, forget them with \

@@ -1,7 +1,7 @@
 //! A provider whose responses count only if they come from the backend of its leases.
 //!
-//! The backend is checked before an effect, so that none goes to the wrong place. It is checked again after every
-//! response that claims an absence, because it can change at any moment.
+//! The backend is checked before an effect, so that none goes to the wrong place. It is checked
+//! again after every response that claims an absence, because it can change at any moment.
 
 use std::{
     collections::BTreeSet,
@@ -27,7 +27,8 @@ use tokio::sync::Notify;
 
 use super::{guard::Guard, record::unstamped};
 
-/// The check before an effect may use an id of this age, so that a burst of effects shares one query.
+/// The check before an effect may use an id of this age, so that a burst of effects shares one
+/// query.
 const ID_MAX_AGE: Duration = Duration::from_millis(500);
 /// How long a provider that points elsewhere is paused before the next try.
 const PAUSE: Millis = Millis::from_secs(2);
@@ -43,7 +44,8 @@ impl Guarded {
         Ok(Instant::now())
     }
 
-    /// Runs an effect on `lease`. If `success_may_be_absence`, a success is verified like a failure.
+    /// Runs an effect on `lease`. If `success_may_be_absence`, a success is verified like a
+    /// failure.
     async fn effect<T>(
         &self,
         lease: &LeaseFacts,
@@ -73,7 +75,8 @@ impl Guarded {
         let mut leased = guard.provider.create_lease(ctx, request).await?;
         let _unreachable = guard.vouch(began).await;
         if let Err(why) = guard.check_lease(None) {
-            // The backend changed during the call. No record could find this lease again, so give it back now.
+            // The backend changed during the call. No record could find this lease again, so give
+            // it back now.
             let outcome = match guard.provider.destroy_lease(ctx, &leased.lease).await {
                 Ok(()) => "nothing is left there",
                 Err(_) => "remove it there by hand",
@@ -316,7 +319,8 @@ impl Provider for Guarded {
         Some(Box::pin(async move {
             loop {
                 let exit = end.await;
-                // An exit without a status may only mean that another backend does not know the lease.
+                // An exit without a status may only mean that another backend does not know the
+                // lease.
                 if exit.status != ExitStatus::Unknown || guard.vouch(Instant::now()).await.is_ok() {
                     return exit;
                 }

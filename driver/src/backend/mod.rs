@@ -1,7 +1,8 @@
 //! Ties each provider to the backend on which its leases were made.
 //!
-//! A provider can be pointed elsewhere by its options, by `DOCKER_HOST` or by its credentials. The other backend then
-//! answers "not found" for nodes that still run. Believing that would forget them and make them a second time.
+//! A provider can be pointed elsewhere by its options, by `DOCKER_HOST` or by its credentials. The
+//! other backend then responds "not found" for nodes that still run. Trusting that would leak those
+//! nodes and create them a second time.
 
 mod binding;
 mod confirm;

@@ -1,7 +1,7 @@
 //! The stored form of a backend: in a file for each provider, and in the handle of each lease.
 //!
-//! The file also covers a creation whose outcome is unknown, which has no lease yet. The handle is in the journal, so
-//! it is part of a backup.
+//! The file also covers a creation whose outcome is unknown, which has no lease yet. The handle is
+//! in the journal, so it is part of a backup.
 
 use std::{fmt, fs, io, path::Path};
 
@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::security::private_file;
 
-/// The handle facts that hold a lease's backend and provider generation. The provider itself never sees them.
+/// The handle facts that hold a lease's backend and provider generation. The provider itself never
+/// sees them.
 const BACKEND_FACT: &str = "levelhead.backend";
 const GENERATION_FACT: &str = "levelhead.generation";
 
@@ -77,7 +78,8 @@ impl fmt::Display for Identity {
 /// The backend on which a provider makes its leases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// The provider generation. It starts at 1 and rises each time the provider is given another backend.
+    /// The provider generation. It starts at 1 and rises each time the provider is given another
+    /// backend.
     pub(super) generation: u64,
     pub(super) backend: Identity,
     /// Earlier identities that an operator confirmed to be this backend.

@@ -56,7 +56,8 @@ impl ProviderGuards {
                 *provider = Arc::new(Guarded(Arc::clone(&guard)));
                 backends.guards.insert(name.clone(), guard);
             } else if guard.binding().record.is_some() {
-                // The name belonged to another kind, whose record must not speak for new leases.
+                // The name was used by another kind of provider, whose record must not apply to new
+                // leases.
                 let record = guard.bind().unwrap_or_else(|_| guard.binding().wanted_record());
                 backends.fixed.insert(name.clone(), record.generation);
             }
@@ -76,13 +77,14 @@ impl ProviderGuards {
         self.guards.keys().for_each(|provider| self.sync(provider, cluster));
     }
 
-    /// Refuses a change while a provider with leases points elsewhere, as far as that was last seen.
+    /// Refuses a change while a provider with leases points elsewhere, as far as that was last
+    /// seen.
     pub(crate) fn check(&self, cluster: &ClusterState) -> Result<(), Refusal> {
         self.sync_all(cluster);
         self.refusal().map_or(Ok(()), Err)
     }
 
-    /// The same for a reload, which [`reload_is_due`](Self::reload_is_due) then asks for again.
+    /// Like `check`, for a reload. After a refusal, `reload_is_due` says when to retry.
     pub(crate) fn check_reload(&self, cluster: &ClusterState) -> Result<(), Refusal> {
         self.check(cluster).map_err(|refusal| {
             self.refused_reload.store(true, Ordering::Relaxed);
@@ -90,7 +92,8 @@ impl ProviderGuards {
         })
     }
 
-    /// The end of the message for a reload in which these providers changed. Empty unless one of them has leases.
+    /// The end of the message for a reload in which these providers changed. Empty unless one of
+    /// them has leases.
     pub(crate) fn reload_hint<'a>(
         &self,
         mut changed: impl Iterator<Item = &'a ProviderName>,
@@ -140,7 +143,8 @@ impl ProviderGuards {
         self.guards.values().filter(|guard| !guard.binding().held().is_empty())
     }
 
-    /// The provider generation and backend id, for the plan hash. Empty for a first generation without an id.
+    /// The provider generation and backend id, for the plan hash. Empty for a first generation
+    /// without an id.
     pub(crate) fn digest_text(&self, provider: &ProviderName) -> String {
         let record = self.guards.get(provider).map(|guard| guard.binding().wanted_record());
         let fixed = (self.fixed.get(provider).copied().unwrap_or(1), None);

@@ -1,4 +1,4 @@
-//! A driver, wherever it runs: in this process, or behind a socket. The faces know only this.
+//! One interface to a driver, whether it runs in this process or behind a socket.
 
 use std::sync::Arc;
 
@@ -14,28 +14,28 @@ use crate::{
     },
 };
 
-/// A way to a driver.
+/// A client of a driver. Front ends use only this type.
 #[derive(Clone, Debug)]
 pub enum DriverClient {
-    /// It runs in this process.
+    /// The driver runs in this process.
     Embedded(Handle),
-    /// It runs elsewhere.
+    /// The driver is reached through its API.
     Attached(Client),
 }
 
 impl DriverClient {
-    /// The state of the run; with `after`, once a later pass did something, or after a while without news.
+    /// Returns the state of the run. With `after`, first waits for a later pass or a timeout.
     ///
     /// # Errors
-    /// Fails if the driver does not answer.
+    /// Fails if the driver does not respond.
     pub async fn view(&self, after: Option<PassNumber>) -> Result<Arc<RunView>, CallError> {
         match self {
             Self::Embedded(handle) => {
                 let mut published = handle.published();
                 if let Some(after) = after {
-                    // Without news the present state is the answer, as over the socket.
-                    let news = published.wait_for(|p| p.pass() != after);
-                    drop(tokio::time::timeout(std::time::Duration::from_secs(10), news).await);
+                    // After the timeout, return the current state, as the API does.
+                    let next_pass = published.wait_for(|p| p.pass() != after);
+                    drop(tokio::time::timeout(std::time::Duration::from_secs(10), next_pass).await);
                 }
                 let latest = published.borrow().clone();
                 Ok(Arc::new(latest.view()))
@@ -44,7 +44,7 @@ impl DriverClient {
         }
     }
 
-    /// Looks at the run from now on.
+    /// Starts watching the run.
     pub fn look(&self) -> Watcher {
         match self {
             Self::Embedded(handle) => Watcher::embedded(handle.published()),
@@ -55,7 +55,7 @@ impl DriverClient {
     /// Explains a slot, or every slot of a group.
     ///
     /// # Errors
-    /// Fails if there is no such subject, or the driver does not answer.
+    /// Fails if there is no such slot or group, or if the driver does not respond.
     pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
         match self {
             Self::Embedded(handle) => Ok(handle.explain(subject)?),
@@ -63,10 +63,10 @@ impl DriverClient {
         }
     }
 
-    /// What the agent of `slot` told last of what its workload wrote.
+    /// Returns the last output that the agent of `slot` reported.
     ///
     /// # Errors
-    /// Fails if no agent of it is heard, or the driver does not answer.
+    /// Fails if the slot has no connected agent, or if the driver does not respond.
     pub async fn output(&self, slot: &LogicalNodeId) -> Result<OutputView, CallError> {
         match self {
             Self::Embedded(handle) => Ok(handle.output(slot.clone()).await?),
@@ -74,10 +74,10 @@ impl DriverClient {
         }
     }
 
-    /// What `edit` would do.
+    /// Plans `edit` without changing anything.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    /// Fails if the driver refuses or does not respond.
     pub async fn plan(&self, edit: Edit) -> Result<PlanView, CallError> {
         match self {
             Self::Embedded(handle) => Ok(handle.plan(edit).await?),
@@ -85,10 +85,10 @@ impl DriverClient {
         }
     }
 
-    /// Does what was shown; answers once the intent is durable.
+    /// Confirms the plan of `edit` that has `hash`. Returns once the change is in the journal.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    /// Fails if the driver refuses or does not respond.
     pub async fn apply(
         &self,
         edit: Edit,
@@ -101,10 +101,11 @@ impl DriverClient {
         }
     }
 
-    /// Does what was shown, or what it became, as far as it is consented to; answers once the intent is durable.
+    /// Like [`apply`](Self::apply), but `consent` may also cover a plan that has changed since it
+    /// was shown.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    /// Fails if the driver refuses or does not respond.
     pub async fn accept(
         &self,
         edit: Edit,
@@ -117,10 +118,10 @@ impl DriverClient {
         }
     }
 
-    /// Shows what a release would end, and ends it if `confirm` is right.
+    /// Describes the holds on a slot or group, and ends them if `confirm` is their hash.
     ///
     /// # Errors
-    /// Fails if the driver refuses or does not answer.
+    /// Fails if the driver refuses or does not respond.
     pub async fn release(
         &self,
         subject: String,

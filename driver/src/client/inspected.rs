@@ -39,7 +39,7 @@ impl Offline {
         });
         let mut providers = providers.collect();
         ProviderGuards::guard(options, &mut providers, self.records(), false);
-        let mut state = self.stand_in(options, &providers, ProviderGuards::default(), false);
+        let mut state = self.controller(options, &providers, ProviderGuards::default(), false);
         let mut warnings = BTreeMap::new();
         for (name, provider) in &providers {
             let inspect = async {

@@ -1,4 +1,4 @@
-//! A run without its driver: what the journal says, and what a plan would be, without changing anything.
+//! Reads and plans a run that has no driver. Nothing here takes the run lock or writes the journal.
 
 use checkpoint::{
     local::paths::StatePaths,
@@ -37,13 +37,13 @@ use crate::{
     },
 };
 
-/// Why a run cannot be looked at.
+/// An error from reading or planning a run without a driver.
 #[derive(Debug, thiserror::Error)]
 pub enum OfflineError {
     /// The journal cannot be read.
     #[error(transparent)]
     Journal(#[from] OpenError),
-    /// A provider cannot be made.
+    /// A provider cannot be built.
     #[error(transparent)]
     Start(#[from] StartError),
     /// The plan was refused.
@@ -51,16 +51,16 @@ pub enum OfflineError {
     Refused(#[from] Refusal),
 }
 
-/// A run as its journal shows it.
+/// A run as recorded in its journal.
 pub struct Offline {
     recovered: Recovered,
 }
 
 impl Offline {
-    /// Reads the journal; a run without one is empty.
+    /// Reads the journal. A run without one is empty.
     ///
     /// # Errors
-    /// Fails if a journal is there and cannot be read.
+    /// Fails if the journal exists and cannot be read.
     pub fn open(paths: &StatePaths) -> Result<Self, OfflineError> {
         match Reader::open(paths.dir()) {
             Ok(mut reader) => Ok(Self { recovered: reader.recovered()? }),
@@ -69,18 +69,18 @@ impl Offline {
         }
     }
 
-    /// True if a driver has the run.
+    /// True if a driver holds the run lock.
     ///
     /// # Errors
-    /// Fails if the lock cannot be asked.
+    /// Fails if the lock cannot be checked.
     pub fn is_driven(paths: &StatePaths) -> Result<bool, OfflineError> {
         Ok(reader::is_locked(paths.dir())?)
     }
 
-    /// True if a plan with this hash was confirmed before.
+    /// True if a plan with this hash was already confirmed.
     ///
     /// # Errors
-    /// Fails if a journal is there and cannot be read.
+    /// Fails if the journal exists and cannot be read.
     pub fn was_used(paths: &StatePaths, hash: PlanHash) -> Result<bool, OfflineError> {
         match Reader::open(paths.dir()) {
             Ok(reader) => Ok(reader.is_used(&hash)?),
@@ -89,10 +89,10 @@ impl Offline {
         }
     }
 
-    /// True if a plan with this hash was confirmed, and everything that it opened succeeded (R106).
+    /// True if a plan with this hash was confirmed and all its operations succeeded.
     ///
     /// # Errors
-    /// Fails if a journal is there and cannot be read.
+    /// Fails if the journal exists and cannot be read.
     pub fn has_succeeded(paths: &StatePaths, hash: PlanHash) -> Result<bool, OfflineError> {
         match Reader::open(paths.dir()) {
             Ok(reader) => Ok(reader.is_used(&hash)? && reader.has_succeeded(&hash)?),
@@ -101,24 +101,24 @@ impl Offline {
         }
     }
 
-    /// True if nothing was ever journaled.
+    /// True if no shape was ever journaled.
     pub fn is_blank(&self) -> bool {
         self.recovered.shape.is_none()
     }
 
-    /// The run that the journal is about; nothing if nothing was ever journaled.
+    /// The name and UUID of the run, or `None` if the journal is blank.
     pub fn identity(&self) -> Option<(RunName, Uuid)> {
         self.recovered.shape.as_ref().map(|row| (row.shape.run.clone(), row.shape.uuid))
     }
 
-    /// What happened lately, a line each: of the run, and of a few slots and groups.
+    /// The latest event of the run and of a few slots and groups, one per line.
     pub fn news(&self) -> Vec<String> {
         recent_plans::news(self.recovered.events.iter().rev().map(event_view))
     }
 
-    /// What the journal says, marked as unattended.
+    /// Returns the journaled state as a snapshot of an unattended run.
     pub fn published(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> Snapshot {
-        self.publish(self.state(self.given(run, uuid), false, now), now)
+        self.publish(self.state(self.setup(run, uuid), false, now), now)
     }
 
     /// The path of the config file that was last applied, if the journal has one.
@@ -132,9 +132,10 @@ impl Offline {
         Snapshot { remembered, ..Snapshot::unattended(&state, now) }
     }
 
-    /// The fleet as text, a line per slot with everything that decides, and a remark on what each kind is.
+    /// Prints the fleet in the fixture format: a comment for each kind of node, then a line for
+    /// each slot with every input of the decider.
     pub fn fleet_text(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> String {
-        let state = self.state(self.given(run, uuid), false, now);
+        let state = self.state(self.setup(run, uuid), false, now);
         let catalogue = Catalogue::of(state.cluster(), [state.shape().as_ref()]);
         let kinds = catalogue
             .kinds()
@@ -142,22 +143,22 @@ impl Offline {
         kinds.collect::<String>() + &fixture::print(state.cluster(), &catalogue, uuid)
     }
 
-    /// What is open and recoverable, as the journal has it.
+    /// Lists the open operations. `driven` says whether a driver is running.
     pub fn recovery(&self, driven: bool) -> RecoveryView {
         listed(&self.recovered, driven)
     }
 
-    /// One operation with its steps, open or closed, as far as history reaches.
+    /// Returns an open or closed operation with its steps.
     ///
     /// # Errors
-    /// Fails if the journal cannot be read, and refuses a number that no operation has.
+    /// Fails if the journal cannot be read, or if the operation does not exist or was pruned.
     pub fn operation(
         paths: &StatePaths,
         id: OperationId,
     ) -> Result<ShownOperationView, OfflineError> {
         let missing = || {
-            let message = format!("there is no operation {id}, or it is history no more");
-            let hint = Some("`levelhead recovery` lists what is open".to_owned());
+            let message = format!("operation {id} does not exist, or was pruned from the journal");
+            let hint = Some("run `levelhead recovery` to list the open operations".to_owned());
             OfflineError::from(Refusal { hint, ..refuse(RefusalKind::Invalid, message) })
         };
         let reader = match Reader::open(paths.dir()) {
@@ -170,118 +171,124 @@ impl Offline {
             let recovered = Self::open(paths)?.recovered;
             return Ok(ShownOperationView::Read(operation_view(&found, &bad, &recovered).into()));
         }
-        let stands = reader.raw_operation(id)?;
-        if stands.is_empty() {
+        let columns = reader.raw_operation(id)?;
+        if columns.is_empty() {
             return Err(missing());
         }
-        Ok(ShownOperationView::Unread(unread_view(id, &bad, stands).into()))
+        Ok(ShownOperationView::Unread(unread_view(id, &bad, columns).into()))
     }
 
-    /// Every record that the journal has.
+    /// Every node record in the journal.
     pub fn records(&self) -> &[NodeRecord] {
         &self.recovered.records
     }
 
-    /// Has `secrets` know, or know that it does not, what nodes of this run may show.
+    /// Registers the secrets that this run's nodes may have received, so that `secrets` can redact
+    /// their output, or withhold it if a secret cannot be read.
     pub fn expect_secrets(&self, secrets: &Secrets) {
         secrets::expect(&self.recovered, secrets);
     }
 
-    /// Plans `edit` on a fresh look at every provider; takes no lock, writes nothing, and gives the hash that
-    /// `apply` recomputes (R84).
+    /// Observes every provider and plans `edit`. The hash is the one that a driver computes for the
+    /// same state.
     ///
     /// # Errors
-    /// Fails if a provider cannot be made, and refuses an edit that makes no sense.
+    /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
     pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
-        let (providers, mut state) = self.checked_stand_in(options, true)?;
-        observe(&mut state, options, &providers, |state| state.state().recovery_looks(edit)).await;
+        let (providers, mut state) = self.checked_controller(options, true)?;
+        observe(&mut state, options, &providers, |state| state.state().recovery_inspections(edit))
+            .await;
         state.providers().backends().check(state.cluster())?;
-        let mut planner = state.prepare_plan(edit, (options.clock)())?;
+        let mut job = state.prepare_plan(edit, (options.clock)())?;
         let mut found = Vec::new();
-        for ask in planner.image_requests() {
-            found.push(match providers.get(&ask.provider) {
-                Some(provider) => provider.image(&ask).await,
+        for request in job.image_requests() {
+            found.push(match providers.get(&request.provider) {
+                Some(provider) => provider.image(&request).await,
                 None => Ok(None),
             });
         }
-        planner.set_images(found)?;
+        job.set_images(found)?;
         for provider in state
             .providers()
             .providers_with_warnings(state.cluster())
             .iter()
             .filter_map(|it| providers.get(it))
         {
-            planner.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
+            job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
         }
-        Ok(planner.view()?)
+        Ok(job.view()?)
     }
 
-    /// Plans `edit` on what the journal says, without any look; such a plan says so, and confirms nothing (R83).
+    /// Plans `edit` from the journal alone. The plan is marked as offline, and cannot be confirmed.
     ///
     /// # Errors
-    /// Fails if a provider cannot be made, and refuses an edit that makes no sense.
+    /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
     pub fn plan_unseen(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
-        let (_, mut state) = self.checked_stand_in(options, false)?;
+        let (_, mut state) = self.checked_controller(options, false)?;
         state.recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
         let view = state.prepare_plan(edit, (options.clock)())?.view()?;
         Ok(PlanView { offline: true, ..view })
     }
 
-    /// What a release would come to after a fresh look; takes no lock and writes nothing. Nothing where the look changes
-    /// what is held, which only a driver can write down.
+    /// Inspects the subject, and returns what a release would do. Returns `None` if the inspection
+    /// changes the holds, which only a driver can journal.
     ///
     /// # Errors
-    /// Fails if a provider cannot be made, and refuses as a driver would.
+    /// Fails if a provider cannot be built, or if a driver would refuse the release.
     pub async fn try_release(
         &self,
         options: &Options,
         subject: &str,
         confirm: Option<PlanHash>,
     ) -> Result<Option<ReleaseView>, OfflineError> {
-        let (providers, mut state) = self.checked_stand_in(options, true)?;
+        let (providers, mut state) = self.checked_controller(options, true)?;
         let subject = state.state().release_subject(subject)?;
-        observe(&mut state, options, &providers, |state| state.state().release_looks(&subject))
-            .await;
+        observe(&mut state, options, &providers, |state| {
+            state.state().release_inspections(&subject)
+        })
+        .await;
         state.providers().backends().check(state.cluster())?;
         let hash =
             |state: &Controller| Some(state.state().check_release(&subject, None).ok()?.hash);
         if hash(&state)
-            != hash(&self.stand_in(options, &providers, ProviderGuards::default(), false))
+            != hash(&self.controller(options, &providers, ProviderGuards::default(), false))
         {
             return Ok(None);
         }
         Ok(Some(state.state().check_release(&subject, confirm)?))
     }
 
-    /// The providers and the state of a driver with these options. Refuses options that strand leases.
-    fn checked_stand_in(
+    /// Builds the providers and the controller. Refuses options that would leave leases
+    /// unreachable.
+    fn checked_controller(
         &self,
         options: &Options,
-        doubt: bool,
+        take_over: bool,
     ) -> Result<(Providers, Controller), OfflineError> {
         check_declared(options, self.records())?;
         let (providers, backends) = build_providers(options, self.records(), false)?;
-        let state = self.stand_in(options, &providers, backends, doubt);
+        let state = self.controller(options, &providers, backends, take_over);
         state.providers().backends().check(state.cluster())?;
         Ok((providers, state))
     }
 
-    /// What a driver with these options would have in mind; with `doubt`, before its first look.
-    pub(crate) fn stand_in(
+    /// The controller that a driver with these options would restore. With `take_over`, pending
+    /// effects become ambiguous.
+    pub(crate) fn controller(
         &self,
         options: &Options,
         providers: &Providers,
         backends: ProviderGuards,
-        doubt: bool,
+        take_over: bool,
     ) -> Controller {
         self.expect_secrets(&options.secrets);
         let providers = ProviderInfo::new(options, providers, backends);
-        let given = Setup { providers, ..self.given(&options.run, options.uuid) };
-        self.state(given, doubt, (options.clock)())
+        let setup = Setup { providers, ..self.setup(&options.run, options.uuid) };
+        self.state(setup, take_over, (options.clock)())
     }
 
-    /// What a driver would be told, without providers.
-    fn given(&self, run: &RunName, uuid: Uuid) -> Setup {
+    /// The setup of a controller without providers.
+    fn setup(&self, run: &RunName, uuid: Uuid) -> Setup {
         Setup {
             run: run.clone(),
             uuid,
@@ -291,15 +298,16 @@ impl Offline {
         }
     }
 
-    fn state(&self, given: Setup, doubt: bool, now: Timestamp) -> Controller {
-        Controller::restore(given, self.recovered.clone(), doubt, now)
+    fn state(&self, setup: Setup, take_over: bool, now: Timestamp) -> Controller {
+        Controller::restore(setup, self.recovered.clone(), take_over, now)
     }
 }
 
-/// Events of a run from its journal, oldest first: those after `after`, or the newest. A run without a journal has none.
+/// Returns up to `limit` events, oldest first: those after `after`, or else the newest. A run
+/// without a journal has none.
 ///
 /// # Errors
-/// Fails if a journal is there and cannot be read.
+/// Fails if the journal exists and cannot be read.
 pub fn events(
     paths: &StatePaths,
     after: Option<u64>,

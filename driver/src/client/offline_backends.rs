@@ -13,14 +13,15 @@ use crate::{
 impl Offline {
     /// Checks that every provider with leases is declared and still points to their backend.
     ///
-    /// A backend that cannot be reached passes: a driver believes nothing from it until it has identified itself. While
-    /// a driver runs, only providers whose options changed are checked, because the driver has its own environment.
+    /// An unreachable backend passes, because a driver trusts no response from it until it has
+    /// identified itself. While a driver runs, only providers whose options changed are checked,
+    /// because the driver has its own environment.
     ///
     /// # Errors
-    /// Refuses with [`RefusalKind::Forbidden`] and a hint.
+    /// Refuses with [`RefusalKind::Forbidden`](crate::view::RefusalKind::Forbidden) and a hint.
     pub async fn check_backends(&self, options: &Options) -> Result<(), Refusal> {
         check_declared(options, self.records())?;
-        // Whoever uses a provider that cannot be built reports that.
+        // A provider that cannot be built is reported when it is used.
         let Ok((_, mut backends)) = build_providers(options, self.records(), false) else {
             return Ok(());
         };
@@ -31,12 +32,14 @@ impl Offline {
         backends.refusal().map_or(Ok(()), Err)
     }
 
-    /// Records that the backend which `provider` now points to is the one on which its leases were made.
+    /// Records that the backend which `provider` now points to is the one on which its leases were
+    /// made.
     ///
     /// From then on a "not found" from that backend counts as proof that a node is gone.
     ///
     /// # Errors
-    /// Fails if the backend cannot be reached. Unless `force` is set, refuses a backend that has none of the leases.
+    /// Fails if the backend cannot be reached. Unless `force` is set, refuses a backend that has
+    /// none of the leases.
     pub async fn confirm_backend(
         &self,
         options: &Options,

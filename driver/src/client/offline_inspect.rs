@@ -1,6 +1,7 @@
 //! Observes the providers without a driver, as a driver does when it starts.
 //!
-//! Providers are asked side by side, each with its own limit, so a slow one does not use up the time of the others.
+//! Providers are queried concurrently, each with its own limit, so that a slow one does not use up
+//! the time of the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,14 +20,15 @@ use crate::{
     backend::Providers,
     controller::Controller,
     options::Options,
-    runtime::inventory::{FIRST_ROUND_BOUND, collect::unsaid},
+    runtime::inventory::{FIRST_ROUND_TIMEOUT, collect::unconfirmed_workloads},
     util::clock::millis,
 };
 
-/// Inspections at once at each provider. Each may be a process of its own.
+/// The maximum number of concurrent inspections per provider. Each may start a process.
 const INSPECTIONS_MAX: usize = 8;
 
-/// Lists every provider, then inspects the attempts that the listings leave open and those that `more` names.
+/// Lists every provider, then inspects the attempts that the listings leave open and those that
+/// `more` names.
 pub(crate) async fn observe(
     state: &mut Controller,
     options: &Options,
@@ -34,7 +36,7 @@ pub(crate) async fn observe(
     more: impl FnOnce(&Controller) -> Vec<(LogicalNodeId, AttemptId)>,
 ) {
     let (mut open, _) = list(state, options, providers).await;
-    // A driver inspects these before it acts. Without them the plan would show other steps than it takes.
+    // A driver inspects these before it acts. Otherwise the plan could differ from its steps.
     open.extend(state.cluster().missing());
     open.extend(more(state));
     let mut inspections: BTreeMap<ProviderName, Vec<_>> = BTreeMap::new();
@@ -53,10 +55,11 @@ pub(crate) async fn observe(
             state.fold(fact, (options.clock)());
         }
     };
-    let _the_rest_stays_unknown = tokio::time::timeout(FIRST_ROUND_BOUND, folding).await;
+    let _the_rest_stays_unknown = tokio::time::timeout(FIRST_ROUND_TIMEOUT, folding).await;
 }
 
-/// Folds a listing of each provider. Returns the attempts that they leave open, and the slots that they show.
+/// Folds a listing of each provider. Returns the attempts that they leave open, and the slots that
+/// they show.
 pub(crate) async fn list(
     state: &mut Controller,
     options: &Options,
@@ -68,7 +71,7 @@ pub(crate) async fn list(
     for ((name, provider), listing) in providers.iter().zip(listings.await) {
         let listing = options.secrets.listing(listing);
         open.extend(state.cluster().unconfirmed_by_listing(name, &listing));
-        open.extend(unsaid(state.cluster(), &listing));
+        open.extend(unconfirmed_workloads(state.cluster(), &listing));
         if let Listing::Complete(owned) | Listing::Partial(owned, _) = &listing {
             listed.extend(owned.iter().map(|lease| lease.slot.clone()));
         }

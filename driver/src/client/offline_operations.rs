@@ -1,4 +1,4 @@
-//! What is open and recoverable, from the journal alone: beside a driver and without one (R121, R122).
+//! Builds the views of `levelhead recovery` from the journal alone, with or without a driver.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +18,14 @@ use reconciler_core::{
 };
 
 use crate::{
-    controller::operation::handoff::{awaits, handed_over},
+    controller::operation::handoff::{handed_over, handoff_hold},
     view::{
         CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryVerb,
         RecoveryView, UnreadOperationView, VIEW_SCHEMA,
     },
 };
 
-/// Everything that is open, with who owns the run.
+/// Lists the open operations and the owner of the run.
 pub(crate) fn listed(recovered: &Recovered, driven: bool) -> RecoveryView {
     let owner = recovered.previous_owner.as_ref().map(|owner| OwnerView {
         pid: owner.pid,
@@ -57,7 +57,7 @@ pub(crate) fn listed(recovered: &Recovered, driven: bool) -> RecoveryView {
     }
 }
 
-/// What of an operation cannot be read, and why; nothing for any other row.
+/// Describes an unreadable operation or step. Returns `None` for other rows.
 fn problem(bad: &Unreadable) -> Option<String> {
     let what = match bad.kind {
         RowKind::Operation => "operation",
@@ -73,14 +73,14 @@ fn problem(bad: &Unreadable) -> Option<String> {
     Some(format!("{what} {id} of {} cannot be read: {}", bad.key, bad.why))
 }
 
-/// An operation that cannot be read as it is shown, with its columns as they stand.
+/// The view of an unreadable operation, with its raw columns.
 pub(crate) fn unread_view(
     id: OperationId,
     bad: &[Unreadable],
-    stands: Vec<(&'static str, Redacted)>,
+    raw: Vec<(&'static str, Redacted)>,
 ) -> UnreadOperationView {
     let columns: BTreeMap<String, String> =
-        stands.into_iter().map(|(name, text)| (name.to_owned(), text.to_string())).collect();
+        raw.into_iter().map(|(name, text)| (name.to_owned(), text.to_string())).collect();
     let is_open = columns.get("closed_at").is_none_or(String::is_empty);
     UnreadOperationView {
         id,
@@ -91,7 +91,7 @@ pub(crate) fn unread_view(
     }
 }
 
-/// One operation as it is shown; `bad` are rows that cannot be read, its own among them.
+/// The view of one operation. `bad` may include unreadable rows of other operations.
 pub(crate) fn operation_view(
     of: &OpenOperation,
     bad: &[Unreadable],
@@ -152,7 +152,7 @@ fn step_view(step: &StepRow, nth: u32) -> RecoveryStepView {
     }
 }
 
-/// A checkpoint as it stands; what nobody can read is held (R120).
+/// The view of a checkpoint. An unreadable one is shown in the safe-hold lane.
 fn checkpoint_view(read: Result<(String, CheckpointRow), &CheckpointError>) -> CheckpointView {
     match read {
         Ok((text, row)) => CheckpointView {
@@ -181,12 +181,12 @@ fn back_to(compensation: &Compensation) -> String {
     }
 }
 
-/// Which verbs an open operation takes.
-fn modes(of: &OpenOperation, whole: bool) -> Vec<RecoveryVerb> {
+/// The recovery verbs that an operation accepts.
+fn modes(of: &OpenOperation, is_readable: bool) -> Vec<RecoveryVerb> {
     if of.row.closed_at.is_some() {
         return Vec::new();
     }
-    let readable = whole
+    let readable = is_readable
         && of.row.checkpoint.is_ok()
         && of.steps.iter().all(|step| step.checkpoint.is_ok())
         && audit(of.steps.iter().map(StepRow::written)).is_ok();
@@ -199,13 +199,13 @@ fn modes(of: &OpenOperation, whole: bool) -> Vec<RecoveryVerb> {
     RecoveryVerb::ALL.into_iter().filter(may).collect()
 }
 
-/// What holds the group of an operation, or slots of it, as the journal has it.
+/// The journaled holds on an operation's group and its slots.
 fn holds(row: &OperationRow, recovered: &Recovered) -> Vec<String> {
     let line = |at: &str, hold: &Hold| format!("{at}: {}: {}", hold.code.as_str(), hold.text);
     let of_group = recovered.group_holds.iter().filter(|(group, _)| *group == row.group);
-    // No row has this hold: it follows from the lease, and gives way to one that a row has.
+    // This hold is derived from the operation lease. A stored hold takes precedence.
     let waits = of_group.clone().next().is_none() && handed_over(recovered).contains(&row.id);
-    let handed = waits.then(|| awaits(row, row.updated_at));
+    let handed = waits.then(|| handoff_hold(row, row.updated_at));
     let of_group = of_group.chain(&handed).map(|(group, hold)| line(group.as_str(), hold));
     let attempts = recovered.records.iter().flat_map(NodeRecord::attempts);
     let of_slots = attempts.filter(|one| one.slot.group == row.group);

@@ -1,4 +1,4 @@
-//! Looks at a run for as long as it is of interest: each state that is new, wherever its driver runs.
+//! Follows the state of a run, wherever its driver runs.
 
 use std::sync::Arc;
 
@@ -10,41 +10,41 @@ use crate::{
     view::{RefusalKind, refusal::refuse},
 };
 
-/// A look at a run that goes on.
+/// A stream of the states of a run.
 #[derive(Debug)]
-pub struct Watcher(Way);
+pub struct Watcher(Source);
 
 #[derive(Debug)]
-enum Way {
-    Embedded { published: watch::Receiver<Arc<Snapshot>>, begun: bool },
+enum Source {
+    Embedded { published: watch::Receiver<Arc<Snapshot>>, started: bool },
     Attached(Box<Watch>),
 }
 
 impl Watcher {
     pub(crate) const fn embedded(published: watch::Receiver<Arc<Snapshot>>) -> Self {
-        Self(Way::Embedded { published, begun: false })
+        Self(Source::Embedded { published, started: false })
     }
 
     pub(crate) fn attached(watch: Watch) -> Self {
-        Self(Way::Attached(Box::new(watch)))
+        Self(Source::Attached(Box::new(watch)))
     }
 
-    /// The state of the run, at once the first time and then whenever it is new; states that followed fast on each
-    /// other are one. After a failure the next call tries again.
+    /// Returns the current state on the first call, and then waits for each change. Changes in
+    /// quick succession are merged. After an error, the next call reconnects.
     ///
     /// # Errors
-    /// Fails if the driver does not answer, or stops.
+    /// Fails if the driver does not respond, or stops.
     ///
     /// # Cancel safety
-    /// Dropping the future loses nothing.
+    /// Dropping the future loses no update.
     pub async fn next(&mut self) -> Result<Seen, CallError> {
         match &mut self.0 {
-            Way::Attached(watch) => watch.next().await,
-            Way::Embedded { published, begun } => {
-                if *begun && published.changed().await.is_err() {
+            Source::Attached(watch) => watch.next().await,
+            Source::Embedded { published, started } => {
+                if *started && published.changed().await.is_err() {
                     return Err(refuse(RefusalKind::Unavailable, "the driver has stopped").into());
                 }
-                *begun = true;
+                *started = true;
                 let latest = published.borrow_and_update().clone();
                 Ok(Seen::View(Arc::new(latest.view())))
             }

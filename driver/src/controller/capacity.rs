@@ -1,7 +1,7 @@
-//! Capacity of providers: what a plan may ask of them, and which leases a pass may ask for (D16, R92).
+//! Checks plans and new leases against the declared capacity of providers.
 //!
-//! What is taken is counted from the records, which a driver has from its journal; the journal counts its own rows once
-//! more as it writes the reservation. Where no capacity is declared, nothing is counted.
+//! Usage is counted from the node records. The journal counts its own rows again when it writes a
+//! reservation. Nothing is counted for a provider without a declared capacity.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,18 +21,16 @@ use crate::{
     view::{Refusal, RefusalKind, refusal::refuse},
 };
 
-/// What the providers are declared to have; only those of which something is declared.
+/// The capacity of each provider that declares one.
 pub(crate) type Declared = BTreeMap<ProviderName, Capacity>;
 
-/// What helps where a plan asks for too much.
-const HINT: &str = "ask for less, end what holds the rest, or declare more in the file and restart its driver; then plan again";
+const HINT: &str = "request fewer resources, scale down other groups, or raise the provider's capacity in the config file and restart the driver; then plan again";
 
-/// What is declared of `providers`.
 pub(crate) fn declared(providers: &BTreeMap<ProviderName, ProviderDecl>) -> Declared {
     providers.iter().filter_map(|(name, decl)| Some((name.clone(), decl.capacity?))).collect()
 }
 
-/// What every attempt holds now.
+/// The capacity that all attempts use now.
 fn held(declared: &Declared, cluster: &ClusterState) -> Ledger {
     let mut ledger = Ledger::new(declared.clone());
     let slots = cluster.groups().flat_map(|(_, group)| group.records());
@@ -43,8 +41,9 @@ fn held(declared: &Declared, cluster: &ClusterState) -> Ledger {
     ledger
 }
 
-/// Refuses a plan that asks a provider for more than it has, once all that the plan ends is gone (R88).
-pub(crate) fn refuse_beyond(
+/// Refuses a plan that exceeds a provider's capacity, even after everything that it removes is
+/// gone.
+pub(crate) fn check_capacity(
     plan: &LifecyclePlan,
     target: &ClusterShape,
     declared: &Declared,
@@ -53,7 +52,7 @@ pub(crate) fn refuse_beyond(
         return Ok(());
     }
     let create = ActionKind::Command(CommandKind::CreateLease);
-    let asking: BTreeSet<&GroupId> =
+    let creating: BTreeSet<&GroupId> =
         plan.steps.iter().filter(|step| step.action == create).map(|s| &s.slot.group).collect();
     let mut ledger = Ledger::new(declared.clone());
     let peak = |group: &RunNodeGroupSpec| {
@@ -61,18 +60,18 @@ pub(crate) fn refuse_beyond(
         peak.map_or(group.count, |impact| impact.peak.max(group.count))
     };
     let demand = |group: &RunNodeGroupSpec| Demand::of(&group.spec.shape).times(peak(group).into());
-    for group in target.groups().filter(|group| !asking.contains(&group.group)) {
+    for group in target.groups().filter(|group| !creating.contains(&group.group)) {
         ledger.hold(&group.spec.provider, &group.group, demand(group));
     }
-    for group in target.groups().filter(|group| asking.contains(&group.group)) {
+    for group in target.groups().filter(|group| creating.contains(&group.group)) {
         let fits = ledger.admit(&group.spec.provider, &group.group, demand(group), Timestamp::ZERO);
-        fits.map_err(|short| beyond(group, peak(group), &short))?;
+        fits.map_err(|short| capacity_refusal(group, peak(group), &short))?;
     }
     Ok(())
 }
 
-/// The refusal of a group that has `peak` nodes at once; says why where that is more than it declares.
-fn beyond(group: &RunNodeGroupSpec, peak: u32, short: &Shortage) -> Refusal {
+/// The refusal for a group that needs `peak` nodes at once. It mentions surge if that is the cause.
+fn capacity_refusal(group: &RunNodeGroupSpec, peak: u32, short: &Shortage) -> Refusal {
     let (name, count) = (&group.group, group.count);
     let surge = peak.saturating_sub(count).min(group.policy.update.surge(count));
     let (message, hint) = if surge == 0 {
@@ -80,7 +79,7 @@ fn beyond(group: &RunNodeGroupSpec, peak: u32, short: &Shortage) -> Refusal {
     } else {
         let needs = format!("its update runs {peak} nodes at once, {surge} of them as surge");
         let hint = format!("lower `max_surge` (with `max_unavailable` above 0), or {HINT}");
-        (format!("group {name}: {needs}; counting its own as free, {short}"), hint)
+        (format!("group {name}: {needs}; counting its current nodes as free, {short}"), hint)
     };
     Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) }
 }
@@ -88,25 +87,23 @@ fn beyond(group: &RunNodeGroupSpec, peak: u32, short: &Shortage) -> Refusal {
 /// The evidence for each lease of a pass that fits its provider's capacity.
 pub(crate) type Admissions = BTreeMap<(LogicalNodeId, AttemptSide), Admission>;
 
-/// Which leases of one pass fit.
+/// Decides which of the leases that a pass creates fit the capacity.
 #[derive(Default)]
-pub(crate) struct Gate {
+pub(crate) struct CapacityGate {
     ledger: Ledger,
     creates: BTreeSet<(LogicalNodeId, AttemptSide)>,
     now: Timestamp,
-    /// The evidence for those that fit.
     admitted: Admissions,
-    /// What lacks for those that do not.
     short: BTreeMap<LogicalNodeId, Shortage>,
 }
 
-impl Gate {
+impl CapacityGate {
     /// The leases that fit, and the shortage of each slot whose lease does not.
     pub(crate) fn finish(self) -> (Admissions, BTreeMap<LogicalNodeId, Shortage>) {
         (self.admitted, self.short)
     }
 
-    /// Counts what is taken, if the pass asks for a lease at all.
+    /// Counts the capacity in use, but only if `plan` creates a lease.
     pub(crate) fn new(
         declared: &Declared,
         cluster: &ClusterState,
@@ -131,7 +128,7 @@ impl Gate {
         Self { ledger: held(declared, cluster), creates, now, ..Self::default() }
     }
 
-    /// True if the command for one side of a slot may go out; takes what it needs.
+    /// Returns true if the command for one side of a slot may be sent, and reserves its capacity.
     pub(crate) fn admit(&mut self, side: AttemptSide, record: &NodeRecord) -> bool {
         let key = (record.slot.clone(), side);
         if !self.creates.contains(&key) {

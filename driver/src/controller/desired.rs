@@ -1,4 +1,6 @@
-//! Keeps track of the config file that was last applied, so that a reload can tell a change from a new comment.
+//! The desired state: the live shape, and the config file that was last applied.
+//!
+//! The file is tracked so that a reload can distinguish a real change from a new comment.
 
 use std::sync::Arc;
 
@@ -16,7 +18,7 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-use super::operation::rollback::recognise_older;
+use super::operation::rollback::shape_of_row;
 use crate::view::{Edit, requester::Requester};
 
 /// How the config file differs from the one that was last applied.
@@ -47,7 +49,7 @@ impl Desired {
     pub(crate) fn restore(recovered: &Recovered, run: RunName, uuid: Uuid) -> Self {
         let row = recovered.shape.as_ref();
         Self {
-            shape: row.map_or_else(|| Arc::new(ClusterShape::empty(run, uuid)), recognise_older),
+            shape: row.map_or_else(|| Arc::new(ClusterShape::empty(run, uuid)), shape_of_row),
             source: row.map(|row| row.source),
             who: row.map(|row| row.who.as_str().into()),
             file_digest: recovered.file_digest.clone(),
@@ -124,7 +126,7 @@ impl Desired {
         commit.map_or(FileChange::Unchanged, FileChange::Reformatted)
     }
 
-    /// Takes `limit_attempts` from a file that is applied already. Release 0.1 did not journal that setting.
+    /// Copies `limit_attempts` from a file that is already applied. Release 0.1 did not journal it.
     fn adopt_attempt_limits(&mut self, file: &ClusterShape) {
         let limits =
             |shape: &ClusterShape, group| shape.settings(group).is_some_and(|s| s.limit_attempts);
@@ -138,7 +140,7 @@ impl Desired {
         }
     }
 
-    /// Gives `target` the failed updates that `edit` does not settle.
+    /// Copies the failed updates that `edit` does not resolve to `target`.
     fn keeping_failed_updates(&self, edit: &Edit, target: ClusterShape) -> ClusterShape {
         let is_file = matches!(edit, Edit::File { .. });
         let kept = self.shape.failed_updates();
@@ -174,7 +176,7 @@ impl Desired {
         origin
     }
 
-    /// True if `content` declares the same as the file that was last applied.
+    /// True if `shape` declares the same as the file that was last applied.
     fn has_applied(&mut self, shape: &ClusterShape, digest: &str) -> bool {
         let declared = declared(shape);
         if self.file_digest() != Some(digest) {
@@ -189,7 +191,8 @@ impl Desired {
         true
     }
 
-    /// Records `digest` as applied without changing the shape; returns the commit, if the digest is new.
+    /// Records `digest` as applied without changing the shape; returns the commit, if the digest is
+    /// new.
     fn record_reformatted(&mut self, digest: &str, now: Timestamp) -> Option<Commit> {
         if self.file_digest.as_deref() == Some(digest) {
             return None;

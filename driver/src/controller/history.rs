@@ -1,4 +1,4 @@
-//! The last passes and events, in bounded rings: what the ribbon and the lists of the console are made of.
+//! The most recent passes and events, for the console's ribbons and lists.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,22 +13,20 @@ use crate::{
     view::{EventView, PassView},
 };
 
-/// Passes that a ribbon can show.
+/// The number of passes in a ribbon.
 pub(crate) const RIBBON_LEN: usize = 32;
-/// Passes that the list shows.
+/// The number of passes that are kept.
 const PASSES: usize = 100;
-/// Events that the list shows; older ones are in the journal.
+/// The number of events that are kept. Older ones are in the journal.
 const EVENTS: usize = 200;
 
-/// The last passes.
 type Passes = Ring<Arc<PassEntry>, PASSES>;
-/// The last events.
 type Events = Ring<EventEntry, EVENTS>;
 
 /// The letter of a slot without a record.
 const NOTHING: char = '.';
 
-/// One pass and how it moved the slots.
+/// One pass and the slots that it changed.
 #[derive(Debug)]
 pub(crate) struct PassEntry {
     pub(crate) view: PassView,
@@ -36,7 +34,7 @@ pub(crate) struct PassEntry {
     before: Vec<(LogicalNodeId, char)>,
 }
 
-/// One event, its place in the journal, and how often it came in a row. It is put into words for who looks.
+/// An event with its sequence number in the journal and its repeat count.
 #[derive(Clone, Debug)]
 struct EventEntry {
     seq: u64,
@@ -44,7 +42,7 @@ struct EventEntry {
     event: EventWrite,
 }
 
-/// The last passes and events; cloning shares them.
+/// The most recent passes and events. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     passes: Passes,
@@ -53,7 +51,7 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Takes back the events that the journal shows, oldest first; one about nothing that can be named is not shown.
+    /// Restores journaled events, given oldest first. An event with an invalid subject is skipped.
     pub(crate) fn restore(rows: &[EventRow]) -> Self {
         let next_event = rows.last().map_or(1, |row| row.seq.saturating_add(1));
         let mut kept = Self { next_event, ..Self::default() };
@@ -65,12 +63,12 @@ impl History {
         kept
     }
 
-    /// Notes a pass.
     pub(crate) fn push_pass(&mut self, view: PassView, before: Vec<(LogicalNodeId, char)>) {
         self.passes.push(Arc::new(PassEntry { view, before }));
     }
 
-    /// Notes an event; a repeat of the subject's newest one raises its count, as the journal does.
+    /// Adds an event. If it repeats the subject's newest one, that one's count rises, as in the
+    /// journal.
     pub(crate) fn push_event(&mut self, event: EventWrite) {
         let mut shown = self.events.iter().map(|known| &known.event).enumerate();
         let newest = shown.find(|(_, known)| known.subject == event.subject);
@@ -83,7 +81,7 @@ impl History {
         }
     }
 
-    /// Notes an event that is no repeat.
+    /// Adds an event without checking for a repeat.
     pub(crate) fn push_new(&mut self, event: EventWrite) {
         self.events.push(EventEntry { seq: self.next_event, count: 1, event });
         self.next_event = self.next_event.saturating_add(1);
@@ -107,7 +105,7 @@ impl History {
         })
     }
 
-    /// The ribbon of every slot whose letter changed in the passes shown; for the others it is one letter.
+    /// Collects the stage changes of each slot in the last `RIBBON_LEN` passes.
     pub(crate) fn ribbons(&self) -> Ribbons {
         let shown = self.passes.iter().take(RIBBON_LEN).count();
         let mut changes: BTreeMap<LogicalNodeId, Vec<(usize, char)>> = BTreeMap::new();
@@ -120,19 +118,18 @@ impl History {
     }
 }
 
-/// How each slot's letter moved in the last passes.
+/// The ribbon of each slot: one stage letter per recent pass.
 pub(crate) struct Ribbons {
     shown: usize,
     changes: BTreeMap<LogicalNodeId, Vec<(usize, char)>>,
 }
 
 impl Ribbons {
-    /// How many letters a ribbon has.
     pub(crate) const fn len(&self) -> usize {
         self.shown
     }
 
-    /// The ribbon of `slot` that is `letter` now, oldest pass first.
+    /// The ribbon of `slot`, oldest pass first. `letter` is its current stage letter.
     pub(crate) fn of(&self, slot: &LogicalNodeId, letter: char) -> String {
         let changes = self.changes.get(slot).map(Vec::as_slice).unwrap_or_default();
         let mut changes = changes.iter().peekable();
@@ -148,7 +145,7 @@ impl Ribbons {
     }
 }
 
-/// The letter that stands for a slot in tracks, ribbons and histograms.
+/// The letter for a slot's stage in tracks, ribbons and histograms.
 pub(crate) fn letter(record: Option<&NodeRecord>) -> char {
     let Some(record) = record else { return NOTHING };
     if record.hold.is_some() || record.ambiguity.is_some() {
@@ -186,8 +183,8 @@ mod tests {
         }
     }
 
-    /// The plain way, over rows as the journal has them.
-    fn plainly(rows: &mut Vec<EventRow>, event: EventWrite) {
+    /// A simple reference implementation on journal rows.
+    fn push_to_rows(rows: &mut Vec<EventRow>, event: EventWrite) {
         let EventWrite { subject, kind, text, at, pass } = event;
         let (subject, seq) = (subject.to_string(), rows.len() as u64 + 1);
         let newest = rows.iter_mut().rev().take(EVENTS).find(|row| row.subject == subject);
@@ -199,14 +196,13 @@ mod tests {
         }
     }
 
-    /// R202: repeats are counted where they stand, however many subjects there are and wherever a driver took over.
     #[test]
-    fn a_repeat_of_what_is_shown_is_counted() {
+    fn repeats_are_counted_as_in_the_journal_across_restarts() {
         for subjects in [1, 3, 150, 250, 2_000] {
             let (mut rows, mut history) = (Vec::new(), History::restore(&[]));
             for n in 0..3_000_u64 {
                 let one = event((n * n + n / 5) % subjects, n % 7 / 3);
-                plainly(&mut rows, one.clone());
+                push_to_rows(&mut rows, one.clone());
                 history.push_event(one);
                 if n % 1_000 == 950 {
                     history = History::restore(&rows);

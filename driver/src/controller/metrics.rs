@@ -1,4 +1,4 @@
-//! What a driver did since it took its run, in numbers: the counters of its metrics.
+//! The counters behind the driver's metrics.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -6,11 +6,11 @@ use checkpoint::store::StoreStats;
 
 use crate::view::PassView;
 
-/// Upper bounds of the buckets of pass times, in microseconds: from a steady fleet to one that is far too slow.
+/// The upper bounds of the pass duration buckets, in microseconds.
 pub(crate) const PASS_BOUNDS: [u64; 8] =
     [100, 500, 1_000, 5_000, 25_000, 100_000, 500_000, 2_500_000];
 
-/// The counters; each only rises while a driver lives.
+/// Totals since the driver started.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Totals {
     pub(crate) passes: u64,
@@ -18,32 +18,32 @@ pub(crate) struct Totals {
     pub(crate) facts: u64,
     pub(crate) transitions: u64,
     pub(crate) failures: u64,
-    /// Passes that took at most as long as the bound of the same place, and longer than that before it.
+    /// The number of passes in each bucket of `PASS_BOUNDS`. The counts are not cumulative.
     pub(crate) took: [u64; PASS_BOUNDS.len()],
-    /// What the journal did, in the kept commits and in syncs.
+    /// The journal's commit and sync statistics.
     pub(crate) store: StoreStats,
-    /// Effects by the name of their action.
+    /// The number of effects, by action.
     pub(crate) effects: Arc<BTreeMap<&'static str, u64>>,
 }
 
 impl Totals {
     /// Counts a pass and the effects that it sent.
     pub(crate) fn count(&mut self, pass: &PassView, effects: impl Iterator<Item = &'static str>) {
-        raise(&mut self.passes, 1);
-        raise(&mut self.micros, pass.micros);
-        raise(&mut self.facts, u64::from(pass.facts));
-        raise(&mut self.transitions, u64::from(pass.transitions));
-        raise(&mut self.failures, u64::from(pass.failures));
-        let place = PASS_BOUNDS.iter().position(|bound| pass.micros <= *bound);
-        if let Some(took) = place.and_then(|place| self.took.get_mut(place)) {
-            raise(took, 1);
+        add(&mut self.passes, 1);
+        add(&mut self.micros, pass.micros);
+        add(&mut self.facts, u64::from(pass.facts));
+        add(&mut self.transitions, u64::from(pass.transitions));
+        add(&mut self.failures, u64::from(pass.failures));
+        let bucket = PASS_BOUNDS.iter().position(|bound| pass.micros <= *bound);
+        if let Some(took) = bucket.and_then(|bucket| self.took.get_mut(bucket)) {
+            add(took, 1);
         }
         for action in effects {
-            raise(Arc::make_mut(&mut self.effects).entry(action).or_default(), 1);
+            add(Arc::make_mut(&mut self.effects).entry(action).or_default(), 1);
         }
     }
 }
 
-fn raise(counter: &mut u64, by: u64) {
+fn add(counter: &mut u64, by: u64) {
     *counter = counter.saturating_add(by);
 }

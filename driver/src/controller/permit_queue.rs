@@ -1,7 +1,7 @@
 //! Decides which commands of a pass get an effect permit, and queues the slots that get none.
 //!
-//! Repairs go first. After them, the provider that has waited longest goes first, so that no provider starves when
-//! there are fewer permits than providers.
+//! Repairs go first. After them, the provider that has waited longest goes first, so that no
+//! provider starves when there are fewer permits than providers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use reconciler_core::{
     reconcile::ReconcilePlan,
 };
 
-use super::capacity::Gate;
+use super::capacity::CapacityGate;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {
@@ -25,10 +25,10 @@ impl Priority {
         if record.is_under_repair() { Self::Repair } else { Self::Normal }
     }
 
-    fn left(self, room: &AvailablePermits, provider: &ProviderName) -> usize {
+    fn left(self, permits: &AvailablePermits, provider: &ProviderName) -> usize {
         match self {
-            Self::Repair => room.left_for_repairs(provider),
-            Self::Normal => room.left(provider),
+            Self::Repair => permits.left_for_repairs(provider),
+            Self::Normal => permits.left(provider),
         }
     }
 }
@@ -50,10 +50,10 @@ impl PermitQueue {
     }
 
     /// True if another pass could start a waiting slot. Call it once, at the end of a pass.
-    pub(crate) fn can_advance(&mut self, room: &AvailablePermits) -> bool {
+    pub(crate) fn can_advance(&mut self, permits: &AvailablePermits) -> bool {
         let reserved = std::mem::take(&mut self.reserved);
         self.waiting.iter().any(|((priority, provider), slots)| {
-            !slots.is_empty() && (reserved || priority.left(room, provider) > 0)
+            !slots.is_empty() && (reserved || priority.left(permits, provider) > 0)
         })
     }
 
@@ -67,7 +67,7 @@ impl PermitQueue {
     /// Moves the waiting slots that may get a permit now into `slots`.
     ///
     /// The others stay: deciding them in every pass would make a burst cost the square of its size.
-    pub(crate) fn pop_into(&mut self, slots: &mut Slots, room: &AvailablePermits) {
+    pub(crate) fn pop_into(&mut self, slots: &mut Slots, permits: &AvailablePermits) {
         for ((priority, provider), queue) in &mut self.waiting {
             // A burst is served from its front, so most of `slots` come before all that wait.
             if let Some(first) = queue.first().cloned() {
@@ -75,18 +75,19 @@ impl PermitQueue {
                     queue.remove(&slot);
                 }
             }
-            let count = priority.left(room, provider);
+            let count = priority.left(permits, provider);
             slots.extend(std::iter::from_fn(|| queue.pop_first()).take(count));
         }
     }
 
-    /// Keeps the commands of `plan` that pass `gate` and get a permit. The others move to `plan.waiting`.
+    /// Keeps the commands of `plan` that pass `gate` and get a permit. The others move to
+    /// `plan.waiting`.
     pub(crate) fn admit(
         &mut self,
         plan: &mut ReconcilePlan,
         cluster: &ClusterState,
-        gate: &mut Gate,
-        room: &mut AvailablePermits,
+        gate: &mut CapacityGate,
+        permits: &mut AvailablePermits,
     ) {
         let present = plan.per_node.iter().map(|(slot, _)| (slot, AttemptSide::Present));
         let second = plan.per_second.iter().map(|(slot, _)| (slot, AttemptSide::Second));
@@ -98,7 +99,8 @@ impl PermitQueue {
             }
         }
         commands.sort_unstable_by_key(|(order, ..)| *order);
-        // A repair that changes its stage now has its next command in the next pass. Keep a permit for it.
+        // A repair that changes its stage now has its next command in the next pass. Keep a permit
+        // for it.
         let moving = plan.transitions.iter().filter_map(|(slot, _)| cluster.record(slot));
         let mut moving = moving.filter(|record| record.is_under_repair());
 
@@ -108,13 +110,13 @@ impl PermitQueue {
             let provider = &record.spec.provider;
             if priority == Priority::Normal {
                 for repair in moving.by_ref() {
-                    self.reserved |= room.take(&repair.spec.provider);
+                    self.reserved |= permits.take(&repair.spec.provider);
                 }
             }
             admitted[index] = gate.admit(side, record)
                 && match priority {
-                    Priority::Repair => room.take_for_repair(provider),
-                    Priority::Normal => room.take(provider),
+                    Priority::Repair => permits.take_for_repair(provider),
+                    Priority::Normal => permits.take(provider),
                 };
             if admitted[index] {
                 self.served.insert(provider.clone(), self.round);

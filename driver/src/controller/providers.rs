@@ -96,7 +96,8 @@ impl ProviderInfo {
         capabilities.map_or(Millis::ZERO, |c| millis(c.visibility))
     }
 
-    /// What each provider can do and how it is set, in words that are equal where both are (R78).
+    /// A text for each provider that covers its capabilities, options and backend. Plan hashes
+    /// include it.
     pub(crate) fn provider_texts(&self) -> BTreeMap<ProviderName, String> {
         let text = |(name, capabilities): (&ProviderName, &Capabilities)| {
             let mut text = capabilities.digest_text();
@@ -107,7 +108,8 @@ impl ProviderInfo {
         self.capabilities.iter().map(text).collect()
     }
 
-    /// The providers that a plan asks for warnings: those that run images and answered their last listing.
+    /// The providers to query for warnings: those that run images and responded to their last
+    /// listing.
     pub(crate) fn providers_with_warnings(&self, cluster: &ClusterState) -> Vec<ProviderName> {
         let responds = |name| cluster.providers().get(name).is_none_or(|it| !it.is_blind());
         let all = self.capabilities.iter().filter(|(name, can)| can.images && responds(*name));

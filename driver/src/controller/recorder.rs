@@ -22,7 +22,7 @@ use tracing::Level;
 
 use super::{
     history::History,
-    log_event::{LogEvent, words},
+    log_event::{LogEvent, event_text},
     metrics::Totals,
 };
 use crate::view::PassView;
@@ -109,18 +109,18 @@ impl Recorder {
     pub(crate) fn record_all(&mut self, events: Vec<Event>, commit: &mut Commit) -> usize {
         let now = commit.at;
         for notice in std::mem::take(&mut self.notices) {
-            self.tell(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
+            self.record(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
         }
         let failures = events.iter().filter(|event| event.what.is_failure()).count();
         commit.events.reserve(events.len());
         let pass = self.last_pass.next();
         for Event { about, what } in events {
-            let (subject, kind, text) = (subject(about), what.word().into(), words(&what));
+            let (subject, kind, text) = (subject(about), what.word().into(), event_text(&what));
             let event = EventWrite { subject, kind, text, at: now, pass };
             if matches!(what, EventKind::Stage { .. } | EventKind::Reaped) {
-                self.write_step(event, commit);
+                self.record_stage_change(event, commit);
             } else {
-                self.write_news(event, commit);
+                self.record_event(event, commit);
             }
         }
         failures
@@ -146,7 +146,7 @@ impl Recorder {
             let pass = self.last_pass.next();
             let text =
                 format!("{ready} of {want} nodes ready, generation {generation}, pass {pass}");
-            self.tell(Subject::Run, "converged", &text, commit.at, commit);
+            self.record(Subject::Run, "converged", &text, commit.at, commit);
         }
     }
 
@@ -174,8 +174,8 @@ impl Recorder {
         self.history.push_pass(view, before);
     }
 
-    /// Writes one event that people should read.
-    pub(crate) fn tell(
+    /// Adds an event to `commit`, the history and the log.
+    pub(crate) fn record(
         &mut self,
         subject: Subject,
         kind: &'static str,
@@ -184,18 +184,17 @@ impl Recorder {
         commit: &mut Commit,
     ) {
         let (text, pass) = (Redacted::new(text), self.last_pass.next());
-        self.write_news(EventWrite { subject, kind: kind.into(), text, at: now, pass }, commit);
+        self.record_event(EventWrite { subject, kind: kind.into(), text, at: now, pass }, commit);
     }
 
-    /// Writes one event, keeps it for the lists, and notes it for the log.
-    fn write_news(&mut self, event: EventWrite, commit: &mut Commit) {
+    fn record_event(&mut self, event: EventWrite, commit: &mut Commit) {
         self.history.push_event(event.clone());
         self.log_events.push(LogEvent { level: Level::INFO, event: event.clone() });
         commit.events.push(event);
     }
 
-    /// The same for a step of a node: never the one before it again, and too much for a log that people read.
-    fn write_step(&mut self, event: EventWrite, commit: &mut Commit) {
+    /// Records a stage change. It is never a repeat, and is logged only at debug level.
+    fn record_stage_change(&mut self, event: EventWrite, commit: &mut Commit) {
         self.history.push_new(event.clone());
         if tracing::enabled!(Level::DEBUG) {
             self.log_events.push(LogEvent { level: Level::DEBUG, event: event.clone() });
@@ -204,7 +203,7 @@ impl Recorder {
     }
 }
 
-/// What a note is about, in the journal's terms.
+/// Converts the subject of an event to the journal's type.
 fn subject(about: About) -> Subject {
     match about {
         About::Slot(slot) => Subject::Slot(slot),

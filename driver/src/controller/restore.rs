@@ -1,5 +1,5 @@
-//! What a driver finds when it takes a run: records, holds and counters as they were journaled, and the doubt
-//! about everything that was on its way.
+//! Derives holds from what a new driver finds in the journal: unreadable rows, handoffs, and
+//! operations in an unknown state.
 
 use std::collections::BTreeMap;
 
@@ -22,24 +22,25 @@ use reconciler_core::{
 };
 
 use super::{
-    operation::handoff::{awaits, handed_over},
+    operation::handoff::{handed_over, handoff_hold},
     state::fold,
 };
 use crate::view::EventView;
 
-/// What holds groups: what held them already stands over a handover that waits, and a doubt stands over both.
+/// The group holds at startup. Later entries take precedence: a stored hold replaces a handoff's,
+/// and one for an unreadable row or an unknown state replaces both.
 pub(crate) fn group_holds(recovered: &Recovered, now: Timestamp) -> Vec<(GroupId, Hold)> {
     let handed = handed_over(recovered);
     let open = || recovered.open_operations.iter();
     let waiting = open().filter(|open| handed.contains(&open.row.id));
-    let waiting = waiting.map(|open| awaits(&open.row, now));
-    let lost = recovered.unreadable.iter().filter_map(|bad| lost_hold(bad, now));
-    let doubted = open().filter_map(|open| not_gone_by(open, now));
-    waiting.chain(recovered.group_holds.iter().cloned()).chain(lost).chain(doubted).collect()
+    let waiting = waiting.map(|open| handoff_hold(&open.row, now));
+    let lost = recovered.unreadable.iter().filter_map(|bad| unreadable_row_hold(bad, now));
+    let unknown = open().filter_map(|open| unknown_progress_hold(open, now));
+    waiting.chain(recovered.group_holds.iter().cloned()).chain(lost).chain(unknown).collect()
 }
 
-/// A group whose hold cannot be read stays held: what it was for is not known to be over (C17).
-fn lost_hold(bad: &Unreadable, now: Timestamp) -> Option<(GroupId, Hold)> {
+/// Holds a group with an unreadable hold, operation or step, because the problem may persist.
+fn unreadable_row_hold(bad: &Unreadable, now: Timestamp) -> Option<(GroupId, Hold)> {
     let (code, what) = match bad.kind {
         RowKind::GroupHold => (HoldCode::Unrecognised, "its hold".to_owned()),
         RowKind::Operation => (HoldCode::PlanningIncomplete, named(bad, "operation")),
@@ -56,14 +57,14 @@ fn lost_hold(bad: &Unreadable, now: Timestamp) -> Option<(GroupId, Hold)> {
     Some((group, Hold { code, text: Redacted::new(&text), since: now }))
 }
 
-/// What cannot be read, by the number of its operation.
+/// `what`, followed by the operation's id if there is one.
 fn named(bad: &Unreadable, what: &str) -> String {
     bad.operation.map_or_else(|| what.to_owned(), |id| format!("{what} {id}"))
 }
 
-/// A group is held whose open operation stands in a way that nobody can go by: before any provider is asked, and
-/// without a guess at what an unknown name may mean (R120, R130).
-fn not_gone_by(open: &OpenOperation, now: Timestamp) -> Option<(GroupId, Hold)> {
+/// Holds a group whose open operation has an unknown checkpoint or inconsistent steps. This happens
+/// before any provider is called, and the driver never guesses what the checkpoint means.
+fn unknown_progress_hold(open: &OpenOperation, now: Timestamp) -> Option<(GroupId, Hold)> {
     let steps = open.steps.iter();
     let unknown = open.row.checkpoint.as_ref().err().map(ToString::to_string);
     let unknown = unknown.or_else(|| {
@@ -75,13 +76,13 @@ fn not_gone_by(open: &OpenOperation, now: Timestamp) -> Option<(GroupId, Hold)> 
     let why = unknown.or_else(audited)?;
     let id = open.row.id;
     let text = format!(
-        "how far operation {id} came is not known: {why}; see `levelhead recovery show {id}`"
+        "the progress of operation {id} is unknown: {why}; see `levelhead recovery show {id}`"
     );
     let (code, text) = (HoldCode::PlanningIncomplete, Redacted::new(&text));
     Some((open.row.group.clone(), Hold { code, text, since: now }))
 }
 
-/// A journaled event as it is shown.
+/// The view of a journaled event.
 pub(crate) fn event_view(row: &checkpoint::model::event::EventRow) -> EventView {
     EventView {
         seq: row.seq,
@@ -100,7 +101,7 @@ pub(crate) fn mounts(
     providers.iter().map(|(name, can)| (name.clone(), can.mounts.clone())).collect()
 }
 
-/// Holds the slots of records that cannot be read, and tells of every row that cannot.
+/// Holds the slot of each unreadable record, and logs the other unreadable rows.
 pub(crate) fn note_unreadable(
     cluster: &mut ClusterState,
     shape: &ClusterShape,
@@ -117,13 +118,13 @@ pub(crate) fn note_unreadable(
             | RowKind::Lease
             | RowKind::Ownership
             | RowKind::Event => {
-                tracing::error!(row = ?bad.kind, key = bad.key, why = %bad.why, "a row cannot be read");
+                tracing::error!(row = ?bad.kind, key = bad.key, why = %bad.why, "cannot read a journal row");
             }
         }
     }
 }
 
-/// A record that cannot be read holds its slot, so that nothing is made a second time (D13, C17).
+/// Holds the slot of an unreadable record, so that its node is not created a second time.
 fn hold_unreadable(
     cluster: &mut ClusterState,
     shape: &ClusterShape,
@@ -132,12 +133,12 @@ fn hold_unreadable(
     now: Timestamp,
 ) {
     let Ok(slot) = slot.parse::<LogicalNodeId>() else {
-        tracing::error!(slot, %why, "a record names no slot; it is left alone");
+        tracing::error!(slot, %why, "ignoring a journal record with an invalid slot name");
         return;
     };
 
     let Some(group) = shape.group(&slot.group) else {
-        tracing::error!(%slot, %why, "a record of an undeclared group cannot be read; it is left alone");
+        tracing::error!(%slot, %why, "ignoring an unreadable journal record of an undeclared group");
         return;
     };
     let spec = Box::new(shape.stamp(group, slot.clone(), shape.generation, AttemptOrdinal::new(0)));

@@ -36,7 +36,7 @@ pub(crate) struct StateRef<'a> {
 impl StateRef<'_> {
     /// The node counts, if the run has converged.
     pub(crate) fn converged(&self) -> Option<ConvergenceStatus> {
-        let rolled_back = self.operations.going_back().next().is_some()
+        let rolled_back = self.operations.rolling_back().next().is_some()
             || self.shape.failed_updates().next().is_some();
         (!rolled_back).then(|| standing(self.cluster, self.shape)).filter(|it| it.converged)
     }

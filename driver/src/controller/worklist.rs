@@ -13,7 +13,7 @@ use reconciler_core::{
 };
 
 use super::{
-    capacity::{Admissions, Gate},
+    capacity::{Admissions, CapacityGate},
     permit_queue::PermitQueue,
     state::StateRef,
 };
@@ -96,7 +96,7 @@ impl Worklist {
         }
         let mut plan = reconcile_some(cluster, shape, now, &slots);
         let already_waiting = plan.waiting.len();
-        let mut gate = Gate::new(providers.declared(), cluster, &plan, now);
+        let mut gate = CapacityGate::new(providers.declared(), cluster, &plan, now);
         self.queued.admit(&mut plan, cluster, &mut gate, permits);
         let (admissions, mut shortages) = gate.finish();
         let refused =
@@ -112,7 +112,7 @@ impl Worklist {
     }
 }
 
-/// Marks every slot of every group that the new shape treats otherwise than the old one.
+/// Marks the slots of every group that differs between `old` and `shape` as dirty.
 pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old: &ClusterShape) {
     let names: BTreeSet<GroupId> =
         old.groups().chain(shape.groups()).map(|group| group.group.clone()).collect();
@@ -124,7 +124,7 @@ pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old
     }
 }
 
-/// Marks every slot there is or should be, for the audit.
+/// Marks every existing or declared slot as dirty.
 pub(crate) fn mark_all(cluster: &mut ClusterState, shape: &ClusterShape) {
     let known: Vec<GroupId> = cluster.groups().map(|(name, _)| name.clone()).collect();
     for name in known {

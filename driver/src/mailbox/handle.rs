@@ -1,4 +1,4 @@
-//! The driver as seen by a face in the same process: ask, and watch.
+//! The in-process interface to a driver.
 
 use std::sync::Arc;
 
@@ -14,7 +14,11 @@ use crate::{
     },
 };
 
-/// A driver that runs in this process. Cheap to clone; dropping it stops nothing.
+/// Sends requests to a driver in this process, and reads its snapshots.
+///
+/// A change takes two calls: [`plan`](Self::plan) shows what an edit would do, and
+/// [`apply`](Self::apply) confirms that plan by its hash. A handle is cheap to clone. Dropping it
+/// does not stop the driver.
 #[derive(Clone, Debug)]
 pub struct Handle {
     inbox: mpsc::UnboundedSender<Message>,
@@ -29,32 +33,34 @@ impl Handle {
         Self { inbox, published }
     }
 
-    /// The latest snapshot, and a way to wait for the next.
+    /// Returns a receiver that holds the latest snapshot and can wait for the next one.
     pub fn published(&self) -> watch::Receiver<Arc<Snapshot>> {
         self.published.clone()
     }
 
-    /// What `edit` would do. Observes nothing anew and changes nothing.
+    /// Plans `edit` without changing anything.
     ///
     /// # Errors
-    /// Refuses an edit that makes no sense, and any while the driver stops.
+    /// Fails if the edit is invalid or forbidden, or if the driver is stopping.
     pub async fn plan(&self, edit: Edit) -> Result<PlanView, Refusal> {
-        self.ask(|answer| Request::Plan(edit, answer)).await
+        self.request(|answer| Request::Plan(edit, answer)).await
     }
 
     /// Explains a slot, or every slot of a group, from the latest snapshot.
     ///
     /// # Errors
-    /// Refuses a subject that is neither.
+    /// Fails if there is no such slot or group.
     pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
         let latest = self.published.borrow().clone();
         latest.explain(subject)
     }
 
-    /// Does what the plan with `hash` showed; answers once the intent is durable, not once it is done.
+    /// Confirms the plan of `edit` that has `hash`, and returns the new generation.
+    ///
+    /// Returns once the change is in the journal. The nodes converge afterwards.
     ///
     /// # Errors
-    /// Refuses a hash that is stale or used, in which case nothing was changed.
+    /// Fails if the plan is stale or was already used. Nothing is changed then.
     pub async fn apply(
         &self,
         edit: Edit,
@@ -64,54 +70,59 @@ impl Handle {
         Ok(self.accept(edit, Consent::to(hash), source).await?.generation)
     }
 
-    /// Does what was shown, or what it became, as far as it is consented to; plans and confirms between two passes.
+    /// Like [`apply`](Self::apply), but `consent` may also cover a plan that has changed since it
+    /// was shown.
     ///
     /// # Errors
-    /// Refuses what is not consented to, in which case nothing was changed.
+    /// Fails if `consent` does not cover the current plan. Nothing is changed then.
     pub async fn accept(
         &self,
         edit: Edit,
         consent: Consent,
         source: Requester,
     ) -> Result<AcceptedView, Refusal> {
-        self.ask(|answer| Request::Apply { edit, consent, source, answer }).await
+        self.request(|answer| Request::Apply { edit, consent, source, answer }).await
     }
 
-    /// Looks anew at a held slot or group, and ends its holds if `confirm` is the hash that they print.
+    /// Inspects a held slot or group and describes its holds. Ends them if `confirm` is their hash.
     ///
     /// # Errors
-    /// Refuses a subject that is not held, and a hash that is not the hold's.
+    /// Fails if the subject is not held, or if the hash does not match its holds.
     pub async fn release(
         &self,
         subject: String,
         confirm: Option<PlanHash>,
     ) -> Result<ReleaseView, Refusal> {
-        self.ask(|answer| Request::Release { subject, confirm, answer }).await
+        self.request(|answer| Request::Release { subject, confirm, answer }).await
     }
 
-    /// What the agent of `slot` told last of what its workload wrote.
+    /// Returns the last output that the agent of `slot` reported.
     ///
     /// # Errors
-    /// Refuses a slot of which no agent is heard.
+    /// Fails if the slot has no connected agent.
     pub async fn output(&self, slot: LogicalNodeId) -> Result<OutputView, Refusal> {
-        self.ask(|answer| Request::Output(slot, answer)).await
+        self.request(|answer| Request::Output(slot, answer)).await
     }
 
-    /// Comes back once the loop has turned and nothing of it waits for the journal; for a watchdog.
+    /// Returns once the event loop is responsive and not blocked on the journal. Meant for
+    /// watchdogs.
     ///
     /// # Errors
     /// Fails if the driver has stopped.
     pub async fn ping(&self) -> Result<(), Refusal> {
-        self.ask(Request::Ping).await
+        self.request(Request::Ping).await
     }
 
-    /// Asks the driver to stop at its next safe point; what runs goes on running.
+    /// Asks the driver to shut down gracefully. The nodes keep running.
     pub fn stop(&self, reason: StopReason) {
-        // A driver that is gone has stopped.
+        // Sending fails only if the driver has already stopped.
         drop(self.inbox.send(Message::Stop(reason)));
     }
 
-    async fn ask<T>(&self, ask: impl FnOnce(Responder<T>) -> Request) -> Result<T, Refusal> {
+    async fn request<T>(
+        &self,
+        request: impl FnOnce(Responder<T>) -> Request,
+    ) -> Result<T, Refusal> {
         let (answer, reply) = oneshot::channel();
         let gone = || Refusal {
             kind: RefusalKind::Unavailable,
@@ -119,7 +130,7 @@ impl Handle {
             moved: Vec::new(),
             hint: None,
         };
-        self.inbox.send(Message::Request(ask(answer))).map_err(|_closed| gone())?;
+        self.inbox.send(Message::Request(request(answer))).map_err(|_closed| gone())?;
         reply.await.map_err(|_dropped| gone())?
     }
 }

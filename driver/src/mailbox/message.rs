@@ -1,4 +1,4 @@
-//! Everything that can wake the driver, as one closed list.
+//! The messages that the event loop receives.
 
 use executor::{dispatch::Report, plugin::Warning};
 use reconciler_core::id::{LogicalNodeId, PlanHash, ProviderName};
@@ -13,99 +13,68 @@ use crate::{
     },
 };
 
-/// Why a driver is asked to stop.
+/// The reason for stopping a driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopReason {
-    /// An interrupt from a terminal (exit code 130).
+    /// SIGINT, usually from a terminal (exit code 130).
     Interrupted,
-    /// A termination request (exit code 143).
+    /// SIGTERM (exit code 143).
     Terminated,
-    /// Its work is done.
+    /// The driver's work is done.
     Done,
 }
 
-/// Something that wakes the driver.
+/// An input of the event loop.
 #[derive(Debug)]
 pub(crate) enum Message {
-    /// The dispatcher observed something.
+    /// The dispatcher has a result or an observation.
     Report(Report),
-    /// Something was heard of an agent.
     Agent(AgentEvent),
-    /// The journal has answered a commit.
+    /// The journal has the result of a commit.
     Committed,
-    /// The desired-state file may have changed.
+    /// The config file may have changed.
     FileChanged,
-    /// A face asks for something.
     Request(Request),
-    /// The backends were identified for this ask.
+    /// The backends have been identified for this request.
     Refreshed(Request),
-    /// Images or secrets of what is to be confirmed were asked for.
     Checked(Box<Checked>),
     /// The warnings of a provider changed.
     Warnings(ProviderName, Vec<Warning>),
-    /// The driver is to stop.
     Stop(StopReason),
 }
 
-/// What waited for its images or secrets, and whether they are at hand.
+/// The result of checking the images or secrets of a change.
 #[derive(Debug)]
 pub(crate) struct Checked {
-    /// What is to be confirmed.
     pub(crate) then: DeferredApply,
-    /// What lacks, if something does.
     pub(crate) result: Result<Checks, Refusal>,
 }
 
-/// What is confirmed once its images and secrets are at hand.
+/// A change that is confirmed once its images and secrets are available.
 #[derive(Debug)]
 pub(crate) enum DeferredApply {
-    /// What a face asked for.
-    Apply {
-        /// The edit.
-        edit: Edit,
-        /// What was consented to.
-        consent: Consent,
-        /// Who asks.
-        source: Requester,
-        /// What it leads to.
-        answer: Responder<AcceptedView>,
-    },
-    /// The content of the followed file.
+    /// A client's request.
+    Apply { edit: Edit, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
+    /// The content of the watched config file.
     File(Edit),
 }
 
-/// Where an answer goes.
+/// Sends the response to a request.
 pub(crate) type Responder<T> = oneshot::Sender<Result<T, Refusal>>;
 
-/// What a face can ask for.
+/// A request from a client.
 #[derive(Debug)]
 pub(crate) enum Request {
-    /// What an edit would do.
+    /// Plans an edit.
     Plan(Edit, Responder<PlanView>),
-    /// Do what was shown.
-    Apply {
-        /// The edit.
-        edit: Edit,
-        /// What was consented to.
-        consent: Consent,
-        /// Who asks.
-        source: Requester,
-        /// What it leads to.
-        answer: Responder<AcceptedView>,
-    },
-    /// What the agent of a slot told last of what its workload wrote.
+    /// Confirms a plan.
+    Apply { edit: Edit, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
+    /// Gets the last output that a slot's agent reported.
     Output(LogicalNodeId, Responder<OutputView>),
-    /// Whether the loop turns; answered once nothing waits for the journal.
+    /// Checks that the event loop is responsive and not blocked on the journal.
     Ping(Responder<()>),
-    /// End the holds of a slot or group, after a fresh look.
-    Release {
-        /// The slot or group.
-        subject: String,
-        /// The hash that the hold printed; nothing happens without it.
-        confirm: Option<PlanHash>,
-        /// What was found, and whether it was done.
-        answer: Responder<ReleaseView>,
-    },
+    /// Inspects a slot or group, and ends its holds if `confirm` is their hash.
+    Release { subject: String, confirm: Option<PlanHash>, answer: Responder<ReleaseView> },
 }
 
 impl Request {
@@ -117,9 +86,9 @@ impl Request {
         }
     }
 
-    /// Answers whoever asked with `refusal`.
+    /// Responds with `refusal`.
     pub(crate) fn refuse(self, refusal: &Refusal) {
-        // A face that went away does not want its answer any more.
+        // Sending fails only if the client has disconnected.
         match self {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),

@@ -1,21 +1,21 @@
-//! Facts that came in and are not folded yet.
+//! The input of the next pass: the facts that have arrived, and requests for a pass.
 //!
-//! Most are worth a pass at once. Progress within a session decides nothing: it waits a moment, so that it is folded
-//! and written together with whatever comes next instead of costing a pass and a sync of its own.
+//! Most facts cause a pass at once. Progress within a session changes no decision, so it waits
+//! briefly to share a pass and a journal sync with whatever comes next.
 
 use std::time::Duration;
 
 use reconciler_core::fold::Fact;
 use tokio::time::Instant;
 
-/// How long progress may wait; shorter than a person notices.
-const PATIENCE: Duration = Duration::from_millis(25);
+/// How long progress may wait. It is too short for a person to notice.
+const BATCH_DELAY: Duration = Duration::from_millis(25);
 
-/// Facts that one pass folds at most: while it does, the driver takes no event, and a thousand are some ten
-/// milliseconds. A listing is one fact, so what it shows is never judged in parts.
+/// The most facts that one pass folds. A thousand block the event loop for about 10 ms. A listing
+/// is a single fact, so it is never split.
 const FACTS_MAX: usize = 1_000;
 
-/// What waits to be folded, in the order in which it came.
+/// Facts that are not folded yet, in order of arrival.
 #[derive(Debug)]
 pub(crate) struct FactQueue {
     facts: Vec<Fact>,
@@ -61,14 +61,14 @@ impl FactQueue {
         self.pass_requested
     }
 
-    /// Takes a fact that wants a pass now, and is worth one.
+    /// Adds a fact that needs a pass now.
     pub(crate) fn push(&mut self, fact: Fact) {
         self.add(fact, Instant::now());
     }
 
-    /// Takes a fact that can wait for others.
-    pub(crate) fn push_patiently(&mut self, fact: Fact) {
-        self.add(fact, Instant::now() + PATIENCE);
+    /// Adds a fact that can wait to be batched with others.
+    pub(crate) fn push_batched(&mut self, fact: Fact) {
+        self.add(fact, Instant::now() + BATCH_DELAY);
     }
 
     fn add(&mut self, fact: Fact, due: Instant) {
@@ -76,17 +76,16 @@ impl FactQueue {
         self.due = Some(self.due.map_or(due, |known| known.min(due)));
     }
 
-    /// True if nothing waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.facts.is_empty()
     }
 
-    /// When the first of them wants to be folded.
+    /// When the queued facts need a pass.
     pub(crate) fn due(&self) -> Option<Instant> {
         self.due
     }
 
-    /// What waits, from the first on, as much of it as one pass takes; the rest is due as it was.
+    /// Takes as many of the oldest facts as one pass folds. The rest stay due.
     pub(crate) fn take(&mut self) -> Vec<Fact> {
         let rest = self.facts.split_off(self.facts.len().min(FACTS_MAX));
         self.due = self.due.filter(|_| !rest.is_empty());
@@ -120,16 +119,15 @@ mod tests {
         *seq
     }
 
-    /// ST3: however much comes in at once, a pass folds a bounded part of it, in order, and the rest stays due.
     #[test]
     fn a_burst_is_folded_in_parts_and_in_order() {
-        let mut waiting = FactQueue::default();
-        (0..2_500).for_each(|seq| waiting.push(fact(seq)));
+        let mut queue = FactQueue::default();
+        (0..2_500).for_each(|seq| queue.push(fact(seq)));
         let mut parts: Vec<Vec<u64>> = Vec::new();
-        while waiting.due().is_some() {
-            parts.push(waiting.take().iter().map(number).collect());
+        while queue.due().is_some() {
+            parts.push(queue.take().iter().map(number).collect());
         }
-        assert!(waiting.is_empty());
+        assert!(queue.is_empty());
         assert_eq!(parts.iter().map(Vec::len).collect::<Vec<_>>(), [1_000, 1_000, 500]);
         assert!(parts.into_iter().flatten().eq(0..2_500));
     }

@@ -143,7 +143,7 @@ impl JournalWriter {
     }
 }
 
-/// What is said to who asked for something that the journal did not take.
+/// The refusal for a request whose commit failed.
 pub(crate) fn journal_refusal(error: &StoreError) -> Refusal {
     if let StoreError::Fenced { .. } = error {
         return refuse(RefusalKind::Forbidden, error.to_string());
@@ -152,7 +152,7 @@ pub(crate) fn journal_refusal(error: &StoreError) -> Refusal {
     let mut last = error.to_string();
     let mut cause = std::error::Error::source(error);
     while let Some(error) = cause {
-        // Some libraries tell their cause in their own words already, and some causes repeat what they caused.
+        // Some errors already include their cause, and some causes repeat their parent.
         let more = error.to_string();
         if !text.ends_with(&more) && !more.ends_with(&last) {
             text.push_str(": ");

@@ -1,7 +1,8 @@
 //! Detects time in which the driver did not run, and keeps it out of every deadline.
 //!
-//! The loop knows how long it means to sleep. If the wall clock has advanced much further when it wakes, the machine
-//! was suspended, the clock was set forward, or the process was stopped. All three are handled alike.
+//! The loop knows how long it means to sleep. If the wall clock has advanced much further when it
+//! wakes, the machine was suspended, the clock was set forward, or the process was stopped. All
+//! three are handled alike.
 
 use std::time::Duration;
 
@@ -16,11 +17,11 @@ const TOLERANCE: Duration = Duration::from_secs(1);
 /// A gap of at least this length is an event. Shorter ones also occur on a busy machine.
 const REPORTED: Duration = Duration::from_secs(10);
 
-/// When the loop last ran.
+/// The time at which the event loop last ran.
 pub(crate) struct LastRun {
     wall: Timestamp,
     monotonic: Instant,
-    /// When the loop meant to run again, at the latest.
+    /// The latest time at which it meant to run again.
     wake_at: Instant,
 }
 
@@ -56,7 +57,7 @@ impl LastRun {
             probes.postpone(elapsed);
         }
         if gap > TOLERANCE {
-            probes.distrust_running();
+            probes.mark_interrupted();
             skip(cx, gap, now);
         }
         now

@@ -1,4 +1,4 @@
-//! Explains slots from what was published: the decider is asked again on the same facts, and says what it read.
+//! Explains slots by running the decider on a snapshot and reporting the inputs that it used.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +11,17 @@ use reconciler_core::{
 
 use super::{
     published::Snapshot,
-    run_view::{nodes, spoken},
+    run_view::{describe_rule, nodes},
 };
 use crate::view::{
     DriftView, ExplainView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse,
 };
 
 impl Snapshot {
-    /// Explains a slot, or every slot of a group; costs the number of nodes.
+    /// Explains a slot, or every slot of a group. Takes time proportional to the number of nodes.
     ///
     /// # Errors
-    /// Refuses a subject that is neither.
+    /// Fails if there is no such slot or group.
     pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
         let plan = self.decided();
         let reasons: BTreeMap<&LogicalNodeId, &Reason> =
@@ -41,7 +41,7 @@ impl Snapshot {
             if let Some(beside) = beside.get(slot) {
                 explained.add_beside(beside, &self.cluster, &self.shape);
             }
-            let line = reason.map_or(explained.line, |reason| spoken(self, &reason.rung));
+            let line = reason.map_or(explained.line, |reason| describe_rule(self, &reason.rung));
             let explained = Explanation { line, ..explained };
             let own = |subject: &DriftSubject| match subject {
                 DriftSubject::Slot(of) => of == slot,
@@ -68,7 +68,7 @@ impl Snapshot {
         found.extend(strays);
         if found.is_empty() {
             let message = format!("there is no slot or group `{subject}`");
-            let hint = Some("`levelhead status` lists them".to_owned());
+            let hint = Some("run `levelhead status` to list them".to_owned());
             return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
         }
         Ok(found)

@@ -1,5 +1,6 @@
-//! Resources that no record accounts for, as faces see them: those that a driver sees, and without one those that were
-//! told of last.
+//! Views of orphans: resources at a provider that no record accounts for.
+//!
+//! A driver finds them in listings. Without a driver, they are recovered from the journal's events.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use super::{published::Snapshot, run_view::absent};
 use crate::view::{ExplainView, OrphanView};
 
 impl Snapshot {
-    /// Every resource without a record, in the order of groups and providers.
+    /// Every orphan, ordered by group and provider.
     pub(crate) fn orphans(&self) -> Vec<OrphanView> {
         if self.driver.is_none() && !self.remembered.is_empty() {
             return self.remembered.clone();
@@ -35,19 +36,20 @@ impl Snapshot {
         owned.map(view).collect()
     }
 
-    /// Explains what has the name of a slot that has no record and is not wanted.
+    /// Explains an orphan whose slot has no record and is not declared.
     pub(crate) fn explain_orphan(&self, orphan: &OrphanView) -> ExplainView {
         let text = |text: &str| Known::Text(text.to_owned());
         let OrphanView { provider, slot, lease, place, ended } = orphan;
-        let end = if *ended { "removes what it left" } else { "ends it" };
+        let end = if *ended { "remove its leftovers" } else { "remove it" };
         let mut facts = vec![("provider", text(provider.as_str())), ("lease", text(lease))];
         facts.extend(place.iter().map(|place| ("where", text(place))));
         facts.push(("ended", text(if *ended { "yes" } else { "no" })));
-        let counts = if *ended { "its name is taken" } else { "it is counted" };
+        let counts =
+            if *ended { "it still occupies its name" } else { "it counts towards its group" };
         let line = format!(
-            "an orphan: {provider} holds {lease}, which no record accounts for; {counts}, and it is left alone"
+            "orphan: {provider} has {lease}, which is not in the journal; {counts}, and Levelhead will not remove it"
         );
-        let what = format!("a person, who {end} at {provider}");
+        let what = format!("an operator to {end} at {provider}");
         let blockers = vec![Blocker { what, way_out: None }];
         let explained =
             Explanation { slot: slot.clone(), rung: "orphan", line, facts, blockers, due: None };
@@ -56,27 +58,29 @@ impl Snapshot {
     }
 }
 
-/// The resources without a record that the last driver told of, and not that they are gone: each driver tells what it
-/// finds, and what is gone since the one before it is not missed by anybody.
+/// The orphans that the last driver reported and did not report as gone.
+///
+/// Events of earlier drivers are ignored. Each driver reports every orphan that it finds, but not
+/// one that disappeared before it started.
 pub(crate) fn remembered(recovered: &Recovered) -> Vec<OrphanView> {
     let since = recovered.previous_owner.as_ref().map(|owner| owner.started);
-    let of_it = |event: &&EventRow| {
+    let is_current = |event: &&EventRow| {
         event.kind == EventKind::ORPHAN && since.is_none_or(|since| event.at >= since)
     };
-    let mut told: Vec<&EventRow> = recovered.events.iter().filter(of_it).collect();
-    // A repeat keeps its number.
-    told.sort_by_key(|event| (event.at, event.seq));
-    let mut there: BTreeMap<(LogicalNodeId, ProviderName, String), Option<String>> =
+    let mut events: Vec<&EventRow> = recovered.events.iter().filter(is_current).collect();
+    // A repeated event keeps its sequence number, so sort by time first.
+    events.sort_by_key(|event| (event.at, event.seq));
+    let mut orphans: BTreeMap<(LogicalNodeId, ProviderName, String), Option<String>> =
         BTreeMap::new();
-    for event in told {
+    for event in events {
         let Ok(slot) = event.subject.parse::<LogicalNodeId>() else { continue };
         match EventKind::read_orphan(event.text.as_str()) {
             Some(EventKind::Orphan(provider, held)) => {
-                let (lease, place) = parted(&held);
-                there.insert((slot, provider, lease), place);
+                let (lease, place) = split_location(&held);
+                orphans.insert((slot, provider, lease), place);
             }
             Some(EventKind::OrphanGone(provider, lease)) => {
-                there.remove(&(slot, provider, lease));
+                orphans.remove(&(slot, provider, lease));
             }
             Some(_) | None => {}
         }
@@ -88,10 +92,11 @@ pub(crate) fn remembered(recovered: &Recovered) -> Vec<OrphanView> {
         place,
         ended: false,
     };
-    there.into_iter().map(view).collect()
+    orphans.into_iter().map(view).collect()
 }
 
-/// What was told of an orphan, as the decider reads it. Its identity was not told, so it passes for no attempt.
+/// Converts a remembered orphan to a listed lease. Events do not include its attempt id, so it
+/// matches no attempt.
 pub(crate) fn as_listed(orphan: &OrphanView) -> (ProviderName, OwnedLease) {
     let (id, fence) = (LeaseId::new(&orphan.lease), Fence::default());
     let place = Redacted::new(orphan.place.as_deref().unwrap_or_default());
@@ -108,8 +113,8 @@ pub(crate) fn as_listed(orphan: &OrphanView) -> (ProviderName, OwnedLease) {
     (orphan.provider.clone(), owned)
 }
 
-/// A lease as it is told, parted from where it is.
-fn parted(held: &str) -> (String, Option<String>) {
+/// Splits `LEASE (LOCATION)` into its two parts.
+fn split_location(held: &str) -> (String, Option<String>) {
     let place =
         held.split_once(" (").and_then(|(lease, rest)| Some((lease, rest.strip_suffix(')')?)));
     place.map_or_else(

@@ -1,4 +1,5 @@
-//! The immutable snapshot that faces read: publishing it costs the number of groups, not of nodes.
+//! The immutable snapshot that clients read. Publishing one takes time proportional to the number
+//! of groups, not nodes.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,13 +17,13 @@ use crate::{
     view::{DriftView, DriverView, FileView, OrphanView, RunState},
 };
 
-/// What a driver shows at one moment.
+/// The state of a run at one moment.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub(crate) cluster: ClusterState,
     pub(crate) shape: Arc<ClusterShape>,
     pub(crate) source: Option<ShapeSource>,
-    /// Who that was.
+    /// The requester who last changed the shape.
     pub(crate) who: Option<Arc<str>>,
     pub(crate) history: History,
     pub(crate) driver: Option<DriverView>,
@@ -30,21 +31,20 @@ pub struct Snapshot {
     pub(crate) pass: PassNumber,
     pub(crate) at: Timestamp,
     pub(crate) due: Option<Timestamp>,
-    /// Effects on their way at once, at most.
+    /// The maximum number of effects in flight.
     pub(crate) parallelism: u32,
-    /// Slots whose lease waits for something to become free, and for what.
+    /// The slots that wait for capacity, each with a description of the shortage.
     pub(crate) short: Arc<BTreeMap<LogicalNodeId, String>>,
     /// The latest warnings of the providers.
     pub(crate) warnings: crate::controller::warnings::Warnings,
-    /// True while something that was begun may still change what is known: a look, a report, a step.
+    /// True while an inspection, a queued fact or a next step may still change the state.
     pub(crate) under_way: bool,
-    /// True while what serves after a way back is still to be looked at.
-    pub(crate) proving: bool,
-    /// True once every provider was looked at.
+    /// True while a rollback is being verified, or a changed config file is about to be applied.
+    pub(crate) verifying: bool,
+    /// True once every provider has been observed.
     pub(crate) observed: bool,
-    /// What was done so far, in numbers.
     pub(crate) totals: Totals,
-    /// Without a driver: the resources without a record that one told of last.
+    /// Without a driver, the orphans that the last driver reported.
     pub(crate) remembered: Vec<OrphanView>,
 }
 
@@ -67,7 +67,7 @@ impl Snapshot {
             short: Arc::default(),
             warnings: Arc::default(),
             under_way: false,
-            proving: false,
+            verifying: false,
             observed: false,
             totals: recorder.totals().clone(),
             remembered: Vec::new(),
@@ -83,20 +83,20 @@ impl Snapshot {
             due: controller.next_due(),
             short: Arc::new(shortages.collect()),
             under_way: true,
-            proving: controller
+            verifying: controller
                 .operations()
                 .is_checking_rollback(controller.cluster(), controller.shape()),
             ..Self::unattended(controller, now)
         }
     }
 
-    /// True once every provider was asked what it holds: from then on the driver decides.
+    /// True once the driver has listed every provider. It makes no decision before that.
     pub const fn has_looked(&self) -> bool {
         self.observed
     }
 
-    /// How long from `now` on until the first node that backs off is tried again; nothing if none does. Costs the
-    /// number of nodes.
+    /// The time from `now` until the first node in backoff is retried, if there is one. Takes time
+    /// proportional to the number of nodes.
     pub fn retry_in(&self, now: Timestamp) -> Option<std::time::Duration> {
         let records = self.cluster.groups().flat_map(|(_, group)| group.records());
         let until = |record: &Shared<NodeRecord>| record.backoff.not_before.filter(|at| *at > now);
@@ -104,7 +104,8 @@ impl Snapshot {
         first.map(|at| std::time::Duration::from_millis(at.since(now).get()))
     }
 
-    /// The counts alone: costs the number of groups.
+    /// The node counts, and whether the run has converged. Takes time proportional to the number of
+    /// groups.
     pub fn standing(&self) -> ConvergenceStatus {
         let standing = standing(&self.cluster, &self.shape);
         ConvergenceStatus { converged: standing.converged && !self.is_rolled_back(), ..standing }
@@ -119,12 +120,13 @@ impl Snapshot {
         self.shape.generation
     }
 
-    /// The last pass that did something.
+    /// The last pass that changed something.
     pub const fn pass(&self) -> PassNumber {
         self.pass
     }
 
-    /// How the run stands: costs the number of groups if it is as it should be, else that of nodes.
+    /// The overall state of the run. Takes time proportional to the number of groups if it has
+    /// converged, and of nodes otherwise.
     pub fn state(&self) -> RunState {
         if self.driver.is_some() && self.is_settled() && self.standing().converged {
             return RunState::Converged;
@@ -132,7 +134,7 @@ impl Snapshot {
         self.state_by(&self.outlook(&self.decided()))
     }
 
-    /// What is not as it should be, by the decisions of `plan`.
+    /// The outstanding work, according to the decisions in `plan`.
     pub(crate) fn outlook(&self, plan: &ReconcilePlan) -> Outlook {
         outlook(&self.cluster, &self.shape, plan, self.at)
     }
@@ -142,19 +144,20 @@ impl Snapshot {
             RunState::Unattended
         } else if outlook.outstanding.is_empty() && self.is_settled() {
             if self.is_rolled_back() { RunState::Held } else { RunState::Converged }
-        } else if outlook.is_stuck() && !self.under_way && !self.proving {
+        } else if outlook.is_stuck() && !self.under_way && !self.verifying {
             RunState::Held
         } else {
             RunState::Converging
         }
     }
 
-    /// True if nothing is left to be looked at: before the first look, what is known says nothing about what is there.
+    /// True if the providers have been observed and no check is open. Until then, the records may
+    /// not reflect reality.
     const fn is_settled(&self) -> bool {
-        self.observed && !self.proving
+        self.observed && !self.verifying
     }
 
-    /// The digest-free facts that a face needs to look a slot up.
+    /// The observed state, with the record of each slot.
     pub fn cluster(&self) -> &ClusterState {
         &self.cluster
     }
@@ -164,7 +167,7 @@ impl Snapshot {
         &self.shape
     }
 
-    /// The driver's fence, if one drives.
+    /// The driver's fence, or `None` if the run has no driver.
     pub fn fence(&self) -> Option<Fence> {
         self.driver.as_ref().map(|driver| driver.fence)
     }

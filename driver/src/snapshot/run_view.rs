@@ -1,4 +1,4 @@
-//! Builds the view of a run from what was published; the reasons come from the decider itself.
+//! Builds the view of a run from a snapshot. The reasons in it come from the decider.
 
 use std::collections::BTreeMap;
 
@@ -31,12 +31,13 @@ use crate::{
 };
 
 impl Snapshot {
-    /// The whole view: costs the number of nodes, so it is made by who looks, never by a pass.
+    /// Builds the full view. This takes time proportional to the number of nodes, so readers do it,
+    /// and never a pass.
     pub fn view(&self) -> RunView {
         run_view(self)
     }
 
-    /// What the decider says of every slot now; what finds no place among the effects in flight waits for one.
+    /// The decider's verdict on every slot. Commands beyond the parallelism limit count as waiting.
     pub(crate) fn decided(&self) -> ReconcilePlan {
         let mut plan = reconcile(&self.cluster, &self.shape, self.at);
         let groups = self.cluster.groups().filter(|(_, group)| group.busy() > 0);
@@ -137,7 +138,7 @@ fn declared(published: &Snapshot, spec: &RunNodeGroupSpec) -> GroupView {
     }
 }
 
-/// A group that is only observed any more: it is on its way out.
+/// A group that is no longer declared, and whose nodes are being removed.
 fn undeclared(name: &GroupId, group: &GroupState) -> Option<GroupView> {
     let record = group.records().next()?;
     Some(GroupView {
@@ -176,7 +177,7 @@ fn observed(view: GroupView, group: &GroupState, spec: Option<&RunNodeGroupSpec>
 }
 
 fn update(rollout: &Rollout, group: &GroupState, wanted: Option<RevisionDigest>) -> UpdateView {
-    // Between the shape that goes back and the pass that begins with it, the update is still the failed one.
+    // Until the first pass after a rollback is confirmed, the rollout is still the failed update.
     let back = wanted.map_or(rollout.reverts, |wanted| rollout.goes_back(wanted));
     UpdateView {
         target: rollout.target.short(),
@@ -188,14 +189,14 @@ fn update(rollout: &Rollout, group: &GroupState, wanted: Option<RevisionDigest>)
     }
 }
 
-/// What the slot failed of, where it backs off.
+/// The last error of a slot that is in backoff.
 fn cause(published: &Snapshot, one: &Outstanding) -> Option<String> {
     let slot = one.slot.as_ref().filter(|_| matches!(one.why, Why::Rung(Rule::Backoff { .. })))?;
-    // A creation that failed leaves its words in the events alone.
+    // The error of a failed creation is only in the events.
     last_error(published.cluster.record(slot)?).or_else(|| {
         let subject = checkpoint::model::event::Subject::Slot(slot.clone()).to_string();
         let mut events = published.history.events();
-        Some(events.find(|told| told.kind == "failure" && told.subject == subject)?.text)
+        Some(events.find(|event| event.kind == "failure" && event.subject == subject)?.text)
     })
 }
 
@@ -214,7 +215,7 @@ fn outstanding(published: &Snapshot, one: &Outstanding) -> OutstandingView {
     }
 }
 
-/// Every slot as it is shown.
+/// The view of every slot.
 pub(crate) fn nodes(
     published: &Snapshot,
     plan: &ReconcilePlan,
@@ -333,24 +334,30 @@ fn node(
     }
 }
 
-/// Why a slot is where it is; what a lease waits for at its provider comes before what the decider would do.
+/// The reason for a slot's state. A capacity shortage takes precedence over the decider's reason.
 fn why(published: &Snapshot, record: &NodeRecord, reason: Option<&Reason>) -> String {
     let why = match published.short.get(&record.slot) {
         Some(short) => short.clone(),
-        None => spoken(published, reason.map_or(&Rule::at_rest(record), |reason| &reason.rung)),
+        None => {
+            describe_rule(published, reason.map_or(&Rule::at_rest(record), |reason| &reason.rung))
+        }
     };
-    if record.misses_agent() { format!("suspect: its agent is not heard of; {why}") } else { why }
+    if record.misses_agent() { format!("suspect: its agent is not responding; {why}") } else { why }
 }
 
-/// A rung as it is true here: where nobody drives nothing is done, and who drives next looks before it acts.
-pub(crate) fn spoken(published: &Snapshot, rung: &Rule) -> String {
-    if let (Rule::Step(step), None) = (rung, &published.driver) {
-        return format!("waits for a driver, who looks before {}", step.as_str());
+/// Describes `rule`. Without a driver no step is taken, and the next driver inspects the node
+/// first.
+pub(crate) fn describe_rule(published: &Snapshot, rule: &Rule) -> String {
+    if let (Rule::Step(step), None) = (rule, &published.driver) {
+        return format!(
+            "no driver is running; the next one will inspect the node before {}",
+            step.as_str()
+        );
     }
-    rung.to_string()
+    rule.to_string()
 }
 
-/// How far an attempt had come, for the track of one that failed.
+/// The stage that an attempt reached, so that a failed one can be shown on the stage track.
 fn reached(stage: &NodeStage) -> StageName {
     match stage {
         NodeStage::Failed { remains: Remains::Lease { .. }, .. } => StageName::EndpointKnown,

@@ -1,4 +1,4 @@
-//! The one place where the driver asks for the time.
+//! The driver's only source of wall-clock time.
 
 use std::{
     sync::Arc,
@@ -7,10 +7,10 @@ use std::{
 
 use reconciler_core::time::{Millis, Timestamp};
 
-/// Tells the time.
+/// Returns the current wall-clock time. Tests and the simulator supply their own.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
-/// The time of this machine.
+/// Returns the system's clock.
 pub fn system_clock() -> Clock {
     Arc::new(|| {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -18,7 +18,7 @@ pub fn system_clock() -> Clock {
     })
 }
 
-/// A length of time in the core's terms.
+/// Converts a duration to the core's type, saturating.
 pub(crate) fn millis(length: Duration) -> Millis {
     Millis::new(u64::try_from(length.as_millis()).unwrap_or(u64::MAX))
 }

@@ -1,8 +1,8 @@
-//! Locks whose holder may have panicked.
+//! Locking that ignores poisoning.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// What a lock holds, also where somebody panicked with it.
+/// Locks `lock`, even if a thread panicked while holding it.
 pub(crate) fn locked<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

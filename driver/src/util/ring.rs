@@ -1,17 +1,18 @@
-//! The last values of a kind, newest first, of which every snapshot has its own view at little cost.
+//! A bounded list of recent values that is cheap to clone.
 //!
-//! A snapshot is taken with each turn of the loop. Copying a flat list would cost its length each time, in counts of
-//! references that are cold by then; here they are shared by the block, and only the newest block is ever copied.
+//! Every step of the event loop may take a snapshot. Cloning a flat list would touch one cold
+//! reference count per value. Here values are shared in blocks, and only the newest block is ever
+//! copied.
 
 use std::{collections::VecDeque, sync::Arc};
 
-/// Values of a block: about the root of what is kept, so that neither blocks nor the values of one are many.
+/// Values per block: about the square root of the capacity, which keeps both costs small.
 const BLOCK: usize = 16;
 
-/// The last `KEPT` values; cloning shares them.
+/// The last `KEPT` values. Clones share them.
 #[derive(Debug)]
 pub(crate) struct Ring<T, const KEPT: usize> {
-    /// Newest first; within a block the newest is the last one.
+    /// The newest block is first. Within a block, the newest value is last.
     blocks: VecDeque<Arc<Vec<T>>>,
 }
 
@@ -28,7 +29,7 @@ impl<T, const KEPT: usize> Clone for Ring<T, KEPT> {
 }
 
 impl<T: Clone, const KEPT: usize> Ring<T, KEPT> {
-    /// Adds the newest value, and lets go of a block of old ones where enough are left without it.
+    /// Adds a value, and drops the oldest block once it is no longer needed.
     pub(crate) fn push(&mut self, value: T) {
         if let Some(block) = self.blocks.front_mut().filter(|block| block.len() < BLOCK) {
             Arc::make_mut(block).push(value);
@@ -45,12 +46,12 @@ impl<T: Clone, const KEPT: usize> Ring<T, KEPT> {
         self.blocks.iter().flat_map(|block| block.iter().rev()).take(KEPT)
     }
 
-    /// The value of age `at` (the newest one's is nought), to be changed for whoever takes a view from now on.
+    /// The value at index `at`, where 0 is the newest. Existing clones do not see a change to it.
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         let mut left = at;
         for block in &mut self.blocks {
-            if let Some(place) = block.len().checked_sub(left.saturating_add(1)) {
-                return Arc::make_mut(block).get_mut(place);
+            if let Some(index) = block.len().checked_sub(left.saturating_add(1)) {
+                return Arc::make_mut(block).get_mut(index);
             }
             left = left.saturating_sub(block.len());
         }
@@ -63,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_ones_are_kept_newest_first_and_a_view_stays_as_it_was() {
+    fn keeps_the_newest_values_and_leaves_clones_unchanged() {
         let mut ring: Ring<usize, 40> = Ring::default();
         for n in 0..1_000 {
             let before: Vec<usize> = ring.iter().copied().collect();
@@ -76,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_changed_where_it_stands_and_in_no_view_that_was_taken() {
+    fn changing_a_value_leaves_clones_unchanged() {
         let mut ring: Ring<usize, 40> = Ring::default();
         (0..70).for_each(|n| ring.push(n));
         let view = ring.clone();

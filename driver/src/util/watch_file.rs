@@ -15,7 +15,8 @@ use rustix::fs::{
 };
 use tokio::net::unix::pipe;
 
-/// Pause between two batches of events, because other files in the watched directories may change very often.
+/// Pause between two batches of events, because other files in the watched directories may change
+/// very often.
 const PAUSE: Duration = Duration::from_millis(20);
 /// The most links that are followed in one path, as in the kernel.
 const LINKS_MAX: usize = 40;
@@ -55,7 +56,8 @@ pub(crate) async fn watch_file(path: &Path, changed: impl Fn() -> bool) -> io::R
     }
 }
 
-/// Resolves `path` as the kernel would, and watches each directory before it looks up the next name there.
+/// Resolves `path` as the kernel would, and watches each directory before it looks up the next name
+/// there.
 fn watch_path(inotify: &impl AsFd, path: &Path) -> io::Result<Vec<Watch>> {
     let entry_changes =
         WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVED_TO | WatchFlags::MOVED_FROM;
@@ -68,7 +70,8 @@ fn watch_path(inotify: &impl AsFd, path: &Path) -> io::Result<Vec<Watch>> {
             Ok(watch) => watches.push((watch, Some(name))),
             // The user's limit of watches is reached.
             Err(rustix::io::Errno::NOSPC) => return Err(io::ErrorKind::QuotaExceeded.into()),
-            // The directory is missing, and its parent reports when it appears; or it may only be traversed.
+            // The directory is missing, and its parent reports when it appears; or it may only be
+            // traversed.
             Err(_) => {}
         }
         match fs::read_link(&next) {
@@ -79,7 +82,8 @@ fn watch_path(inotify: &impl AsFd, path: &Path) -> io::Result<Vec<Watch>> {
             Ok(_) | Err(_) => dir = next,
         }
     }
-    // Writes are watched on the file itself: those through a bind mount or a hard link do not reach its directory.
+    // Writes are watched on the file itself: those through a bind mount or a hard link do not reach
+    // its directory.
     let file = inotify::add_watch(inotify, &dir, WatchFlags::CLOSE_WRITE | WatchFlags::MASK_ADD);
     watches.extend(file.map(|watch| (watch, None)));
     Ok(watches)

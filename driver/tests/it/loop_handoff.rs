@@ -149,11 +149,11 @@ fn a_doubt_holds_it_until_a_look_can_tell() {
     stand.world.with(|land| (land.blind, land.sight) = (true, Sight::Leases));
     let run = stand.drive(StartMode::Driving);
     run.until("it says why", |view| {
-        view.holds.iter().any(|hold| hold.text.contains("what became of the last effect on web-1"))
+        view.holds.iter().any(|hold| hold.text.contains("outcome of the last action on web-1"))
     });
     let refused = run.plan(&crate::stand::counts(&[("web", 1)])).unwrap_err();
     assert_eq!(refused.kind, RefusalKind::Forbidden);
-    assert!(refused.message.contains(&format!("operation {id} of `web` was handed over")));
+    assert!(refused.message.contains(&format!("operation {id} of `web` was handed off")));
     stand.world.with(|land| (land.blind, land.sight) = (false, Sight::True));
     taken_back(&stand, &run, id);
     run.stop();

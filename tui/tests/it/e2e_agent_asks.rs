@@ -44,7 +44,7 @@ fn an_agent_asks_over_the_network_of_its_node() {
     // Whoever asks is the agent: until it is missed nobody else does.
     tell(agent, Signal::STOP);
     until_true("it cannot be asked", || {
-        explained(&world, "web-0").contains("cannot run the probe: its agent is not heard of")
+        explained(&world, "web-0").contains("cannot run the probe: its agent is not responding")
     });
     assert_eq!(node(&world.status(), "web-0")["ready"], true, "unknown is not failure");
     tell(agent, Signal::CONT);

@@ -94,7 +94,7 @@ fn a_plan_that_was_overtaken_is_refused_and_says_what_moved() {
     let (pids, written) = (world.pids(), counters(&world));
     let refused = world.expect(70, &["scale", "web=4", "--confirm", &stale, "--file", "FILE"]);
     assert!(refused.err.contains("the live generation is 2"), "{refused:?}");
-    assert!(refused.err.contains("lately: run: shape: generation 1 -> 2"), "{refused:?}");
+    assert!(refused.err.contains("recent event: run: shape: generation 1 -> 2"), "{refused:?}");
     assert_eq!(world.pids(), pids);
     assert_eq!(counters(&world), written);
 }

@@ -165,7 +165,7 @@ fn a_driver_that_is_named_by_its_socket_is_called_from_anywhere() {
     // The file of another run is not applied here.
     away.write(&servers("api", 1));
     let wrong = away.expect(65, &["up", "FILE", "--yes", "--attach", &socket]);
-    assert!(wrong.err.contains("this driver has"), "{}", wrong.err);
+    assert!(wrong.err.contains("this driver supervises"), "{}", wrong.err);
     assert!(node(&world.status(), "api-0").is_null());
 }
 

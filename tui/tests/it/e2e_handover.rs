@@ -122,7 +122,7 @@ fn a_handover_past_a_hook_is_held_by_every_driver_until_a_person_leads_on() {
 fn a_handover_is_released_without_a_driver() {
     let (world, _, id) = handed_over(false);
     let hold = world.status()["holds"][0].clone();
-    assert!(hold["text"].as_str().unwrap().contains("sends it forward"), "{hold}");
+    assert!(hold["text"].as_str().unwrap().contains("resumes the operation"), "{hold}");
     assert!(shown(&world, &id)["holds"][0].as_str().unwrap().contains("rollback.handed-over"));
     assert_eq!(world.expect(0, &["names", "operations"]).out.trim(), id);
     let owner = || world.json(&["recovery"])["owner"].clone();

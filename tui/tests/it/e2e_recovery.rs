@@ -70,7 +70,7 @@ fn what_is_open_is_listed_and_shown() {
         assert!(text.contains(part), "{text}");
     }
     let missing = world.expect(65, &["recovery", "show", "999", "--file", "FILE"]);
-    assert!(missing.err.contains("there is no operation 999"), "{missing:?}");
+    assert!(missing.err.contains("operation 999 does not exist"), "{missing:?}");
     world.expect(64, &["recovery", "show", "web", "--file", "FILE"]);
 }
 

@@ -129,8 +129,8 @@ fn an_operator_has_the_last_word_on_an_update() {
     let before = world.pids();
     let verb = |what: &'static str| ["update", "web", what, "--file", "FILE"];
     let refused = world.expect(65, &[&verb("--pause")[..], &["--yes"]].concat());
-    assert!(refused.err.contains("there is no update of `web` under way"), "{refused:?}");
-    assert!(refused.err.contains("next: no update is under way"), "{refused:?}");
+    assert!(refused.err.contains("`web` has no update in progress"), "{refused:?}");
+    assert!(refused.err.contains("next: no update is in progress"), "{refused:?}");
     world.expect(64, &["update", "web", "--file", "FILE"]);
 
     world.write(&gated(&world));

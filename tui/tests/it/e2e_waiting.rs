@@ -141,7 +141,7 @@ fn what_cannot_be_done_says_what_can() {
     let unknown = world.expect(65, &["update", "nope", "--pause", "--yes", "--file", "FILE"]);
     assert!(unknown.err.contains("the groups are: setup, web"), "{unknown:?}");
     let off = world.expect(65, &["run", "setup", "--yes", "--file", "FILE"]);
-    assert!(off.err.contains("`setup` is switched off"), "{off:?}");
+    assert!(off.err.contains("`setup` is stopped"), "{off:?}");
     assert!(off.err.contains("`levelhead start setup --file "), "{off:?}");
 }
 
@@ -158,7 +158,7 @@ fn resume_and_rollback_are_verbs() {
     let shown = hash(&["resume"]);
     world.expect(0, &["resume", "web", "--confirm", shown.as_str().unwrap(), "--file", "FILE"]);
     let over = world.expect(65, &["rollback", "web", "--yes", "--file", "FILE"]);
-    assert!(over.err.contains("put the old file back"), "{over:?}");
+    assert!(over.err.contains("restore the old config file"), "{over:?}");
 }
 
 /// C18, P7: who waited in vain for a node that backs off is told what it failed of.

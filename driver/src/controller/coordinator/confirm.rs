@@ -124,13 +124,13 @@ impl Controller {
         if from != to {
             let text =
                 format!("generation {from} -> {to} by {}, plan {}", source.who, plan.hash.short());
-            self.recorder.tell(Subject::Run, "shape", &text, now, &mut commit);
+            self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
         }
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
         let (operations, mut cx) = self.operations_mut();
-        if !operations.take_recovery(&mut cx, edit, plan.hash, source, &mut commit) {
+        if !operations.apply_recovery(&mut cx, edit, plan.hash, source, &mut commit) {
             operations.open_for(&mut cx, edit, plan, &old, &mut commit);
         }
         let mut pause_changed = false;

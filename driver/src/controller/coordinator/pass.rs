@@ -236,7 +236,7 @@ impl Controller {
         }
         let failures = cx.recorder.record_all(cx.cluster.take_notes(), commit);
         let firsts = changed.chunk_by(|a, b| a.group == b.group).filter_map(<[_]>::first);
-        let groups = firsts.map(|slot| &slot.group).chain(operations.going_back());
+        let groups = firsts.map(|slot| &slot.group).chain(operations.rolling_back());
         let groups: BTreeSet<GroupId> = groups.cloned().collect();
         operations.close_operations(&mut cx, &groups, now, commit);
         failures

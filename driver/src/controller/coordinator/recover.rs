@@ -17,7 +17,7 @@ use reconciler_core::{
 use super::state::Controller;
 use crate::{
     controller::operation::{
-        handoff::{HandoffBlocker, doubted},
+        handoff::{HandoffBlocker, ambiguous_slot},
         release_hold::ReleaseTarget,
         rollback::Check,
     },
@@ -34,12 +34,15 @@ impl Controller {
         failed: &[(GroupId, Redacted)],
         now: Timestamp,
     ) -> Result<Commit, Vec<Fact>> {
-        let reasons = failed.iter().map(|(group, text)| format!("in {group} {text}"));
-        let who = format!("the driver, because {}", reasons.collect::<Vec<_>>().join("; "));
+        let reasons = failed.iter().map(|(group, text)| format!("{group}: {text}"));
+        let who = format!(
+            "the driver (automatic rollback of {})",
+            reasons.collect::<Vec<_>>().join("; ")
+        );
         let groups = || failed.iter().map(|(group, _)| group.clone());
         let edit = Edit::Rollback { groups: groups().collect() };
         let mut commit = self.confirm_own(&edit, who, now).map_err(|refusal| {
-            let text = format!("the update failed, and cannot be taken back: {}", refusal.message);
+            let text = format!("the update failed and cannot be rolled back: {}", refusal.message);
             let (code, text) = (HoldCode::UpdateStalled, Redacted::new(&text));
             let hold = |group| Fact::Rollout {
                 group,
@@ -75,11 +78,13 @@ impl Controller {
             return Err(HandoffBlocker::NeedsOperator(reason.code, reason.text));
         }
         let Some(operation) = self.operations.of(group) else { return Ok(Commit::default()) };
-        let who = format!("the driver, which operation {operation} was handed over to");
+        let who = format!("the driver (handoff of operation {operation})");
         let edit = Edit::Recover { operation, verb: RecoveryVerb::Rollback };
-        self.confirm_own(&edit, who, now).map_err(|refusal| match doubted(&self.cluster, group) {
-            Some(_) => HandoffBlocker::Ambiguous(refusal.message),
-            None => HandoffBlocker::NeedsOperator(HoldCode::HandedOver, refusal.message),
+        self.confirm_own(&edit, who, now).map_err(|refusal| {
+            match ambiguous_slot(&self.cluster, group) {
+                Some(_) => HandoffBlocker::Ambiguous(refusal.message),
+                None => HandoffBlocker::NeedsOperator(HoldCode::HandedOver, refusal.message),
+            }
         })
     }
 
@@ -91,7 +96,7 @@ impl Controller {
         inspection: &Inspection,
         now: Timestamp,
     ) -> bool {
-        self.operations.looked(target);
+        self.operations.note_inspected(target);
         let check = Check { slot: target.0.clone(), attempt: target.1, probe: None };
         self.operations.check_inspected(&check, inspection, now)
     }

@@ -146,7 +146,7 @@ impl Controller {
         now: Timestamp,
     ) -> Commit {
         let mut commit = Commit { at: now, ..Commit::default() };
-        self.recorder.tell(Subject::Run, kind, text, now, &mut commit);
+        self.recorder.record(Subject::Run, kind, text, now, &mut commit);
         commit
     }
 

@@ -1,8 +1,8 @@
-//! What was handed over to be taken back: looked at first, then turned back under a plan of the driver's own, or held
-//! with its reason until a person leads on (R129, R138, R145).
+//! Operations that an operator handed off for rollback. The driver inspects the group, and then
+//! rolls it back under its own plan, or holds it until an operator acts.
 //!
-//! The handoff stands in the journal until the operation is turned, so a driver that dies before that leaves it to the
-//! next one. Meanwhile the group is held: nothing of it goes forward.
+//! The handoff stays in the journal until the rollback begins, so it survives a crash. The group is
+//! held meanwhile.
 
 use std::collections::BTreeSet;
 
@@ -28,19 +28,19 @@ use reconciler_core::{
 
 use super::{
     context::OperationContext,
-    table::{Handover, Operations},
+    table::{Handoff, Operations},
 };
 use crate::controller::state::{fold, group_hold};
 
-/// The hold of a group whose operation waits for a driver that takes it back.
-pub(crate) fn awaits(row: &OperationRow, now: Timestamp) -> (GroupId, Hold) {
-    let text = said(row.id, "; `levelhead driver` does it as it takes the run");
+/// The hold on a group whose operation waits for a driver to roll it back.
+pub(crate) fn handoff_hold(row: &OperationRow, now: Timestamp) -> (GroupId, Hold) {
+    let text = hold_text(row.id, "; run `levelhead driver` to start it");
     (row.group.clone(), Hold { code: HoldCode::HandedOver, text, since: now })
 }
 
-fn said(id: OperationId, then: &str) -> Redacted {
+fn hold_text(id: OperationId, then: &str) -> Redacted {
     let text = format!(
-        "operation {id} was handed over to be taken back{then}; a release sends it forward instead"
+        "operation {id} was handed off for rollback{then}; releasing the hold resumes the operation instead"
     );
     Redacted::new(&text)
 }
@@ -54,13 +54,13 @@ pub(crate) enum HandoffBlocker {
 }
 
 /// A slot of `group` that has an effect with an unknown outcome.
-pub(crate) fn doubted(cluster: &ClusterState, group: &GroupId) -> Option<LogicalNodeId> {
+pub(crate) fn ambiguous_slot(cluster: &ClusterState, group: &GroupId) -> Option<LogicalNodeId> {
     let mut attempts = cluster.group(group)?.records().flat_map(|record| record.attempts());
     attempts.find(|one| one.ambiguity.is_some()).map(|one| one.slot.clone())
 }
 
 /// The attempts to inspect before `group` is rolled back.
-pub(crate) fn doubtful_of(
+pub(crate) fn attempts_to_inspect(
     cluster: &ClusterState,
     group: &GroupId,
 ) -> Vec<(LogicalNodeId, AttemptId)> {
@@ -75,20 +75,20 @@ impl Operations {
         cluster: &ClusterState,
         group: &GroupId,
     ) -> Vec<(LogicalNodeId, AttemptId)> {
-        let Some(open) = self.get_mut(group).filter(|open| open.handover == Handover::Due) else {
+        let Some(open) = self.get_mut(group).filter(|open| open.handoff == Handoff::Due) else {
             return Vec::new();
         };
-        let attempts = doubtful_of(cluster, group);
-        open.handover = Handover::Looking(attempts.iter().cloned().collect());
+        let attempts = attempts_to_inspect(cluster, group);
+        open.handoff = Handoff::Inspecting(attempts.iter().cloned().collect());
         attempts
     }
 
     /// True if the handed-off operation of `group` can be rolled back now.
     pub(crate) fn is_handoff_ready(&self, cluster: &ClusterState, group: &GroupId) -> bool {
-        self.get(group).is_some_and(|open| match &open.handover {
-            Handover::None | Handover::Due | Handover::Held => false,
-            Handover::Looking(waiting) => waiting.is_empty(),
-            Handover::Doubtful => doubted(cluster, group).is_none(),
+        self.get(group).is_some_and(|open| match &open.handoff {
+            Handoff::None | Handoff::Due | Handoff::Held => false,
+            Handoff::Inspecting(waiting) => waiting.is_empty(),
+            Handoff::Ambiguous => ambiguous_slot(cluster, group).is_none(),
         })
     }
 
@@ -101,28 +101,31 @@ impl Operations {
     ) -> Option<Fact> {
         let open = self.get_mut(group)?;
         let (after, code, text) = match blocker {
-            HandoffBlocker::Ambiguous(text) => (Handover::Doubtful, HoldCode::HandedOver, text),
-            HandoffBlocker::NeedsOperator(code, text) => (Handover::Held, code, text),
+            HandoffBlocker::Ambiguous(text) => (Handoff::Ambiguous, HoldCode::HandedOver, text),
+            HandoffBlocker::NeedsOperator(code, text) => (Handoff::Held, code, text),
         };
-        let is_known = std::mem::replace(&mut open.handover, after.clone()) == after;
+        let is_known = std::mem::replace(&mut open.handoff, after.clone()) == after;
         if is_known || group_hold(cluster, group).is_some_and(|code| code != HoldCode::HandedOver) {
             return None;
         }
         let id = open.id;
-        let text =
-            said(id, &format!(", and cannot be: {text}; see `levelhead recovery show {id}`"));
+        let text = hold_text(
+            id,
+            &format!(", but cannot be rolled back: {text}; see `levelhead recovery show {id}`"),
+        );
         Some(Fact::Rollout { group: group.clone(), change: RolloutChange::Fail { code, text } })
     }
 
-    /// Ends what an operation was handed over for: it goes back now, or a person wants it otherwise.
-    pub(crate) fn end_handover(
+    /// Ends the handoff of `group`, because the rollback begins or an operator chose otherwise.
+    /// Returns false if there was none.
+    pub(crate) fn end_handoff(
         &mut self,
         cx: &mut OperationContext<'_>,
         group: &GroupId,
         now: Timestamp,
     ) -> bool {
         let Some(open) = self.get_mut(group) else { return false };
-        if std::mem::take(&mut open.handover) == Handover::None {
+        if std::mem::take(&mut open.handoff) == Handoff::None {
             return false;
         }
         let hold = cx.cluster.group(group).and_then(|state| state.hold());
@@ -132,21 +135,21 @@ impl Operations {
         true
     }
 
-    /// Has the operation of `group` go on the way that it goes, whatever it was handed over for.
-    pub(crate) fn go_on(
+    /// Cancels any handoff, so that the operation of `group` continues in its current direction.
+    pub(crate) fn resume(
         &mut self,
         cx: &mut OperationContext<'_>,
         group: &GroupId,
         commit: &mut Commit,
     ) {
         let id = self.of(group);
-        if self.end_handover(cx, group, commit.at) {
+        if self.end_handoff(cx, group, commit.at) {
             commit.operations.extend(id.map(|id| OperationWrite::GoOn { id }));
         }
     }
 }
 
-/// The operations that were handed over to be taken back and were not yet (R145).
+/// The operations that were handed off for a rollback which has not begun.
 pub(crate) fn handed_over(recovered: &Recovered) -> BTreeSet<OperationId> {
     let to_go_back = recovered.leases.iter().filter(|l| l.target == Some(HandoffTarget::Rollback));
     let handed: BTreeSet<OperationId> = to_go_back.map(|lease| lease.operation).collect();

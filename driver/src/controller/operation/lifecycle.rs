@@ -1,4 +1,5 @@
-//! Covering steps with operations: every effect belongs to a confirmed plan (D3).
+//! Opens and closes operations, and adds steps to them. Every effect belongs to an operation, and
+//! so to a confirmed plan.
 
 use std::collections::BTreeSet;
 
@@ -24,15 +25,15 @@ use reconciler_core::{
 use super::{
     context::OperationContext,
     rollback::{Health, StepLog, lift_health_hold},
-    table::{Handover, Open, Operations},
+    table::{Handoff, Operation, Operations},
 };
 use crate::{
     controller::state::{fold, group_hold},
     view::Edit,
 };
 
-/// How much later than its timeout an effect's outcome counts as unknown here: the dispatcher, which enforces the
-/// timeout, is to speak first.
+/// The time after an effect's timeout until its outcome counts as unknown. It lets the dispatcher,
+/// which enforces the timeout, report first.
 const QUEUE_SLACK: Millis = Millis::from_secs(5);
 
 impl Operations {
@@ -44,7 +45,8 @@ impl Operations {
         commanded.filter(|slot| self.of(&slot.group).is_none()).cloned().collect()
     }
 
-    /// Turns a command or a hook into the intent of a step, and marks its record as waiting for it.
+    /// Turns a command or a hook into the intent of a step, and marks the step as pending in its
+    /// record.
     pub(crate) fn begin_step(
         &mut self,
         cx: &mut OperationContext<'_>,
@@ -61,14 +63,14 @@ impl Operations {
         let key = action.idempotency_key(attempt.uuid);
         let step = self.next_step;
         let fence = self.fence;
-        // Between the durable intent and its effect lie the sync and the queue: the deadline leaves them room.
+        // Leave time for the journal sync and the dispatcher's queue.
         let deadline = now.after(timeout).after(QUEUE_SLACK);
         let pending = Pending { operation, step, command: kind, key, fence, deadline };
         let sent = Fact::Dispatched { slot: slot.clone(), attempt, pending: pending.clone() };
         if !fold(cx.cluster, sent, now) {
             return None;
         }
-        let is_inverse = self.get(&slot.group).is_some_and(Open::goes_back);
+        let is_inverse = self.get(&slot.group).is_some_and(Operation::goes_back);
         self.sent.note(&slot, &pending, is_inverse);
         self.next_step = step.next();
         Some(Intent {
@@ -85,7 +87,8 @@ impl Operations {
         })
     }
 
-    /// Opens the operations of a plan, each with what it is taken back to; what goes back is turned.
+    /// Opens an operation with a rollback target for each group that `plan` changes. For a
+    /// rollback, reverses the open operation instead.
     pub(crate) fn open_for(
         &mut self,
         cx: &mut OperationContext<'_>,
@@ -96,7 +99,7 @@ impl Operations {
     ) {
         let back: &[GroupId] = if let Edit::Rollback { groups } = edit { groups } else { &[] };
         for group in back {
-            self.turn_back(cx, group, plan.hash, commit);
+            self.begin_rollback(cx, group, plan.hash, commit);
         }
         let mut groups: Vec<GroupId> =
             plan.changes.iter().map(|change| change.slot.group.clone()).collect();
@@ -114,19 +117,19 @@ impl Operations {
                 Cover::GoesOn | Cover::Withheld => {}
                 Cover::Opens => {
                     if touched.hold.is_some_and(HoldCode::is_of_operation) {
-                        // A group that goes altogether takes with it what nobody can read of it.
-                        self.break_all_off(&group, commit);
+                        // Removing a whole group also aborts its unreadable operations.
+                        self.abort_all(&group, commit);
                     }
                     lift_health_hold(cx.cluster, &group, commit.at);
-                    let way_back = Compensation::of(&group, old, cx.cluster);
+                    let compensation = Compensation::of(&group, old, cx.cluster);
                     let writes = &mut commit.operations;
-                    self.open_operation(cx, &group, plan.hash, Some(way_back), writes);
+                    self.open_operation(cx, &group, plan.hash, Some(compensation), writes);
                 }
             }
         }
     }
 
-    /// Opens an operation of `plan` for `group`; one that was open gives way to it.
+    /// Opens an operation of `plan` for `group`. It supersedes any that is already open.
     pub(crate) fn open_operation(
         &mut self,
         cx: &mut OperationContext<'_>,
@@ -138,7 +141,7 @@ impl Operations {
         let id = self.next_id;
         self.next_id = id.next();
         let goals = goals(cx.shape, group);
-        let open = Open {
+        let open = Operation {
             id,
             plan,
             fence: self.fence,
@@ -149,7 +152,7 @@ impl Operations {
             health: Health::default(),
             unhealthy: BTreeSet::new(),
             steps: StepLog::default(),
-            handover: Handover::default(),
+            handoff: Handoff::default(),
         };
         if let Some(older) = self.open(group, open) {
             let outcome = Outcome::Interrupted;
@@ -159,7 +162,7 @@ impl Operations {
         id
     }
 
-    /// Closes the operations of those of `groups` that are as they should be.
+    /// Closes the operations of those `groups` that have converged.
     ///
     /// A rollback is closed only after the restored nodes have passed their checks.
     pub(crate) fn close_operations(
@@ -188,7 +191,7 @@ impl Operations {
     }
 }
 
-/// What an operation for `group` covers, for the journal.
+/// Describes the goal of an operation on `group`, for the journal.
 fn goals(shape: &ClusterShape, group: &GroupId) -> String {
     match shape.group(group) {
         Some(spec) => format!(

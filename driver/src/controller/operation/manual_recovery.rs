@@ -12,7 +12,7 @@ use reconciler_core::{
 use super::{
     context::OperationContext,
     rollback::Health,
-    table::{Operations, Unread},
+    table::{Operations, UnreadableOperation},
 };
 use crate::view::{
     Edit, RecoveryVerb,
@@ -20,8 +20,8 @@ use crate::view::{
 };
 
 impl Operations {
-    /// Turns the operation of `group` back under `plan`; one is opened where none is.
-    pub(crate) fn turn_back(
+    /// Reverses the operation of `group` under `plan`. Opens one first if there is none.
+    pub(crate) fn begin_rollback(
         &mut self,
         cx: &mut OperationContext<'_>,
         group: &GroupId,
@@ -37,11 +37,11 @@ impl Operations {
         open.restored = None;
         open.health = Health::Unchecked;
         commit.operations.push(OperationWrite::TurnBack { id: open.id, plan });
-        self.end_handover(cx, group, commit.at);
+        self.end_handoff(cx, group, commit.at);
     }
 
-    /// Does to the operations what a confirmed recovery says; true if `edit` is one.
-    pub(crate) fn take_recovery(
+    /// Carries out `edit` if it is a recovery. Returns false otherwise.
+    pub(crate) fn apply_recovery(
         &mut self,
         cx: &mut OperationContext<'_>,
         edit: &Edit,
@@ -53,41 +53,42 @@ impl Operations {
         let now = commit.at;
 
         if let Some(unread) = self.unread(*operation).cloned() {
-            self.break_off(cx, *operation, &unread, plan, commit);
+            self.abort(cx, *operation, &unread, plan, commit);
             return true;
         }
         let Some(group) = self.find(*operation).map(|(group, _)| group.clone()) else {
             return true;
         };
         match verb {
-            RecoveryVerb::Resume => self.go_on(cx, &group, commit),
-            RecoveryVerb::Rollback => self.turn_back(cx, &group, plan, commit),
+            RecoveryVerb::Resume => self.resume(cx, &group, commit),
+            RecoveryVerb::Rollback => self.begin_rollback(cx, &group, plan, commit),
             RecoveryVerb::Release => self.abandon(&group, commit),
         }
         let done = match verb {
-            RecoveryVerb::Resume => "is gone on with",
-            RecoveryVerb::Rollback => "is taken back",
-            RecoveryVerb::Release => "is closed where it stands",
+            RecoveryVerb::Resume => "was resumed",
+            RecoveryVerb::Rollback => "is being rolled back",
+            RecoveryVerb::Release => "was closed unfinished",
         };
         let by = if source.face == Frontend::Driver { source.who.as_str() } else { "an operator" };
-        let text = format!("operation {operation} {done}, by {by} under plan {}", plan.short());
-        cx.recorder.tell(Subject::Group(group), "operation", &text, now, commit);
+        let text = format!("operation {operation} {done} by {by} under plan {}", plan.short());
+        cx.recorder.record(Subject::Group(group), "operation", &text, now, commit);
         true
     }
 
-    /// Closes whatever is open of a group where it stands; what is missing is planned anew.
+    /// Closes every open operation of `group` as it is. Any remaining work is planned again.
     pub(crate) fn abandon(&mut self, group: &GroupId, commit: &mut Commit) {
         self.close(group);
         for id in self.unread_of(group) {
             self.close_unread(id);
         }
         commit.operations.push(OperationWrite::Abandon { group: group.clone() });
-        // What was declared meanwhile may be declared now.
-        self.taken_back = true;
+        // Edits that were refused because of the operation may now be accepted.
+        self.unblocked = true;
     }
 
-    /// Breaks off each operation of a group for itself, so that one that is opened beside it stays.
-    pub(crate) fn break_all_off(&mut self, group: &GroupId, commit: &mut Commit) {
+    /// Aborts the operations of `group` one by one, so that a new one in the same commit stays
+    /// open.
+    pub(crate) fn abort_all(&mut self, group: &GroupId, commit: &mut Commit) {
         let unread = self.unread_of(group);
         for id in &unread {
             self.close_unread(*id);
@@ -97,24 +98,24 @@ impl Operations {
         commit.operations.extend(all.map(|id| OperationWrite::Break { id }));
     }
 
-    /// Closes an operation that nobody can read where it stands.
-    fn break_off(
+    /// Closes an unreadable operation as it is.
+    fn abort(
         &mut self,
         cx: &mut OperationContext<'_>,
         id: OperationId,
-        unread: &Unread,
+        unread: &UnreadableOperation,
         plan: PlanHash,
         commit: &mut Commit,
     ) {
         self.close_unread(id);
         commit.operations.push(OperationWrite::Break { id });
-        self.taken_back = true;
+        self.unblocked = true;
         let text = format!(
-            "operation {id} is closed where it stands, by an operator under plan {}; it could not be read: {}",
+            "operation {id} was closed unfinished by an operator under plan {}; it could not be read: {}",
             plan.short(),
             unread.why
         );
         let subject = unread.group().map_or(Subject::Run, Subject::Group);
-        cx.recorder.tell(subject, "operation", &text, commit.at, commit);
+        cx.recorder.record(subject, "operation", &text, commit.at, commit);
     }
 }

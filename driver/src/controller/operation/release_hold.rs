@@ -1,4 +1,5 @@
-//! The way out of a hold: a fresh look, then the operator's confirmation of exactly this hold.
+//! Releases holds. The nodes are inspected first, and an operator confirms the exact holds by their
+//! hash.
 
 use std::fmt;
 
@@ -17,12 +18,11 @@ use crate::{
     view::{HoldView, Refusal, RefusalKind, ReleaseView, refusal::refuse},
 };
 
-/// What is to be released.
+/// The slot or group whose holds are released.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ReleaseTarget {
-    /// One slot.
     Slot(LogicalNodeId),
-    /// A whole group: its own hold and those of its slots.
+    /// The group's own hold and those of its slots.
     Group(GroupId),
 }
 
@@ -35,40 +35,40 @@ impl fmt::Display for ReleaseTarget {
     }
 }
 
-/// The token of one hold: another hold on the same subject has another.
-fn token(run: Uuid, subject: &str, holds: &[&Hold]) -> PlanHash {
+/// The hash that confirms a release. A later hold on the same subject has a different one.
+fn release_hash(run: Uuid, subject: &str, holds: &[&Hold]) -> PlanHash {
     let canon = Canon::object([
         ("release", Canon::text(subject)),
         ("run", Canon::show(run)),
         (
             "holds",
             Canon::list(holds.iter().map(|hold| {
-                Canon::object([("code", Canon::text(hold.code.as_str())), which(hold)])
+                Canon::object([("code", Canon::text(hold.code.as_str())), discriminator(hold)])
             })),
         ),
     ]);
     PlanHash::of(canon.write().as_bytes())
 }
 
-/// What tells a hold from another of its code. One that each reader of the journal finds anew has no time that two of
-/// them would agree on; its text names the operation or the row.
-fn which(hold: &Hold) -> (&'static str, Canon) {
-    let found_anew = [HoldCode::HandedOver, HoldCode::PlanningIncomplete, HoldCode::Unrecognised];
-    if found_anew.contains(&hold.code) {
+/// Distinguishes a hold from others with its code. A hold that is derived each time the journal is
+/// read has no stable time, so its text is used, which names the operation or row.
+fn discriminator(hold: &Hold) -> (&'static str, Canon) {
+    let derived = [HoldCode::HandedOver, HoldCode::PlanningIncomplete, HoldCode::Unrecognised];
+    if derived.contains(&hold.code) {
         ("text", Canon::text(hold.text.as_str()))
     } else {
         ("since-ms", Canon::num(hold.since.as_millis()))
     }
 }
 
-/// The hold of a slot as it is shown, with the exact command that leaves it.
+/// The view of a slot's hold, with the command that releases it.
 pub(crate) fn slot_hold_view(run: Uuid, slot: &LogicalNodeId, hold: &Hold) -> HoldView {
     let subject = slot.to_string();
-    let hash = token(run, &subject, &[hold]);
+    let hash = release_hash(run, &subject, &[hold]);
     hold_view(subject, hold, hash)
 }
 
-/// The hold of a group as it is shown; a release of the group ends those of its slots as well.
+/// The view of a group's hold. Its hash also covers the holds of the group's slots.
 pub(crate) fn group_hold_view(
     run: Uuid,
     group: &GroupState,
@@ -77,11 +77,10 @@ pub(crate) fn group_hold_view(
 ) -> HoldView {
     let subject = name.to_string();
     let all: Vec<&Hold> = core::iter::once(hold).chain(slot_holds(group).map(|(_, h)| h)).collect();
-    let hash = token(run, &subject, &all);
+    let hash = release_hash(run, &subject, &all);
     hold_view(subject, hold, hash)
 }
 
-/// The holds of a group's slots, in their order.
 fn slot_holds(group: &GroupState) -> impl Iterator<Item = (&LogicalNodeId, &Hold)> {
     let attempts = group.records().flat_map(|record| record.attempts());
     attempts.filter_map(|record| Some((&record.slot, record.hold.as_deref()?)))
@@ -98,7 +97,7 @@ fn hold_view(subject: String, hold: &Hold, hash: PlanHash) -> HoldView {
 }
 
 impl StateRef<'_> {
-    /// Finds what `text` names.
+    /// Resolves `text` to a group or a slot.
     pub(crate) fn release_subject(&self, text: &str) -> Result<ReleaseTarget, Refusal> {
         if let Ok(group) = text.parse::<GroupId>()
             && (self.cluster.group(&group).is_some() || self.shape.group(&group).is_some())
@@ -109,14 +108,17 @@ impl StateRef<'_> {
             Ok(slot) if self.cluster.record(&slot).is_some() => Ok(ReleaseTarget::Slot(slot)),
             Ok(_) | Err(_) => {
                 let message = format!("there is no slot or group `{text}`");
-                let hint = Some("`levelhead status` lists them".to_owned());
+                let hint = Some("run `levelhead status` to list them".to_owned());
                 Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) })
             }
         }
     }
 
-    /// The attempts that a release of `subject` looks at anew.
-    pub(crate) fn release_looks(&self, subject: &ReleaseTarget) -> Vec<(LogicalNodeId, AttemptId)> {
+    /// The attempts to inspect before `subject` is released.
+    pub(crate) fn release_inspections(
+        &self,
+        subject: &ReleaseTarget,
+    ) -> Vec<(LogicalNodeId, AttemptId)> {
         let id = |record: &NodeRecord| (record.slot.clone(), record.attempt);
         match subject {
             ReleaseTarget::Slot(slot) => {
@@ -134,7 +136,7 @@ impl StateRef<'_> {
         }
     }
 
-    /// Shows what a release of `subject` would end; ends it if `confirm` is right.
+    /// Describes the holds on `subject`. The view is marked as released if `confirm` is their hash.
     pub(crate) fn check_release(
         &self,
         subject: &ReleaseTarget,
@@ -142,12 +144,12 @@ impl StateRef<'_> {
     ) -> Result<ReleaseView, Refusal> {
         let held = holds_on(self.cluster, subject);
         if held.is_empty() {
-            let hint = Some("`levelhead status --problems` lists what is held".to_owned());
+            let hint = Some("run `levelhead status --problems` to list the holds".to_owned());
             let message = format!("{subject} is not held");
             return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
         }
         let holds: Vec<&Hold> = held.iter().map(|(_, hold)| hold).collect();
-        let hash = token(self.shape.uuid, &subject.to_string(), &holds);
+        let hash = release_hash(self.shape.uuid, &subject.to_string(), &holds);
         let view = ReleaseView {
             subject: subject.to_string(),
             holds: held
@@ -161,8 +163,7 @@ impl StateRef<'_> {
         let Some(confirm) = confirm else { return Ok(view) };
         if confirm != hash {
             let hint = format!("levelhead release {subject} --confirm {hash}");
-            let message =
-                format!("the holds on {subject} are not the ones that this hash confirms");
+            let message = format!("the hash does not match the current holds on {subject}");
             return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Stale, message) });
         }
         Ok(ReleaseView { released: true, ..view })
@@ -175,12 +176,12 @@ impl StateRef<'_> {
                 record.stage.lease().map_or("no lease".to_owned(), |l| format!("lease {}", l.id));
             let doubt = match (record.missing_since, record.suspect_since) {
                 (Some(_), _) => ", missing from the last listing",
-                (None, Some(_)) => ", ended as the last listing says",
+                (None, Some(_)) => ", exited according to the last listing",
                 (None, None) => "",
             };
             Some(format!("{slot}: {}, {lease}{doubt}", record.stage.name().as_str()))
         };
-        self.release_looks(subject).iter().filter_map(line).collect()
+        self.release_inspections(subject).iter().filter_map(line).collect()
     }
 }
 
@@ -216,7 +217,7 @@ impl Operations {
             if held.iter().any(|(_, hold)| hold.code.is_of_operation()) {
                 self.abandon(group, commit);
             }
-            self.go_on(cx, group, commit);
+            self.resume(cx, group, commit);
         }
         for (at, _) in held {
             if let ReleaseTarget::Slot(slot) = at {
@@ -228,6 +229,6 @@ impl Operations {
             ReleaseTarget::Slot(slot) => Subject::Slot(slot.clone()),
             ReleaseTarget::Group(group) => Subject::Group(group.clone()),
         };
-        cx.recorder.tell(about, "hold", &text, now, commit);
+        cx.recorder.record(about, "hold", &text, now, commit);
     }
 }

@@ -1,7 +1,9 @@
-//! Open operations: which confirmed plan covers a group's steps, which way it goes, and what it is taken back to (D3).
+//! The table of open operations: each group's confirmed plan, its direction and its rollback
+//! target.
 //!
-//! An operation covers goals, not literal steps: every step towards the confirmed shape of its group. A step of a
-//! group without an open operation is a repair; the driver plans it, confirms its own hash, and opens one.
+//! An operation covers a goal, not a fixed list of steps: it includes every step towards the
+//! group's confirmed shape. A step of a group without an open operation is a repair. The driver
+//! plans it, confirms the plan itself, and opens an operation for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,33 +25,32 @@ use super::{
     rollback::{Check, Health, SentSteps, StepLog},
 };
 
-/// Whether an operation was handed over to be taken back, and how far that is.
+/// The progress of a handoff for rollback.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Handover {
-    /// It was not, or that is done with.
+pub(crate) enum Handoff {
+    /// There is no handoff, or it is over.
     #[default]
     None,
-    /// It was; nothing was done about it yet.
+    /// The driver has not acted on it yet.
     Due,
-    /// What is in doubt of it is being looked at first.
-    Looking(BTreeSet<(LogicalNodeId, AttemptId)>),
-    /// It cannot be taken back before a doubt is over.
-    Doubtful,
-    /// It cannot be taken back without a person, who was told why.
+    /// These attempts are being inspected first.
+    Inspecting(BTreeSet<(LogicalNodeId, AttemptId)>),
+    /// An effect with an unknown outcome blocks the rollback.
+    Ambiguous,
+    /// The rollback needs an operator. The group's hold says why.
     Held,
 }
 
-/// An open operation that cannot be read, so that nobody can say how far it came.
+/// An open operation whose row cannot be read, so its progress is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Unread {
-    /// Its group as it stands there.
+pub(crate) struct UnreadableOperation {
+    /// The raw group name.
     pub(crate) group: String,
-    /// Why it cannot be read.
     pub(crate) why: Redacted,
 }
 
-impl Unread {
-    /// Its group, if that can be read.
+impl UnreadableOperation {
+    /// The group, if its name is valid.
     pub(crate) fn group(&self) -> Option<GroupId> {
         self.group.parse().ok()
     }
@@ -57,32 +58,29 @@ impl Unread {
 
 /// One open operation.
 #[derive(Clone, Debug)]
-pub(crate) struct Open {
-    /// Its number.
+pub(crate) struct Operation {
     pub(crate) id: OperationId,
     /// The plan that it carries out.
     pub(crate) plan: PlanHash,
     /// The fence under which it was opened.
     pub(crate) fence: Fence,
-    /// Which way it goes.
     pub(crate) direction: Direction,
-    /// The plan that turned it back, if one did.
+    /// The plan of its rollback, once that has begun.
     pub(super) rollback_plan: Option<PlanHash>,
-    /// What it is taken back to, if there is a way back.
+    /// Its rollback target, if it has one.
     pub(crate) compensation: Option<Compensation>,
-    /// What the journal has of the restored health.
+    /// The journaled result of verifying its rollback.
     pub(super) restored: Option<bool>,
-    /// What is known of it meanwhile.
+    /// The progress of that verification.
     pub(super) health: Health,
     /// The slots that failed a check after the rollback.
     pub(super) unhealthy: BTreeSet<LogicalNodeId>,
     /// The steps that a hold may mark.
     pub(super) steps: StepLog,
-    /// Whether it was handed over to be taken back.
-    pub(super) handover: Handover,
+    pub(super) handoff: Handoff,
 }
 
-impl From<&OpenOperation> for Open {
+impl From<&OpenOperation> for Operation {
     fn from(OpenOperation { row, steps }: &OpenOperation) -> Self {
         Self {
             id: row.id,
@@ -95,23 +93,22 @@ impl From<&OpenOperation> for Open {
             health: if row.restored == Some(true) { Health::Verified } else { Health::Unchecked },
             unhealthy: BTreeSet::new(),
             steps: StepLog::of(steps),
-            handover: Handover::default(),
+            handoff: Handoff::default(),
         }
     }
 }
 
-impl Open {
-    /// True if it goes back.
+impl Operation {
     pub(crate) fn goes_back(&self) -> bool {
         self.direction == Direction::Rollback
     }
 }
 
-/// The open operations by group.
+/// The open operations, and the steps that are in flight.
 #[derive(Debug)]
 pub(crate) struct Operations {
-    pub(super) open: BTreeMap<GroupId, Open>,
-    unread: BTreeMap<OperationId, Unread>,
+    pub(super) open: BTreeMap<GroupId, Operation>,
+    unread: BTreeMap<OperationId, UnreadableOperation>,
     /// This driver's fence. Every operation and step carries it.
     pub(super) fence: Fence,
     pub(super) next_id: OperationId,
@@ -120,17 +117,17 @@ pub(crate) struct Operations {
     /// Checks of restored nodes that the event loop has yet to start.
     pub(super) checks: Vec<Check>,
     /// True if a rollback has ended or an operation was abandoned since this was last read.
-    pub(super) taken_back: bool,
+    pub(super) unblocked: bool,
 }
 
 impl Operations {
-    /// Takes back what the journal has open; `handed` are those that were handed over to be taken back.
+    /// Restores the open operations from the journal.
     pub(crate) fn restore(recovered: &Recovered) -> Self {
         let handed = handed_over(recovered);
         let open = recovered.open_operations.iter().map(|it| (it.row.group.clone(), it.into()));
-        let mut open: BTreeMap<GroupId, Open> = open.collect();
+        let mut open: BTreeMap<GroupId, Operation> = open.collect();
         for one in open.values_mut().filter(|one| !one.goes_back() && handed.contains(&one.id)) {
-            one.handover = Handover::Due;
+            one.handoff = Handoff::Due;
         }
         Self {
             open,
@@ -140,7 +137,7 @@ impl Operations {
             next_step: recovered.next_step,
             sent: SentSteps::of(&recovered.records),
             checks: Vec::new(),
-            taken_back: false,
+            unblocked: false,
         }
     }
 
@@ -150,77 +147,73 @@ impl Operations {
 
     /// True once after a rollback has ended, because edits that it blocked may now be accepted.
     pub(crate) fn take_unblocked(&mut self) -> bool {
-        std::mem::take(&mut self.taken_back)
+        std::mem::take(&mut self.unblocked)
     }
 
     /// True if the operation of `group` is rolling back.
     pub(crate) fn is_rolling_back(&self, group: &GroupId) -> bool {
-        self.get(group).is_some_and(Open::goes_back)
+        self.get(group).is_some_and(Operation::goes_back)
     }
 
-    /// The open operation of that number that cannot be read.
-    pub(crate) fn unread(&self, id: OperationId) -> Option<&Unread> {
+    /// The open operation `id`, if it is unreadable.
+    pub(crate) fn unread(&self, id: OperationId) -> Option<&UnreadableOperation> {
         self.unread.get(&id)
     }
 
-    /// Forgets an operation that cannot be read, which is over.
     pub(super) fn close_unread(&mut self, id: OperationId) {
         self.unread.remove(&id);
     }
 
-    /// The open operations of a group that cannot be read.
+    /// The unreadable open operations of `group`.
     pub(crate) fn unread_of(&self, group: &GroupId) -> Vec<OperationId> {
         let of = self.unread.iter().filter(|(_, one)| one.group == group.as_str());
         of.map(|(id, _)| *id).collect()
     }
 
-    /// The groups whose operation was handed over to be taken back and was not yet.
+    /// The groups that were handed off for a rollback which has not begun.
     pub(crate) fn handed_over(&self) -> impl Iterator<Item = &GroupId> {
-        let due = |open: &Open| open.handover != Handover::None;
+        let due = |open: &Operation| open.handoff != Handoff::None;
         self.open.iter().filter(move |(_, open)| due(open)).map(|(group, _)| group)
     }
 
-    /// Notes that an attempt was looked at, for what waits for that before it is taken back.
-    pub(crate) fn looked(&mut self, looked: &(LogicalNodeId, AttemptId)) {
+    /// Records an inspection that a handoff may be waiting for.
+    pub(crate) fn note_inspected(&mut self, target: &(LogicalNodeId, AttemptId)) {
         for open in self.open.values_mut() {
-            if let Handover::Looking(waiting) = &mut open.handover {
-                waiting.remove(looked);
+            if let Handoff::Inspecting(waiting) = &mut open.handoff {
+                waiting.remove(target);
             }
         }
     }
 
-    /// Opens one, and gives back the one that it takes the place of.
-    pub(super) fn open(&mut self, group: &GroupId, open: Open) -> Option<OperationId> {
+    /// Adds an operation, and returns the one that it supersedes.
+    pub(super) fn open(&mut self, group: &GroupId, open: Operation) -> Option<OperationId> {
         self.open.insert(group.clone(), open).map(|older| older.id)
     }
 
-    /// Forgets a group's operation, which is over.
-    pub(super) fn close(&mut self, group: &GroupId) -> Option<Open> {
+    pub(super) fn close(&mut self, group: &GroupId) -> Option<Operation> {
         self.open.remove(group)
     }
 
-    /// The operation that covers a group's steps.
+    /// The id of the operation that covers the steps of `group`.
     pub(crate) fn of(&self, group: &GroupId) -> Option<OperationId> {
         self.get(group).map(|open| open.id)
     }
 
-    /// All about it.
-    pub(crate) fn get(&self, group: &GroupId) -> Option<&Open> {
+    pub(crate) fn get(&self, group: &GroupId) -> Option<&Operation> {
         self.open.get(group)
     }
 
-    /// The same, to be changed.
-    pub(super) fn get_mut(&mut self, group: &GroupId) -> Option<&mut Open> {
+    pub(super) fn get_mut(&mut self, group: &GroupId) -> Option<&mut Operation> {
         self.open.get_mut(group)
     }
 
-    /// The open operation of that number, with its group.
-    pub(crate) fn find(&self, id: OperationId) -> Option<(&GroupId, &Open)> {
+    /// The open operation `id`, with its group.
+    pub(crate) fn find(&self, id: OperationId) -> Option<(&GroupId, &Operation)> {
         self.open.iter().find(|(_, open)| open.id == id)
     }
 
-    /// The groups whose operation goes back.
-    pub(crate) fn going_back(&self) -> impl Iterator<Item = &GroupId> {
+    /// The groups whose operation is rolling back.
+    pub(crate) fn rolling_back(&self) -> impl Iterator<Item = &GroupId> {
         self.open.iter().filter(|(_, open)| open.goes_back()).map(|(group, _)| group)
     }
 
@@ -235,11 +228,11 @@ impl Operations {
     }
 }
 
-/// The open operations that cannot be read, by their numbers.
-fn unread(unreadable: &[Unreadable]) -> BTreeMap<OperationId, Unread> {
+/// The unreadable open operations, by id.
+fn unread(unreadable: &[Unreadable]) -> BTreeMap<OperationId, UnreadableOperation> {
     let operations = unreadable.iter().filter(|bad| bad.kind == RowKind::Operation);
     let unread = |bad: &Unreadable| {
-        Some((bad.operation?, Unread { group: bad.key.clone(), why: bad.why.clone() }))
+        Some((bad.operation?, UnreadableOperation { group: bad.key.clone(), why: bad.why.clone() }))
     };
     operations.filter_map(unread).collect()
 }

@@ -1,4 +1,4 @@
-//! What an edit makes of the live shape: every verb is another shape, and every shape goes the same way from here.
+//! Turns an edit into a target shape. From here on, every kind of edit is planned in the same way.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,22 +15,22 @@ use crate::{
     view::{Edit, Refusal, RefusalKind, refusal::refuse},
 };
 
-/// What a word of an edit names.
+/// A group or slot that an edit names.
 enum Subject {
     Group(GroupId),
     Slot(LogicalNodeId),
 }
 
-/// What is asked of a workload.
+/// A requested change of a workload's run state.
 #[derive(Clone, Copy)]
-enum Ask {
-    Off,
-    On,
-    Anew,
+enum RunStateChange {
+    Stop,
+    Start,
+    Restart,
 }
 
 impl StateRef<'_> {
-    /// The shape that `edit` leads to: the live one itself if nothing changes.
+    /// The shape that `edit` leads to. This is the live shape itself if nothing changes.
     pub(crate) fn target(&self, edit: &Edit) -> Result<Arc<ClusterShape>, Refusal> {
         let live = self.shape;
         let target = match edit {
@@ -49,18 +49,19 @@ impl StateRef<'_> {
             }
             Edit::File { shape, .. } => {
                 if shape.uuid != live.uuid {
-                    let text = format!("the file is of run {} ({})", shape.run, shape.uuid);
-                    let here = format!("this driver has {} ({})", live.run, live.uuid);
+                    let text =
+                        format!("the config file belongs to run {} ({})", shape.run, shape.uuid);
+                    let here = format!("this driver supervises {} ({})", live.run, live.uuid);
                     return Err(refuse(RefusalKind::Invalid, format!("{text}; {here}")));
                 }
                 shape.check().map_err(|error| invalid(&error))?;
-                // What a client of another version sends carries that one's digests, which are never compared (C13).
+                // A client of another version may compute digests differently, so recompute them.
                 let shape = shape.redigested().with_rounds_of(live);
                 shape.at_generation(live.generation.next())
             }
-            Edit::Stop { subjects } => self.asked(subjects, Ask::Off)?,
-            Edit::Start { subjects } => self.asked(subjects, Ask::On)?,
-            Edit::Restart { subjects } => self.asked(subjects, Ask::Anew)?,
+            Edit::Stop { subjects } => self.with_run_state(subjects, RunStateChange::Stop)?,
+            Edit::Start { subjects } => self.with_run_state(subjects, RunStateChange::Start)?,
+            Edit::Restart { subjects } => self.with_run_state(subjects, RunStateChange::Restart)?,
             Edit::Run { groups } => self.run_again(groups)?,
             Edit::Remove { groups } => {
                 self.all_known(groups)?;
@@ -71,9 +72,9 @@ impl StateRef<'_> {
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         self.refuse_stranding(&target)?;
-        // A way back is never barred.
+        // Other edits, and rollbacks in particular, must never be blocked by this check.
         if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
-            self.refuse_misfits(&target)?;
+            self.refuse_unsupported(&target)?;
         }
         live.may_become(&target).map_err(|error| invalid(&error))?;
         Ok(if live.same_content(&target) { Arc::clone(live) } else { Arc::new(target) })
@@ -92,24 +93,29 @@ impl StateRef<'_> {
             || attempts.any(|attempt| attempt.revision == revision)
     }
 
-    /// Refuses what a file would be refused for, of the groups that grow or change: what is amiss already can shrink.
-    fn refuse_misfits(&self, target: &ClusterShape) -> Result<(), Refusal> {
-        let asks_more = |group: &RunNodeGroupSpec| {
+    /// Validates the groups that grow or change against their providers, as for a config file. A
+    /// group that is already invalid may still shrink.
+    fn refuse_unsupported(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        let grows_or_changes = |group: &RunNodeGroupSpec| {
             let live = self.shape.group(&group.group);
             live.is_none_or(|live| live.count < group.count || live.revision != group.revision)
         };
-        let (asking, others): (Vec<_>, Vec<_>) =
-            target.groups().partition(|group| asks_more(group));
-        let found =
-            self.providers.fit().problems(others.into_iter().chain(asking).map(Arc::as_ref), false);
-        let Some((group, problem)) = found.into_iter().find(|(group, _)| asks_more(group)) else {
+        let (growing, others): (Vec<_>, Vec<_>) =
+            target.groups().partition(|group| grows_or_changes(group));
+        let found = self
+            .providers
+            .fit()
+            .problems(others.into_iter().chain(growing).map(Arc::as_ref), false);
+        let Some((group, problem)) = found.into_iter().find(|(group, _)| grows_or_changes(group))
+        else {
             return Ok(());
         };
         let message = format!("group `{}`: {}", group.group, problem.message);
         Err(Refusal { hint: problem.hint, ..refuse(RefusalKind::Invalid, message) })
     }
 
-    /// Refuses to change a group with nodes at a provider that is not declared: nobody could end them (C4).
+    /// Refuses to change a group that has nodes at an undeclared provider, which could not be
+    /// removed.
     fn refuse_stranding(&self, target: &ClusterShape) -> Result<(), Refusal> {
         let changed =
             self.cluster.groups().filter(|(name, _)| self.shape.group(name) != target.group(name));
@@ -121,7 +127,7 @@ impl StateRef<'_> {
             return Ok(());
         };
         let (slot, provider) = (&one.slot, &one.spec.provider);
-        let message = format!("{slot} is at the provider `{provider}`, which is not declared");
+        let message = format!("{slot} runs on provider `{provider}`, which is not declared");
         let hint = format!("keep [provider.{provider}] in the file until its nodes are gone");
         Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) })
     }
@@ -142,8 +148,12 @@ impl StateRef<'_> {
         }
     }
 
-    /// The live shape with `ask` of each of `subjects`.
-    fn asked(&self, subjects: &[String], ask: Ask) -> Result<ClusterShape, Refusal> {
+    /// The live shape with `change` applied to each of `subjects`.
+    fn with_run_state(
+        &self,
+        subjects: &[String],
+        change: RunStateChange,
+    ) -> Result<ClusterShape, Refusal> {
         let mut powers: BTreeMap<GroupId, DesiredRunState> = BTreeMap::new();
         for name in subjects {
             let subject = self.subject(name)?;
@@ -155,23 +165,23 @@ impl StateRef<'_> {
                 return Err(self.unknown("group", group.as_str()));
             };
             let power = powers.entry(group.clone()).or_insert_with(|| spec.power.clone());
-            *power = match (&subject, ask) {
-                (Subject::Group(_), Ask::Off) => power.switched(true),
-                (Subject::Group(_), Ask::On) => power.switched(false),
-                (Subject::Group(_), Ask::Anew) => power.restarted(),
-                (Subject::Slot(slot), Ask::Off) => {
+            *power = match (&subject, change) {
+                (Subject::Group(_), RunStateChange::Stop) => power.switched(true),
+                (Subject::Group(_), RunStateChange::Start) => power.switched(false),
+                (Subject::Group(_), RunStateChange::Restart) => power.restarted(),
+                (Subject::Slot(slot), RunStateChange::Stop) => {
                     power.switched_slot(slot.index, true, spec.count)
                 }
-                (Subject::Slot(slot), Ask::On) => {
+                (Subject::Slot(slot), RunStateChange::Start) => {
                     power.switched_slot(slot.index, false, spec.count)
                 }
-                (Subject::Slot(slot), Ask::Anew) => power.restarted_slot(slot.index),
+                (Subject::Slot(slot), RunStateChange::Restart) => power.restarted_slot(slot.index),
             };
         }
         Ok(self.shape.with_power(powers))
     }
 
-    /// A group, or a slot that is wanted.
+    /// Resolves `name` to a declared group or slot.
     fn subject(&self, name: &str) -> Result<Subject, Refusal> {
         if let Ok(group) = name.parse::<GroupId>()
             && self.shape.group(&group).is_some()
@@ -180,11 +190,11 @@ impl StateRef<'_> {
         }
         match name.parse::<LogicalNodeId>() {
             Ok(slot) if self.shape.wanted(&slot).is_some() => Ok(Subject::Slot(slot)),
-            Ok(_) | Err(_) => Err(self.unknown("wanted slot or group", name)),
+            Ok(_) | Err(_) => Err(self.unknown("declared slot or group", name)),
         }
     }
 
-    /// The live shape with each of the named jobs asked to run again.
+    /// The live shape with each of the named jobs set to run again.
     fn run_again(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
         self.all_known(groups)?;
         let mut powers = BTreeMap::new();
@@ -196,27 +206,27 @@ impl StateRef<'_> {
     }
 }
 
-/// The group, if it is a job that may run.
+/// Returns `spec` if it is a job that is not stopped.
 fn job(spec: &RunNodeGroupSpec) -> Result<&RunNodeGroupSpec, Refusal> {
     let name = &spec.group;
     if spec.power.is_all_off() {
         return Err(Refusal {
-            hint: Some(format!("`levelhead start {name}` switches it on, then run it")),
-            ..refuse(RefusalKind::Invalid, format!("group `{name}` is switched off"))
+            hint: Some(format!("run `levelhead start {name}` first")),
+            ..refuse(RefusalKind::Invalid, format!("group `{name}` is stopped"))
         });
     }
     if spec.policy.kind == GroupKind::Job {
         return Ok(spec);
     }
     Err(Refusal {
-        hint: Some(format!("`levelhead restart {name}` lets its workloads begin anew")),
-        ..refuse(RefusalKind::Invalid, format!("group `{name}` is no job"))
+        hint: Some(format!("to restart a service, run `levelhead restart {name}`")),
+        ..refuse(RefusalKind::Invalid, format!("group `{name}` is not a job"))
     })
 }
 
-/// A group that another one waits for cannot go alone.
+/// The refusal to remove a group that another one depends on.
 fn still_needed(error: &ShapeError) -> Refusal {
-    let hint = "take its dependents away as well, or their gates out of the file first";
+    let hint = "remove the groups that depend on it too, or first remove it from their `after` in the config file";
     Refusal { hint: Some(hint.to_owned()), ..invalid(error) }
 }
 

@@ -1,4 +1,4 @@
-//! Guardrails at the driver: which edits are judged, and how a refusal and a demand are told to every face.
+//! Applies guardrails to plans, and words their refusals.
 
 use reconciler_core::{
     desired::{ClusterShape, Demand},
@@ -8,8 +8,8 @@ use reconciler_core::{
 
 use crate::view::{DemandView, Edit, Refusal, RefusalKind, refusal::refuse};
 
-/// True for what changes the wish. What only finishes, pauses or takes back what was confirmed is not judged: the way
-/// out of a hold stays open (P6).
+/// True if guardrails apply to `edit`. They do not apply to edits that only finish, pause or roll
+/// back a confirmed change, so that a hold can always be resolved.
 pub(crate) const fn is_judged(edit: &Edit) -> bool {
     match edit {
         Edit::Counts { .. }
@@ -28,7 +28,7 @@ pub(crate) const fn is_judged(edit: &Edit) -> bool {
     }
 }
 
-/// What must be said to confirm `plan`, which answers `edit`.
+/// The extra confirmation that `plan` requires, if any. Fails if a guardrail forbids the plan.
 pub(crate) fn demanded(
     edit_is_judged: bool,
     plan: &LifecyclePlan,
@@ -40,12 +40,12 @@ pub(crate) fn demanded(
     }
     judge(plan, base, target).map_err(|breach| {
         let text = Redacted::new(&breach.to_string());
-        let hint = "plan less, or apply a file that lifts the guardrail first, and this after it";
+        let hint =
+            "make a smaller change, or first apply a config file that only relaxes the guardrail";
         Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, text.as_str()) }
     })
 }
 
-/// A demand as faces see it.
 pub(crate) fn demand_view(demanded: &Demanded) -> DemandView {
     let reasons = demanded.reasons.iter().map(|reason| Redacted::new(reason).as_str().to_owned());
     DemandView {
@@ -55,21 +55,21 @@ pub(crate) fn demand_view(demanded: &Demanded) -> DemandView {
     }
 }
 
-/// Refuses a confirmation that says less than is demanded.
+/// Checks that `typed` meets the required confirmation.
 pub(crate) fn check(demanded: Option<&Demanded>, typed: Option<&str>) -> Result<(), Refusal> {
     demanded.map_or(Ok(()), |demanded| demand_view(demanded).check(typed))
 }
 
 impl DemandView {
-    /// What says enough on the command line.
+    /// The value for `--typed` that meets this demand.
     pub fn word(&self) -> &str {
         if self.confirm == Demand::Name.as_str() { &self.name } else { Demand::Yes.as_str() }
     }
 
-    /// Refuses a confirmation that says less than this.
+    /// Checks that `typed` meets this demand.
     ///
     /// # Errors
-    /// Says what is wanted, and how it is said.
+    /// Fails with the confirmation that is required, and a hint on how to give it.
     pub fn check(&self, typed: Option<&str>) -> Result<(), Refusal> {
         let by_name = self.confirm == Demand::Name.as_str();
         let demand = if by_name { Demand::Name } else { Demand::Yes };
@@ -78,10 +78,10 @@ impl DemandView {
         }
         let what = match demand {
             Demand::Yes => "an explicit yes".to_owned(),
-            Demand::Name => format!("the name `{}`, typed", self.name),
+            Demand::Name => format!("typing the name `{}`", self.name),
         };
-        let text = format!("a guardrail wants {what}: {}", self.reasons.join("; "));
-        let hint = format!("confirm it by hand, or add --typed {}", self.word());
+        let text = format!("a guardrail requires {what}: {}", self.reasons.join("; "));
+        let hint = format!("confirm it interactively, or add --typed {}", self.word());
         Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, text) })
     }
 }

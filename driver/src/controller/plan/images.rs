@@ -1,4 +1,5 @@
-//! The images of a plan: looked up before it is made, bound into its hash, and locked as it is confirmed (D16).
+//! The images of a plan. They are resolved before planning, included in the plan's hash, and locked
+//! when it is confirmed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,55 +12,54 @@ use reconciler_core::{
 
 use crate::view::{Refusal, RefusalKind, refusal::refuse};
 
-/// The images that a plan needs, and what their providers said of each.
+/// The images that a plan needs, with each provider's response.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Images {
     needs: Vec<ImageNeed>,
-    /// In the order of the needs; none until they were asked for.
+    /// In the order of `needs`. Empty until the lookup has run.
     answers: Vec<ImageResponse>,
 }
 
 impl Images {
-    /// Images that nobody asked for yet.
     pub(crate) const fn new(needs: Vec<ImageNeed>) -> Self {
         Self { needs, answers: Vec::new() }
     }
 
-    /// True if both are about the same.
+    /// True if both need the same images.
     pub(crate) fn is_about(&self, other: &Self) -> bool {
         self.needs == other.needs
     }
 
-    /// The questions that find them, and change nothing.
-    pub(crate) fn looks(&self) -> Vec<ImageRequest> {
+    /// The requests that resolve the images without changing anything.
+    pub(crate) fn lookups(&self) -> Vec<ImageRequest> {
         let want =
             |need: &ImageNeed| if need.is_in_use { ImageWant::Locked } else { ImageWant::Present };
-        self.needs.iter().map(|need| ask(need, want(need))).collect()
+        self.needs.iter().map(|need| request(need, want(need))).collect()
     }
 
-    /// Takes the answers to `looks`; refuses what cannot be had.
+    /// Stores the responses to `lookups`. Refuses an image that is unavailable.
     pub(crate) fn found(&mut self, answers: Vec<ImageResponse>) -> Result<(), Refusal> {
         self.answers = answers;
-        self.all().try_for_each(judge)
+        self.all().try_for_each(check_response)
     }
 
-    /// What makes revisions that come into use run what was found.
+    /// The requests that lock each new revision to the image that was resolved.
     pub(crate) fn locks(&self) -> Vec<ImageRequest> {
         let want = |answer: &ImageResponse| match answer {
             Ok(Some(id)) => ImageWant::Lock(id.clone()),
             Ok(None) => ImageWant::Fetch,
-            Err(_away) => ImageWant::Unlock,
+            Err(_unreachable) => ImageWant::Unlock,
         };
         let fresh = self.all().filter(|(need, _)| !need.is_in_use);
-        fresh.map(|(need, answer)| ask(need, want(answer))).collect()
+        fresh.map(|(need, answer)| request(need, want(answer))).collect()
     }
 
-    /// Refuses what could not be had, by the answers to `locks`.
+    /// Checks the responses to `locks`. Refuses an image that is unavailable.
     pub(crate) fn locked(&self, answers: &[ImageResponse]) -> Result<(), Refusal> {
-        self.needs.iter().filter(|need| !need.is_in_use).zip(answers).try_for_each(judge)
+        self.needs.iter().filter(|need| !need.is_in_use).zip(answers).try_for_each(check_response)
     }
 
-    /// Adds what was found to what the providers say of themselves, which the hash of a plan covers.
+    /// Adds the image ids to the provider texts that the plan's hash covers.
     pub(crate) fn bind(&self, texts: &mut BTreeMap<ProviderName, String>) {
         for (need, id) in self.ids() {
             if let Some(text) = texts.get_mut(&need.group.spec.provider) {
@@ -68,7 +68,7 @@ impl Images {
         }
     }
 
-    /// What was found, by group.
+    /// The image id of each group.
     pub(crate) fn view(&self) -> BTreeMap<GroupId, String> {
         self.ids().map(|(need, id)| (need.group.group.clone(), id.to_owned())).collect()
     }
@@ -82,7 +82,7 @@ impl Images {
     }
 }
 
-fn ask(ImageNeed { group, .. }: &ImageNeed, want: ImageWant) -> ImageRequest {
+fn request(ImageNeed { group, .. }: &ImageNeed, want: ImageWant) -> ImageRequest {
     ImageRequest {
         provider: group.spec.provider.clone(),
         revision: group.revision,
@@ -92,13 +92,15 @@ fn ask(ImageNeed { group, .. }: &ImageNeed, want: ImageWant) -> ImageRequest {
     }
 }
 
-/// Where nobody can tell, only what would cost nodes is refused: a provider that is away stops no other (P4).
-fn judge((need, answer): (&ImageNeed, &ImageResponse)) -> Result<(), Refusal> {
+/// Refuses an invalid image. If the provider is only unreachable, refuses only a plan that would
+/// replace nodes, so that one provider's outage does not block the others.
+fn check_response((need, answer): (&ImageNeed, &ImageResponse)) -> Result<(), Refusal> {
     match answer {
         Err(failure) if need.replaces || failure.class == FailureClass::Invalid => {
             let (group, why) = (&need.group.group, &failure.message);
-            let message = format!("the image of group {group} cannot be had: {why}");
-            let hint = "check `shape.image`, and that its provider has it; then plan again";
+            let message = format!("the image of group {group} is unavailable: {why}");
+            let hint =
+                "check `shape.image` and that the provider can get that image, then plan again";
             Err(Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, message) })
         }
         Ok(_) | Err(_) => Ok(()),

@@ -1,4 +1,4 @@
-//! Edits become plans, plans become confirmed shapes: the one way by which desired state changes.
+//! Makes plans from edits, and checks requests to confirm them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,8 +28,8 @@ use super::{
     images::Images,
     prerequisites::{Checks, MissingPrerequisite},
     recent_plans::RecentPlans,
-    recovery::Recovers,
-    secrets::Needs,
+    recovery::RecoveryBinding,
+    secrets::SecretNeeds,
     to_view::{note_surge_data, plan_view},
     update_control::pauses,
 };
@@ -41,7 +41,7 @@ use crate::{
     },
 };
 
-/// Everything that one plan is made from, as of one moment. Shares the records with the driver.
+/// The inputs of one plan, captured at one moment. The records are shared with the controller.
 pub(crate) struct PlanJob {
     cluster: ClusterState,
     secrets: Secrets,
@@ -53,15 +53,15 @@ pub(crate) struct PlanJob {
     serial: PlanSerial,
     parallelism: u32,
     now: Timestamp,
-    /// What a recovery is bound to beside the plan.
-    recovers: Option<Recovers>,
-    /// True if guardrails judge it.
+    /// For a recovery, the operation that the hash also covers.
+    recovers: Option<RecoveryBinding>,
+    /// True if guardrails apply.
     is_judged: bool,
     /// True for a rollback.
     goes_back: bool,
     /// The groups whose nodes may have slot data.
     with_data: BTreeSet<GroupId>,
-    /// The images that it needs; what is known of them is part of its hash.
+    /// The images that the plan needs. Their ids are part of its hash.
     images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
     warnings: Vec<Warning>,
@@ -70,7 +70,7 @@ pub(crate) struct PlanJob {
 impl PlanJob {
     /// The image lookups to run before [`Self::view`].
     pub(crate) fn image_requests(&self) -> Vec<ImageRequest> {
-        self.images.looks()
+        self.images.lookups()
     }
 
     /// Stores the responses to [`Self::image_requests`]. Refuses an image that is unavailable.
@@ -90,13 +90,13 @@ impl PlanJob {
         checked: Checks,
     ) -> Approval {
         let needs = self.needs(&plan);
-        if checked.is_at_hand || (needs.is_empty() && checked.images.locks().is_empty()) {
+        if checked.is_complete || (needs.is_empty() && checked.images.locks().is_empty()) {
             return Approval::Approved { plan: Box::new(plan), instead };
         }
-        Approval::Needs(MissingPrerequisite::Supply(checked.images, needs))
+        Approval::Needs(MissingPrerequisite::LockAndSecrets(checked.images, needs))
     }
 
-    /// Makes the plan; costs the number of nodes.
+    /// Makes the plan. Takes time proportional to the number of nodes.
     pub(crate) fn plan(&self) -> Result<LifecyclePlan, Refusal> {
         let mut capabilities = self.capabilities.clone();
         self.images.bind(&mut capabilities);
@@ -115,13 +115,13 @@ impl PlanJob {
             };
             Refusal { hint, ..refuse(RefusalKind::Forbidden, error.to_string()) }
         })?;
-        capacity::refuse_beyond(&plan, &self.target, &self.declared)?;
+        capacity::check_capacity(&plan, &self.target, &self.declared)?;
         plan.hash = self.recovers.as_ref().map_or(plan.hash, |recovers| recovers.hash(plan.hash));
         Ok(plan)
     }
 
-    /// Takes over the images that were looked up; false if it needs others.
-    fn takes(&mut self, checked: &Checks) -> bool {
+    /// Adopts the images that were resolved. Returns false if this plan needs different ones.
+    fn adopt_images(&mut self, checked: &Checks) -> bool {
         let same = self.images.is_about(&checked.images);
         if same {
             self.images.clone_from(&checked.images);
@@ -130,16 +130,16 @@ impl PlanJob {
     }
 
     /// The secrets that `plan` needs.
-    fn needs(&self, plan: &LifecyclePlan) -> Needs {
-        Needs::of(plan, &self.cluster, &self.target)
+    fn needs(&self, plan: &LifecyclePlan) -> SecretNeeds {
+        SecretNeeds::of(plan, &self.cluster, &self.target)
     }
 
-    /// What its guardrails want said to confirm `plan`.
+    /// The extra confirmation that guardrails require for `plan`.
     fn demanded(&self, plan: &LifecyclePlan) -> Result<Option<Demanded>, Refusal> {
         guardrails::demanded(self.is_judged, plan, &self.base, &self.target)
     }
 
-    /// Makes the plan as it is shown, if nothing forbids it and what it needs can be had; reads files.
+    /// Makes the plan, checks its guardrails and secrets, and returns its view. Reads files.
     pub(crate) fn view(&self) -> Result<PlanView, Refusal> {
         let plan = self.plan()?;
         let demanded = self.demanded(&plan)?;
@@ -148,7 +148,6 @@ impl PlanJob {
         Ok(PlanView { demand, ..self.view_of(&plan) })
     }
 
-    /// The plan as it is shown.
     fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
         let drift = classify(&self.cluster, &self.target, None);
         let warnings = warnings::as_drift(&self.warnings, &self.cluster, &self.target);
@@ -157,7 +156,7 @@ impl PlanJob {
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);
-        // A recovery is worth carrying out also where no step follows.
+        // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none();
         view
     }
@@ -214,7 +213,7 @@ impl Planner {
         project(state.cluster, &input, Scope::Slots(slots), now).map(|plan| plan.hash)
     }
 
-    /// What a plan of `edit` needs of the present moment; made anywhere, also beside the loop.
+    /// Captures the inputs for a plan of `edit`.
     pub(crate) fn prepare(
         &self,
         state: StateRef<'_>,
@@ -222,13 +221,13 @@ impl Planner {
         now: Timestamp,
     ) -> Result<PlanJob, Refusal> {
         let target = state.target(edit)?;
-        state.refuse_while_going_back(edit, &target)?;
+        state.refuse_during_rollback(edit, &target)?;
         let mut cluster = state.cluster.clone();
         for fact in pauses(edit).chain(state.recovery_facts(edit)) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
         let mut needs = image_needs(&cluster, state.shape, &target);
-        // An operation goes back to what ran, also where nothing of that is left.
+        // A recovery returns to a revision that has run before, even if none of its nodes is left.
         for need in &mut needs {
             need.is_in_use |= matches!(edit, Edit::Recover { .. });
         }
@@ -256,7 +255,7 @@ impl Planner {
         })
     }
 
-    /// Confirms the plan of `edit` if it is the one that was shown, or else is consented to as well (P3, R85).
+    /// Approves the current plan of `edit` if `consent` covers it and the guardrails are met.
     pub(crate) fn review(
         &self,
         (state, history): (StateRef<'_>, &History),
@@ -267,7 +266,7 @@ impl Planner {
         now: Timestamp,
     ) -> Result<Approval, Refusal> {
         if used {
-            // That what was recovered is open no more says more than that its hash was used.
+            // That the operation is closed is a more useful error than that the hash was used.
             if let Edit::Recover { operation, .. } = edit {
                 state.still_open(*operation)?;
             }
@@ -275,8 +274,8 @@ impl Planner {
         }
         state.providers.backends().check(state.cluster)?;
         let mut job = self.prepare(state, edit, now)?;
-        if !job.takes(&checked) {
-            return Ok(Approval::Needs(MissingPrerequisite::Look(job.images)));
+        if !job.adopt_images(&checked) {
+            return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
         let plan = job.plan()?;
         if !consent.covers(&plan) {
@@ -289,7 +288,8 @@ impl Planner {
         Ok(job.approve(plan, instead, checked))
     }
 
-    /// Plans `edit` and confirms that very plan, once what it needs is at hand: for a file that applies itself.
+    /// Approves the current plan of `edit` without a hash, for a file that is applied
+    /// automatically.
     pub(crate) fn review_file(
         &self,
         state: StateRef<'_>,
@@ -300,8 +300,8 @@ impl Planner {
     ) -> Result<Approval, Refusal> {
         state.providers.backends().check_reload(state.cluster)?;
         let mut job = self.prepare(state, edit, now)?;
-        if !job.takes(&checked) {
-            return Ok(Approval::Needs(MissingPrerequisite::Look(job.images)));
+        if !job.adopt_images(&checked) {
+            return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
         let plan = job.plan()?;
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
@@ -310,6 +310,6 @@ impl Planner {
 }
 
 fn stale(message: &str) -> Refusal {
-    let hint = "make the plan again, look at it, and confirm its new hash".to_owned();
+    let hint = "plan again, review the result and confirm the new hash".to_owned();
     Refusal { hint: Some(hint), ..refuse(RefusalKind::Stale, message) }
 }

@@ -1,21 +1,21 @@
-//! What a confirmation has asked for away from the loop, and what it still has to.
+//! The checks of images and secrets that run outside the event loop before a plan is confirmed.
 
-use super::{images::Images, secrets::Needs};
+use super::{images::Images, secrets::SecretNeeds};
 
-/// How far the checks of a confirmation have come.
+/// The progress of those checks for one confirmation.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
-    /// The images that were looked up.
+    /// The images that were resolved.
     pub(crate) images: Images,
-    /// True if they are locked, and all secrets were there a moment ago.
-    pub(crate) is_at_hand: bool,
+    /// True if the images are locked, and all secrets were readable a moment ago.
+    pub(crate) is_complete: bool,
 }
 
-/// What a confirmation waits for.
+/// The check that a confirmation needs next.
 #[derive(Debug)]
 pub(crate) enum MissingPrerequisite {
-    /// A look at these images, without which its hash is not known.
-    Look(Images),
-    /// It is consented to: these images are to be locked, and these secrets asked for.
-    Supply(Images, Needs),
+    /// Resolve these images. The plan's hash depends on them.
+    Images(Images),
+    /// The plan is approved. Lock these images, and check that these secrets are readable.
+    LockAndSecrets(Images, SecretNeeds),
 }

@@ -1,4 +1,4 @@
-//! What the plans that were shown last are bound to, so that one that is stale by now can say what moved since.
+//! Caches the inputs of recently shown plans, so that a stale plan's error can say what changed.
 
 use std::{
     collections::VecDeque,
@@ -10,28 +10,29 @@ use reconciler_core::id::PlanHash;
 
 use crate::view::{Basis, EventView, PlanView};
 
-/// Plans that are kept: a person looks at one or two, and their text is that of the whole fleet.
-const SHOWN_MAX: usize = 4;
-/// How much of what happened lately is told where the plan itself is not known here any more.
-const NEWS_MAX: usize = 5;
+/// The number of plans to keep. People compare one or two, and each entry describes the whole
+/// fleet.
+const PLANS_MAX: usize = 4;
+/// The number of recent events to show for a plan that is not in the cache.
+const EVENTS_MAX: usize = 5;
 
-/// The last plans that were shown; shared with those who make plans beside the loop.
+/// The cache. Clones share it with the threads that make plans.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecentPlans {
     plans: Arc<Mutex<VecDeque<(PlanHash, Basis)>>>,
 }
 
 impl RecentPlans {
-    /// Keeps what `plan` is bound to.
+    /// Stores the inputs of `plan`.
     pub(crate) fn keep(&self, plan: &PlanView) {
         let mut plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
         plans.retain(|(hash, _)| *hash != plan.hash);
-        plans.truncate(SHOWN_MAX.saturating_sub(1));
+        plans.truncate(PLANS_MAX.saturating_sub(1));
         plans.push_front((plan.hash, plan.basis()));
     }
 
-    /// What moved between the plan with `hash` and the `present` one, a line each; where that plan was not shown here,
-    /// the newest of `events`.
+    /// Describes, one per line, what changed between the plan with `hash` and the `present` one. If
+    /// that plan is not cached, lists the newest `events` instead.
     pub(crate) fn moved(
         &self,
         hash: PlanHash,
@@ -54,20 +55,20 @@ impl RecentPlans {
     }
 }
 
-/// What happened lately, by `events` from the newest on: of the run, and of each of a few others, the last.
+/// The latest event of the run and of a few other subjects. `events` must be newest first.
 pub(crate) fn news(events: impl Iterator<Item = EventView>) -> Vec<String> {
     let mut last: Vec<EventView> = Vec::new();
     // Convergence follows every change, and would hide what the change was.
     for event in events.filter(|event| event.kind != "converged") {
         let known = last.iter().any(|known| known.subject == event.subject);
         let is_of_run = event.subject == Subject::Run.to_string();
-        if !known && (is_of_run || last.len() < NEWS_MAX) {
+        if !known && (is_of_run || last.len() < EVENTS_MAX) {
             last.push(event);
         }
     }
     let line = |event: &EventView| {
         let EventView { subject, kind, text, .. } = event;
-        format!("lately: {subject}: {kind}: {text}")
+        format!("recent event: {subject}: {kind}: {text}")
     };
     last.iter().map(line).collect()
 }

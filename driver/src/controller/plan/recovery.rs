@@ -1,7 +1,7 @@
-//! What a person does to an open operation: gone on with, taken back, or closed where it stands (R136, R139).
+//! Validates and plans a recovery: resuming, rolling back or closing an open operation.
 //!
-//! Each is an edit like any other: shown as a plan on what is observed, and confirmed by its hash, which is bound to
-//! exactly this operation, its plan and its fence.
+//! A recovery is planned and confirmed like any other edit. Its hash also covers the operation,
+//! that operation's plan and its fence.
 
 use reconciler_core::{
     canonical::Canon,
@@ -15,8 +15,8 @@ use reconciler_core::{
 use crate::{
     controller::{
         operation::{
-            handoff::{doubted, doubtful_of},
-            table::{Open, Unread},
+            handoff::{ambiguous_slot, attempts_to_inspect},
+            table::{Operation, UnreadableOperation},
         },
         state::{Mode, StateRef, group_hold},
     },
@@ -24,20 +24,20 @@ use crate::{
 };
 
 impl StateRef<'_> {
-    /// The open operation of that number with its group.
-    fn recoverable(&self, id: OperationId) -> Result<(&GroupId, &Open), Refusal> {
+    /// The open operation `id`, with its group.
+    fn recoverable(&self, id: OperationId) -> Result<(&GroupId, &Operation), Refusal> {
         self.operations.find(id).ok_or_else(|| Refusal {
-            hint: Some("`levelhead recovery` lists what is open".to_owned()),
+            hint: Some("run `levelhead recovery` to list the open operations".to_owned()),
             ..refuse(RefusalKind::Invalid, format!("operation {id} is not open"))
         })
     }
 
-    /// Refuses the number of an operation that is not open.
+    /// Fails if operation `id` is not open.
     pub(crate) fn still_open(&self, id: OperationId) -> Result<(), Refusal> {
         if self.operations.unread(id).is_some() { Ok(()) } else { self.recoverable(id).map(drop) }
     }
 
-    /// The shape that a verb leads to; nothing where it changes none.
+    /// The shape that `verb` leads to, or `None` if the shape stays the same.
     pub(crate) fn recovered(
         &self,
         id: OperationId,
@@ -47,58 +47,59 @@ impl StateRef<'_> {
             hint: Some(hint.to_owned()),
             ..refuse(RefusalKind::Forbidden, message)
         };
-        let in_the_dark = || {
-            let message = format!("nobody can tell how far operation {id} came");
-            let hint = format!("`levelhead recovery release {id}` closes it where it stands");
+        let unknown_progress = || {
+            let message = format!("the progress of operation {id} is unknown");
+            let hint = format!("run `levelhead recovery release {id}` to close it unfinished");
             Err(forbid(message, &hint))
         };
         if self.operations.unread(id).is_some() {
-            return if verb == RecoveryVerb::Release { Ok(None) } else { in_the_dark() };
+            return if verb == RecoveryVerb::Release { Ok(None) } else { unknown_progress() };
         }
         let (group, open) = self.recoverable(id)?;
         let unreadable = group_hold(self.cluster, group).is_some_and(HoldCode::is_of_operation);
         if unreadable && verb != RecoveryVerb::Release {
-            return in_the_dark();
+            return unknown_progress();
         }
         if verb != RecoveryVerb::Rollback {
             return Ok(None);
         }
-        let resume = format!("`levelhead recovery resume {id}` goes on with it");
+        let resume = format!("run `levelhead recovery resume {id}` to continue it");
         if open.goes_back() {
-            return Err(forbid(format!("operation {id} is being taken back already"), &resume));
+            return Err(forbid(format!("operation {id} is already being rolled back"), &resume));
         }
         let Some(compensation) = &open.compensation else {
-            let message = format!(
-                "operation {id} repairs what was declared before it; there is nothing to go back to"
-            );
+            let message = format!("operation {id} is a repair, so it has no rollback target");
             return Err(forbid(message, &resume));
         };
-        if let Some(slot) = doubted(self.cluster, group) {
-            let message = format!("nobody can say yet what became of the last effect on {slot}");
+        if let Some(slot) = ambiguous_slot(self.cluster, group) {
+            let message = format!("the outcome of the last action on {slot} is still unknown");
             return Err(forbid(
                 message,
-                &format!("`levelhead explain {slot}` says what is awaited"),
+                &format!("run `levelhead explain {slot}` to see what it is waiting for"),
             ));
         }
         let target = compensation.restored(group, self.shape);
         let target = target.map_err(|error| {
-            let message = format!("operation {id} cannot be taken back alone: {error}");
+            let message = format!("operation {id} cannot be rolled back on its own: {error}");
             forbid(message, &resume)
         })?;
         if self.shape.same_content(&target) {
-            let message = format!("the shape is what it was before operation {id}");
+            let message = format!(
+                "nothing to roll back: the desired state is the same as before operation {id}"
+            );
             return Err(forbid(message, &resume));
         }
         Ok(Some(target))
     }
 
-    /// What a recovery does to the observed state before its plan is made: the holds of its group end.
+    /// The facts that a recovery applies before it is planned: they end the holds of its group.
     pub(crate) fn recovery_facts(&self, edit: &Edit) -> Vec<Fact> {
         let Some(group) = self.recovered_group(edit) else { return Vec::new() };
         released(self.cluster, &group)
     }
 
-    /// The group of a recovery whose holds end with it: not while another operation of it cannot be read.
+    /// The group whose holds a recovery ends. Closing an unreadable operation ends none while the
+    /// group has another one.
     fn recovered_group(&self, edit: &Edit) -> Option<GroupId> {
         let Edit::Recover { operation, .. } = edit else { return None };
         let unread = self.operations.unread(*operation);
@@ -111,20 +112,20 @@ impl StateRef<'_> {
         all_goes.then_some(group)
     }
 
-    /// What the hash of a recovery is bound to beside its plan.
-    pub(crate) fn recovers(&self, edit: &Edit) -> Option<Recovers> {
+    /// The operation that the hash of a recovery covers.
+    pub(crate) fn recovers(&self, edit: &Edit) -> Option<RecoveryBinding> {
         let Edit::Recover { operation, verb } = edit else { return None };
         let of = if let Some(unread) = self.operations.unread(*operation) {
-            Recovered::Unread(*operation, unread.clone())
+            RecoveredOperation::Unreadable(*operation, unread.clone())
         } else {
             let (group, open) = self.operations.find(*operation)?;
-            Recovered::Open(group.clone(), Box::new(open.clone()))
+            RecoveredOperation::Open(group.clone(), Box::new(open.clone()))
         };
-        Some(Recovers { verb: *verb, of })
+        Some(RecoveryBinding { verb: *verb, of })
     }
 
-    /// Refuses to declare a group anew while it is being taken back (R95); a group that goes is not kept by that.
-    pub(crate) fn refuse_while_going_back(
+    /// Refuses to change a group during its rollback, unless the group is being removed or is held.
+    pub(crate) fn refuse_during_rollback(
         &self,
         edit: &Edit,
         target: &ClusterShape,
@@ -132,7 +133,7 @@ impl StateRef<'_> {
         if matches!(edit, Edit::Recover { .. } | Edit::Rollback { .. }) {
             return Ok(());
         }
-        for group in self.operations.going_back().chain(self.operations.handed_over()) {
+        for group in self.operations.rolling_back().chain(self.operations.handed_over()) {
             let (before, after) = (self.shape.group(group), target.group(group));
             let Some(open) = self.operations.get(group) else { continue };
             let held = self.cluster.group(group).is_some_and(|state| state.hold().is_some());
@@ -144,28 +145,30 @@ impl StateRef<'_> {
             let (message, hint) = if open.goes_back() {
                 let hint = match self.mode {
                     Mode::Driving => {
-                        format!("wait for it; `levelhead recovery show {id}` says how far it is")
+                        format!(
+                            "wait for it to finish; `levelhead recovery show {id}` shows its progress"
+                        )
                     }
                     Mode::ObserveOnly => format!("levelhead recovery resume {id}"),
                 };
-                (format!("`{group}` is being taken back by operation {id}"), hint)
+                (format!("`{group}` is being rolled back by operation {id}"), hint)
             } else {
-                let hint = format!("`levelhead recovery show {id}` says what leads on");
-                (format!("operation {id} of `{group}` was handed over to be taken back"), hint)
+                let hint = format!("run `levelhead recovery show {id}` to see the options");
+                (format!("operation {id} of `{group}` was handed off for rollback"), hint)
             };
             return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) });
         }
         Ok(())
     }
 
-    /// The attempts in doubt that are looked at by id before a recovery is shown or done.
-    pub(crate) fn recovery_looks(&self, edit: &Edit) -> Vec<(LogicalNodeId, AttemptId)> {
+    /// The attempts to inspect before a recovery is planned or confirmed.
+    pub(crate) fn recovery_inspections(&self, edit: &Edit) -> Vec<(LogicalNodeId, AttemptId)> {
         let group = self.recovered_group(edit);
-        group.map_or_else(Vec::new, |group| doubtful_of(self.cluster, &group))
+        group.map_or_else(Vec::new, |group| attempts_to_inspect(self.cluster, &group))
     }
 }
 
-/// The release of everything that holds a group or a slot of it.
+/// The facts that end every hold on `group` and its slots.
 fn released(cluster: &ClusterState, group: &GroupId) -> Vec<Fact> {
     let Some(state) = cluster.group(group) else { return Vec::new() };
     let own = state.hold().map(|_| Fact::ReleasedGroup(group.clone()));
@@ -175,34 +178,32 @@ fn released(cluster: &ClusterState, group: &GroupId) -> Vec<Fact> {
     own.into_iter().chain(slots).collect()
 }
 
-/// What the hash of a recovery is bound to beside its plan: exactly this operation, and what becomes of it (R139).
-pub(crate) struct Recovers {
+/// The operation and verb that the hash of a recovery covers in addition to its plan.
+pub(crate) struct RecoveryBinding {
     verb: RecoveryVerb,
-    of: Recovered,
+    of: RecoveredOperation,
 }
 
-/// What is recovered, as it stands.
-enum Recovered {
-    /// An operation that is gone by.
-    Open(GroupId, Box<Open>),
-    /// One that nobody can read.
-    Unread(OperationId, Unread),
+/// The operation that is being recovered.
+enum RecoveredOperation {
+    Open(GroupId, Box<Operation>),
+    Unreadable(OperationId, UnreadableOperation),
 }
 
-impl Recovers {
+impl RecoveryBinding {
     /// The hash of the recovery whose plan has the hash `plan`.
     pub(crate) fn hash(&self, plan: PlanHash) -> PlanHash {
         let mut parts =
             vec![("recovery", Canon::text(self.verb.as_str())), ("plan", Canon::show(plan))];
         parts.extend(match &self.of {
-            Recovered::Open(group, open) => vec![
+            RecoveredOperation::Open(group, open) => vec![
                 ("operation", Canon::num(open.id.get())),
                 ("group", Canon::text(group.as_str())),
                 ("of-plan", Canon::show(open.plan)),
                 ("of-fence", Canon::num(open.fence.get())),
                 ("direction", Canon::text(open.direction.as_str())),
             ],
-            Recovered::Unread(id, unread) => vec![
+            RecoveredOperation::Unreadable(id, unread) => vec![
                 ("operation", Canon::num(id.get())),
                 ("group", Canon::text(&unread.group)),
                 ("unread", Canon::text(unread.why.as_str())),
@@ -213,7 +214,7 @@ impl Recovers {
     }
 }
 
-/// True for an edit after which a driver that waited for it goes on waiting.
+/// True if `edit` only closes an operation. A driver that only observes then stays in that mode.
 pub(crate) const fn closes_only(edit: &Edit) -> bool {
     matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. })
 }

@@ -1,5 +1,5 @@
-//! The secrets that a plan needs, asked for before anything is done under it (R88), and those that were given before
-//! this driver began.
+//! Checks that the secrets of a plan are readable before it is confirmed, and registers those that
+//! existing nodes received.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +15,10 @@ use reconciler_core::{
 
 use crate::view::{Refusal, RefusalKind, refusal::refuse};
 
-/// What helps where a secret cannot be had.
-const HINT: &str = "put it where its reference says, for the driver or, without one, for this command; then plan again";
+const HINT: &str = "make the referenced file or variable available to the driver (or to this command if no driver is running), then plan again";
 
-/// Takes notice of every secret that nodes may have been given so far, before anything of them is read (P8).
+/// Registers every secret that a node may have received. Call it before reading any node's output,
+/// so that the output can be redacted.
 pub(crate) fn expect(recovered: &Recovered, secrets: &Secrets) {
     let shape = recovered.shape.iter().flat_map(|row| row.shape.groups());
     let wanted = shape.map(|group| (&group.group, &group.spec));
@@ -33,7 +33,7 @@ pub(crate) fn expect(recovered: &Recovered, secrets: &Secrets) {
     }
 }
 
-/// The secrets of one kind of node, and who needs them.
+/// The secrets of one revision of a group, and the slots that need them.
 #[derive(Debug)]
 struct Need {
     group: GroupId,
@@ -41,15 +41,15 @@ struct Need {
     slots: BTreeSet<LogicalNodeId>,
 }
 
-/// Every secret that a plan needs. What it takes to ask for them may block; finding out that there are some does not.
+/// The secrets that a plan needs. Collecting them does no I/O, but checking them may block.
 #[derive(Debug, Default)]
-pub(crate) struct Needs(Vec<Need>);
+pub(crate) struct SecretNeeds(Vec<Need>);
 
-impl Needs {
-    /// What the steps of `plan` that make or start something need.
+impl SecretNeeds {
+    /// Collects the secrets for the steps of `plan` that create or start a node.
     pub(crate) fn of(plan: &LifecyclePlan, cluster: &ClusterState, target: &ClusterShape) -> Self {
         let mut all: BTreeMap<_, Need> = BTreeMap::new();
-        for step in plan.steps.iter().filter(|step| begins(step)) {
+        for step in plan.steps.iter().filter(|step| starts_node(step)) {
             let Some(boot) = boot(step, cluster, target).filter(|b| !b.secret_env.is_empty())
             else {
                 continue;
@@ -65,12 +65,12 @@ impl Needs {
         Self(all.into_values().collect())
     }
 
-    /// True if there is nothing to ask for.
     pub(crate) const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Refuses what cannot be had now; names each, and where it lacks. Reads files: not for the loop's thread.
+    /// Fails with a line for each secret that cannot be read. Reads files, so do not call it on the
+    /// event loop.
     pub(crate) fn check(&self, secrets: &Secrets) -> Result<(), Refusal> {
         let mut lines = Vec::new();
         for Need { group, boot, slots } in &self.0 {
@@ -80,23 +80,23 @@ impl Needs {
         }
         let message = match lines.len() {
             0 => return Ok(()),
-            1 => "a secret cannot be had".to_owned(),
-            n => format!("{n} secrets cannot be had"),
+            1 => "a secret is unavailable".to_owned(),
+            n => format!("{n} secrets are unavailable"),
         };
         let hint = Some(HINT.to_owned());
         Err(Refusal { moved: lines, hint, ..refuse(RefusalKind::Forbidden, message) })
     }
 }
 
-/// True for a step whose node is to run afterwards. What ends a node goes on without its secrets.
-fn begins(step: &PlanStep) -> bool {
+/// True for a step that creates or starts a node. Stopping one needs no secrets.
+fn starts_node(step: &PlanStep) -> bool {
     matches!(
         step.action,
         ActionKind::Command(CommandKind::CreateLease | CommandKind::StartBootstrap)
     )
 }
 
-/// How the node of a step comes up: as declared, or as what is there where it begins anew.
+/// The boot settings for a step: the declared ones, or the record's if an old revision restarts.
 fn boot<'a>(
     step: &PlanStep,
     cluster: &'a ClusterState,
@@ -111,7 +111,7 @@ fn boot<'a>(
 }
 
 fn line(group: &GroupId, slots: &BTreeSet<LogicalNodeId>, missing: &Missing) -> String {
-    /// Slots that are named; the number says the rest.
+    /// The number of slots that are listed by name.
     const NAMED: usize = 8;
     let named: Vec<_> = slots.iter().take(NAMED).map(ToString::to_string).collect();
     let rest = match slots.len().saturating_sub(NAMED) {

@@ -1,5 +1,4 @@
-//! What is done to an update that is under way: paused, let go on, taken back by an operator or, when it failed, by
-//! the driver itself under a plan of its own (D4, D10).
+//! Validates edits that pause, resume or roll back a rolling update.
 
 use std::sync::Arc;
 
@@ -15,11 +14,11 @@ use crate::{
     view::{Edit, Refusal, RefusalKind, refusal::refuse},
 };
 
-/// What an edit does to updates beside the shape.
+/// The facts with which `edit` pauses or resumes updates.
 pub(crate) fn pauses(edit: &Edit) -> impl Iterator<Item = Fact> + '_ {
     let (groups, paused) = match edit {
         Edit::Pause { groups } => (groups.as_slice(), true),
-        // What goes back goes on.
+        // A rollback also resumes a paused update.
         Edit::Resume { groups } | Edit::Rollback { groups } => (groups.as_slice(), false),
         Edit::None
         | Edit::Counts { .. }
@@ -36,7 +35,7 @@ pub(crate) fn pauses(edit: &Edit) -> impl Iterator<Item = Fact> + '_ {
 }
 
 impl StateRef<'_> {
-    /// The shape of a pause, which is the live one; refuses to pause what is not under way, or is so already.
+    /// Checks that each of `groups` has an update to pause or resume, and returns the live shape.
     pub(crate) fn may_pause(
         &self,
         groups: &[GroupId],
@@ -45,9 +44,9 @@ impl StateRef<'_> {
         self.all_known(groups)?;
         for group in groups {
             let message = match self.cluster.rollout(group) {
-                None => format!("there is no update of `{group}` under way"),
+                None => format!("`{group}` has no update in progress"),
                 Some(rollout) if rollout.paused && paused => {
-                    format!("the update of `{group}` is paused already")
+                    format!("the update of `{group}` is already paused")
                 }
                 Some(rollout) if !rollout.paused && !paused => {
                     format!("the update of `{group}` is not paused")
@@ -60,20 +59,19 @@ impl StateRef<'_> {
         Ok(Arc::clone(self.shape))
     }
 
-    /// Which updates are under way, and which of them are paused.
+    /// Lists the updates in progress, for a hint.
     fn updates(&self) -> String {
-        let told = |(group, rollout): (&GroupId, &Rollout)| {
+        let describe = |(group, rollout): (&GroupId, &Rollout)| {
             format!("{group}{}", if rollout.paused { " (paused)" } else { "" })
         };
-        let known: Vec<String> = self.cluster.rollouts().map(told).collect();
+        let known: Vec<String> = self.cluster.rollouts().map(describe).collect();
         if known.is_empty() {
-            return "no update is under way; `levelhead status` says how the groups stand"
-                .to_owned();
+            return "no update is in progress; run `levelhead status` to see the groups".to_owned();
         }
-        format!("updates are under way of: {}", known.join(", "))
+        format!("updates in progress: {}", known.join(", "))
     }
 
-    /// The live shape with `groups` at what served before their updates.
+    /// The live shape with `groups` at the revisions that they had before their updates.
     pub(crate) fn rolled_back(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
         self.all_known(groups)?;
         let mut specs = Vec::new();
@@ -81,14 +79,14 @@ impl StateRef<'_> {
         for group in groups {
             let (rollout, live) = (self.cluster.rollout(group), self.shape.group(group));
             let Some((rollout, live)) = rollout.zip(live) else {
-                let message = format!("there is no update of `{group}` under way to take back");
-                let hint =
-                    "to undo one that is over, put the old file back and apply it".to_owned();
+                let message = format!("`{group}` has no update in progress to roll back");
+                let hint = "to undo a finished update, restore the old config file and apply it"
+                    .to_owned();
                 return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) });
             };
             let prior = rollout.rollback_target(live.revision).map_err(|none| {
-                let message = format!("the update of `{group}` cannot be taken back: {none}");
-                let hint = "declare in the file what is to run, and apply it".to_owned();
+                let message = format!("the update of `{group}` cannot be rolled back: {none}");
+                let hint = "fix the group in the config file and apply it".to_owned();
                 let hint = (none == RollbackUnavailable::NothingServed).then_some(hint);
                 Refusal { hint, ..refuse(RefusalKind::Invalid, message) }
             })?;

@@ -1,7 +1,8 @@
-//! Letting agents in: who shows a token is judged by the record, and welcomed once its seal is on disk.
+//! Handles join requests. An agent is checked against its node's record, and is welcomed only once
+//! its seal is in the journal.
 //!
-//! A welcome that went out before that could be followed by a second one: a driver that dies in between leaves nothing
-//! that tells its successor who showed the token first.
+//! If the welcome went out earlier and the driver crashed, the next driver would not know which
+//! agent used the token first, and could welcome a second one.
 
 use checkpoint::store::Ticket;
 use executor::agent::protocol::Welcome;
@@ -12,131 +13,148 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::registry::{Agents, HEARTBEAT, Seat};
+use super::registry::{AgentConnection, Agents, HEARTBEAT};
 use crate::{
     mailbox::agent::{JoinRejection, JoinRequest},
     runtime::context::Context,
     util::clock::millis,
 };
 
-/// Why one waits whose token another shows at this moment.
-const OCCUPIED: JoinRejection = JoinRejection { why: "another agent is being let in", again: true };
-/// Why one is to come back whose seal was not written down.
-const UNWRITTEN: JoinRejection = JoinRejection { why: "it could not be written down", again: true };
+/// Another agent is joining with the same token.
+const OCCUPIED: JoinRejection =
+    JoinRejection { why: "another agent is joining with the same token", again: true };
+/// The journal rejected the commit with the agent's seal.
+const UNWRITTEN: JoinRejection =
+    JoinRejection { why: "the driver could not write the join to its journal", again: true };
 
 impl Agents {
-    /// Lets an agent in or turns it away; has it wait where that cannot be said yet, until `until` at most.
-    pub(super) fn judge(&mut self, cx: &mut Context, knock: JoinRequest, until: Instant) {
-        let occupied = self.entering.contains_key(&knock.attempt);
-        match if occupied { Err(OCCUPIED) } else { self.admission(cx, &knock) } {
-            Ok(welcome) if is_sealed(cx, &knock, welcome.session) => {
-                // One that comes back is not lost any more.
-                tell_joined(cx, &knock, welcome.session);
-                self.register(cx, knock, welcome);
+    /// Accepts or rejects an agent. If that cannot be decided yet, the request waits until `until`.
+    pub(super) fn handle_join_request(
+        &mut self,
+        cx: &mut Context,
+        request: JoinRequest,
+        until: Instant,
+    ) {
+        let occupied = self.joining.contains_key(&request.attempt);
+        match if occupied { Err(OCCUPIED) } else { self.admission(cx, &request) } {
+            Ok(welcome) if is_sealed(cx, &request, welcome.session) => {
+                // An agent that reconnects no longer counts as lost.
+                report_joined(cx, &request, welcome.session);
+                self.register(cx, request, welcome);
             }
-            Ok(welcome) => self.enter(cx, knock, welcome.session),
+            Ok(welcome) => self.begin_join(cx, request, welcome.session),
             Err(JoinRejection { again: true, .. }) if Instant::now() < until => {
-                self.waiting.insert((knock.slot.clone(), knock.connection), until, knock);
+                self.waiting.insert((request.slot.clone(), request.connection), until, request);
             }
-            Err(turned) => turn_away(knock, turned),
+            Err(rejection) => reject(request, rejection),
         }
     }
 
-    /// Judges those anew that wait for what becomes of `slot`.
-    pub(crate) fn judge_waiting(&mut self, cx: &mut Context, slot: &LogicalNodeId) {
+    /// Retries the requests that wait for the record of `slot` to change.
+    pub(crate) fn retry_waiting(&mut self, cx: &mut Context, slot: &LogicalNodeId) {
         if self.waiting.next_at().is_none() {
             return;
         }
         let range = (slot.clone(), 0)..=(slot.clone(), u64::MAX);
-        for (until, knock) in self.waiting.take_range(range) {
-            self.judge(cx, knock, until);
+        for (until, request) in self.waiting.take_range(range) {
+            self.handle_join_request(cx, request, until);
         }
     }
 
-    /// Turns those away who waited long enough.
-    pub(super) fn end_waiting(&mut self, cx: &mut Context, now: Instant) {
-        for knock in self.waiting.take_due(now) {
-            self.judge(cx, knock, now);
+    /// Decides the requests that have waited until their deadline.
+    pub(super) fn expire_waiting(&mut self, cx: &mut Context, now: Instant) {
+        for request in self.waiting.take_due(now) {
+            self.handle_join_request(cx, request, now);
         }
     }
 
-    /// Notes that the pass that ran last folded the seals of those who enter, and that `ticket` writes them down.
-    pub(crate) fn note_entering(&mut self, cx: &mut Context, ticket: Option<Ticket>) {
+    /// Records that the last pass folded the seals of the joining agents, and that `ticket`
+    /// journals them.
+    pub(crate) fn note_pass(&mut self, cx: &mut Context, ticket: Option<Ticket>) {
         for attempt in std::mem::take(&mut self.unfolded) {
-            let Some(knock) = self.entering.get(&attempt) else { continue };
-            let record = attempt_of(cx, knock);
+            let Some(request) = self.joining.get(&attempt) else { continue };
+            let record = attempt_of(cx, request);
             let is_folded = record.is_some_and(|one| {
                 one.agent.as_ref().is_some_and(|agent| {
-                    agent.seal == knock.seal && one.stage.session() == Some(agent.session)
+                    agent.seal == request.seal && one.stage.session() == Some(agent.session)
                 })
             });
             match ticket.filter(|_| is_folded) {
-                Some(ticket) => self.unanswered.push_back((ticket, attempt)),
-                None => self.end_entering(cx, attempt, false),
+                Some(ticket) => self.uncommitted.push_back((ticket, attempt)),
+                None => self.finish_join(cx, attempt, false),
             }
         }
     }
 
-    /// Lets those in whose seals are on disk with `ticket`; those whose seals the journal refused come back.
-    pub(crate) fn settle_entering(&mut self, cx: &mut Context, ticket: Ticket, is_kept: bool) {
-        while self.unanswered.front().is_some_and(|(waits, _)| *waits <= ticket) {
-            let Some((_, attempt)) = self.unanswered.pop_front() else { return };
-            self.end_entering(cx, attempt, is_kept);
+    /// Welcomes the agents whose seals were in the commit of `ticket`. If the journal rejected it,
+    /// asks them to retry.
+    pub(crate) fn note_commit_result(
+        &mut self,
+        cx: &mut Context,
+        ticket: Ticket,
+        is_durable: bool,
+    ) {
+        while self.uncommitted.front().is_some_and(|(waits, _)| *waits <= ticket) {
+            let Some((_, attempt)) = self.uncommitted.pop_front() else { return };
+            self.finish_join(cx, attempt, is_durable);
         }
     }
 
-    fn end_entering(&mut self, cx: &mut Context, attempt: Uuid, is_kept: bool) {
-        let Some(knock) = self.entering.remove(&attempt) else { return };
-        let slot = knock.slot.clone();
-        if is_kept {
-            match self.admission(cx, &knock) {
-                Ok(welcome) => self.register(cx, knock, welcome),
-                Err(turned) => turn_away(knock, turned),
+    fn finish_join(&mut self, cx: &mut Context, attempt: Uuid, is_durable: bool) {
+        let Some(request) = self.joining.remove(&attempt) else { return };
+        let slot = request.slot.clone();
+        if is_durable {
+            match self.admission(cx, &request) {
+                Ok(welcome) => self.register(cx, request, welcome),
+                Err(rejection) => reject(request, rejection),
             }
         } else {
-            // What is folded is to be written still before anybody is let in by it.
+            // The seal is already folded. It must be journaled before any agent is accepted with
+            // it.
             cx.controller.mark_unwritten(slot.clone());
-            turn_away(knock, UNWRITTEN);
+            reject(request, UNWRITTEN);
         }
-        self.judge_waiting(cx, &slot);
+        self.retry_waiting(cx, &slot);
     }
 
-    fn admission(&self, cx: &Context, knock: &JoinRequest) -> Result<Welcome, JoinRejection> {
-        let gone = JoinRejection { why: "there is no such attempt", again: false };
-        let record = attempt_of(cx, knock).ok_or(gone)?;
-        let seated = self.seats.get(&knock.attempt).map(|seat| (seat.session, seat.seal));
-        match record.admits(knock.seal, knock.session, seated) {
+    fn admission(&self, cx: &Context, request: &JoinRequest) -> Result<Welcome, JoinRejection> {
+        let gone = JoinRejection { why: "the agent's attempt no longer exists", again: false };
+        let record = attempt_of(cx, request).ok_or(gone)?;
+        let connected =
+            self.connected.get(&request.attempt).map(|agent| (agent.session, agent.seal));
+        match record.admits(request.seal, request.session, connected) {
             Admission::Welcome(session) => Ok(Welcome {
                 session,
                 fence: cx.controller.fence(),
                 heartbeat_ms: millis(HEARTBEAT).get(),
-                // Its provider ends it by force after the whole grace: its end is told before that.
+                // The provider sends SIGKILL after the full grace period, so leave time to report
+                // the exit.
                 grace_ms: record.policy.stop_grace.get().saturating_mul(9) / 10,
             }),
             Admission::Later => {
-                Err(JoinRejection { why: "its start is still under way", again: true })
+                Err(JoinRejection { why: "the node is still starting", again: true })
             }
             Admission::Refused(why) => Err(JoinRejection { why, again: false }),
         }
     }
 
-    /// Has its seal written down first.
-    fn enter(&mut self, cx: &mut Context, knock: JoinRequest, session: SessionId) {
-        if tell_joined(cx, &knock, session) {
-            self.unfolded.push(knock.attempt);
-            self.entering.insert(knock.attempt, knock);
+    /// Starts to journal the agent's seal. The welcome follows once that is durable.
+    fn begin_join(&mut self, cx: &mut Context, request: JoinRequest, session: SessionId) {
+        if report_joined(cx, &request, session) {
+            self.unfolded.push(request.attempt);
+            self.joining.insert(request.attempt, request);
         }
     }
 
-    fn register(&mut self, cx: &Context, knock: JoinRequest, welcome: Welcome) {
-        let Some(attempt) = attempt_of(cx, &knock).map(|record| record.attempt) else { return };
+    fn register(&mut self, cx: &Context, request: JoinRequest, welcome: Welcome) {
+        let Some(attempt) = attempt_of(cx, &request).map(|record| record.attempt) else { return };
         let session = welcome.session;
-        let JoinRequest { slot, seal, connection, probe_options, to, answer, .. } = knock;
+        let JoinRequest { slot, seal, connection, probe_options, to, answer, .. } = request;
         if answer.send(Ok(welcome)).is_err() {
             return;
         }
-        self.missed.remove(&attempt.uuid);
-        let seat = Seat {
+        self.disconnected.remove(&attempt.uuid);
+        let agent = AgentConnection {
             slot,
             attempt,
             session,
@@ -146,35 +164,35 @@ impl Agents {
             to,
             output: Vec::new(),
         };
-        self.seats.insert(attempt.uuid, seat);
+        self.connected.insert(attempt.uuid, agent);
     }
 }
 
-fn turn_away(knock: JoinRequest, turned: JoinRejection) {
-    tracing::info!(slot = %knock.slot, attempt = %knock.attempt, why = turned.why, "an agent was turned away");
-    // One that went away meanwhile needs no answer.
-    drop(knock.answer.send(Err(turned)));
+fn reject(request: JoinRequest, rejection: JoinRejection) {
+    tracing::info!(slot = %request.slot, attempt = %request.attempt, why = rejection.why, "rejected an agent");
+    // Sending fails only if the agent has disconnected.
+    drop(request.answer.send(Err(rejection)));
 }
 
-fn attempt_of<'a>(cx: &'a Context, knock: &JoinRequest) -> Option<&'a NodeRecord> {
-    let record = cx.controller.cluster().record(&knock.slot)?;
-    record.attempts().find(|one| one.attempt.uuid == knock.attempt)
+fn attempt_of<'a>(cx: &'a Context, request: &JoinRequest) -> Option<&'a NodeRecord> {
+    let record = cx.controller.cluster().record(&request.slot)?;
+    record.attempts().find(|one| one.attempt.uuid == request.attempt)
 }
 
-/// True if the journal has its seal: nobody enters for its attempt, and what is folded is written.
-fn is_sealed(cx: &Context, knock: &JoinRequest, session: SessionId) -> bool {
-    let agent = attempt_of(cx, knock).and_then(|record| record.agent.as_ref());
-    let is_known = agent.is_some_and(|one| one.session == session && one.seal == knock.seal);
-    is_known && !cx.controller.recorder().is_unwritten(&knock.slot)
+/// True if the agent's seal is folded and journaled.
+fn is_sealed(cx: &Context, request: &JoinRequest, session: SessionId) -> bool {
+    let agent = attempt_of(cx, request).and_then(|record| record.agent.as_ref());
+    let is_known = agent.is_some_and(|one| one.session == session && one.seal == request.seal);
+    is_known && !cx.controller.recorder().is_unwritten(&request.slot)
 }
 
-/// Folds that it joined, with the next pass.
-fn tell_joined(cx: &mut Context, knock: &JoinRequest, session: SessionId) -> bool {
-    let Some(attempt) = attempt_of(cx, knock).map(|record| record.attempt) else {
+/// Queues the fact that the agent has joined. Returns false if its attempt is gone.
+fn report_joined(cx: &mut Context, request: &JoinRequest, session: SessionId) -> bool {
+    let Some(attempt) = attempt_of(cx, request).map(|record| record.attempt) else {
         return false;
     };
-    let news = AgentNews::Joined(knock.seal);
-    cx.facts.push(Fact::Agent { slot: knock.slot.clone(), attempt, session, news });
+    let news = AgentNews::Joined(request.seal);
+    cx.facts.push(Fact::Agent { slot: request.slot.clone(), attempt, session, news });
     cx.facts.set_trigger("agent");
     true
 }

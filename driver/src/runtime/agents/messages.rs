@@ -1,4 +1,4 @@
-//! Hearing agents: their door is opened, and what they say turns into facts. Who is let in stands in `admitting`.
+//! Starts the agent listener, and turns the agents' messages into facts.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use reconciler_core::{
 use tokio::{sync::oneshot, time::Instant};
 
 use super::registry::{
-    Agents, DOOR_TIME, Entrance, KNOCK_TIME, MISSED_AFTER, Missed, OPEN_AGAIN, SEQ_BASE, Seat,
+    AgentConnection, Agents, Disconnected, JOIN_WAIT, LISTEN_RETRY, LISTEN_WAIT, LOST_AFTER,
+    ListenerState, SEQ_BASE,
 };
 use crate::{
     mailbox::agent::{AgentCommand, AgentEvent, ListenError, ListenRequest, Listening},
@@ -28,99 +29,113 @@ pub(crate) enum ProbeEvent {
 }
 
 impl Agents {
-    /// Has the door to agents opened once a group joins by them.
-    fn open_to_agents(&mut self, cx: &Context, now: Instant) {
-        if !matches!(self.entrance, Entrance::Shut(until) if until <= now) {
+    /// Starts the listener as soon as a group joins through agents.
+    fn start_listener(&mut self, cx: &Context, now: Instant) {
+        if !matches!(self.listener, ListenerState::Stopped(until) if until <= now) {
             return;
         }
-        let (Some(place), Some(doors)) = (&self.place, &self.doors) else { return };
+        let (Some(place), Some(listen_requests)) = (&self.config, &self.listen_requests) else {
+            return;
+        };
         let shape = cx.controller.shape();
-        if self.unasked == Some(shape.generation) {
+        if self.unused_in == Some(shape.generation) {
             return;
         }
         if !shape.groups().any(|group| group.spec.join == JoinMode::Agent) {
-            self.unasked = Some(shape.generation);
+            self.unused_in = Some(shape.generation);
             return;
         }
         let (place, identity) = (place.clone(), self.identity.clone());
-        self.entrance = match doors.send(ListenRequest { run: shape.uuid, place, identity }) {
-            Ok(()) => Entrance::Opening(now + DOOR_TIME),
-            // Nothing is served any more: the driver stops.
-            Err(_gone) => Entrance::Shut(now + OPEN_AGAIN),
-        };
+        self.listener =
+            match listen_requests.send(ListenRequest { run: shape.uuid, place, identity }) {
+                Ok(()) => ListenerState::Starting(now + LISTEN_WAIT),
+                // The API server has ended because the driver is stopping.
+                Err(_gone) => ListenerState::Stopped(now + LISTEN_RETRY),
+            };
     }
 
-    fn opened(&mut self, cx: &Context, opened: Result<Listening, ListenError>) {
-        match opened {
+    fn handle_listening(&mut self, cx: &Context, result: Result<Listening, ListenError>) {
+        match result {
             Ok(Listening { grants, address }) => {
-                tracing::info!(%address, "agents are listened to");
+                tracing::info!(%address, "listening for agents");
                 cx.controller.providers().secrets().open_to_agents(Arc::clone(&grants));
-                self.entrance = Entrance::Open;
+                self.listener = ListenerState::Running;
             }
             Err(error) => {
                 let cause = std::error::Error::source(&error).map(ToString::to_string);
                 tracing::error!(%error, cause, "agents cannot join");
-                self.entrance = Entrance::Shut(Instant::now() + OPEN_AGAIN);
+                self.listener = ListenerState::Stopped(Instant::now() + LISTEN_RETRY);
             }
         }
     }
 
-    /// Takes what comes of an agent.
-    pub(crate) fn hear(&mut self, cx: &mut Context, event: AgentEvent) -> Option<ProbeEvent> {
+    /// Handles an event from the listener. Returns it if it concerns a probe.
+    pub(crate) fn handle_agent_event(
+        &mut self,
+        cx: &mut Context,
+        event: AgentEvent,
+    ) -> Option<ProbeEvent> {
         match event {
-            AgentEvent::Listening(opened) => self.opened(cx, opened),
-            AgentEvent::Join(knock) => self.judge(cx, knock, Instant::now() + KNOCK_TIME),
+            AgentEvent::Listening(result) => self.handle_listening(cx, result),
+            AgentEvent::Join(request) => {
+                self.handle_join_request(cx, request, Instant::now() + JOIN_WAIT)
+            }
             AgentEvent::Frame { attempt, connection, frame } => {
-                return self.said(cx, attempt, connection, frame);
+                return self.handle_frame(cx, attempt, connection, frame);
             }
             AgentEvent::Disconnected { attempt, connection } => {
-                self.seat(attempt, connection)?;
-                let Seat { slot, attempt, session, .. } = self.seats.remove(&attempt)?;
-                let lost_at = Instant::now() + MISSED_AFTER;
-                self.missed.insert(attempt.uuid, lost_at, Missed { slot, attempt, session });
+                self.current_connection(attempt, connection)?;
+                let AgentConnection { slot, attempt, session, .. } =
+                    self.connected.remove(&attempt)?;
+                let lost_at = Instant::now() + LOST_AFTER;
+                self.disconnected.insert(
+                    attempt.uuid,
+                    lost_at,
+                    Disconnected { slot, attempt, session },
+                );
                 return Some(ProbeEvent::Disconnected(attempt.uuid));
             }
         }
         None
     }
 
-    /// Does what is due about agents; notes who is missed for too long.
-    pub(crate) fn attend_agents(&mut self, cx: &mut Context, now: Instant) {
-        self.open_to_agents(cx, now);
-        self.end_waiting(cx, now);
+    /// Starts the listener if it is needed, and times out join requests.
+    pub(crate) fn poll(&mut self, cx: &mut Context, now: Instant) {
+        self.start_listener(cx, now);
+        self.expire_waiting(cx, now);
     }
 
     /// Reports the agents that have been disconnected for too long as lost.
     pub(crate) fn report_lost(&mut self, cx: &mut Context, now: Instant) {
-        for Missed { slot, attempt, session } in self.missed.take_due(now) {
+        for Disconnected { slot, attempt, session } in self.disconnected.take_due(now) {
             cx.facts.push(Fact::Agent { slot, attempt, session, news: AgentNews::Lost });
         }
     }
 
-    /// Misses the agents of a record that joined an earlier driver.
-    pub(crate) fn miss_agents(&mut self, record: &NodeRecord) {
-        let lost_at = Instant::now() + MISSED_AFTER;
+    /// Starts the reconnect timeout for the agents of `record` that joined an earlier driver.
+    pub(crate) fn await_reconnect(&mut self, record: &NodeRecord) {
+        let lost_at = Instant::now() + LOST_AFTER;
         for one in record.attempts() {
             let Some(agent) = &one.agent else { continue };
-            if agent.lost_since.is_none() && !self.seats.contains_key(&one.attempt.uuid) {
+            if agent.lost_since.is_none() && !self.connected.contains_key(&one.attempt.uuid) {
                 let (slot, attempt, session) = (one.slot.clone(), one.attempt, agent.session);
-                let missed = Missed { slot, attempt, session };
-                self.missed.insert(attempt.uuid, lost_at, missed);
+                let disconnected = Disconnected { slot, attempt, session };
+                self.disconnected.insert(attempt.uuid, lost_at, disconnected);
             }
         }
     }
 
-    fn said(
+    fn handle_frame(
         &mut self,
         cx: &mut Context,
         attempt: Uuid,
         connection: u64,
-        said: FromAgent,
+        frame: FromAgent,
     ) -> Option<ProbeEvent> {
-        let seat = self.seat(attempt, connection)?;
-        let (slot, attempt, session) = (seat.slot.clone(), seat.attempt, seat.session);
+        let agent = self.current_connection(attempt, connection)?;
+        let (slot, attempt, session) = (agent.slot.clone(), agent.attempt, agent.session);
         let last = |text: &str| cx.controller.providers().secrets().last_lines(&slot.group, text);
-        match said {
+        match frame {
             FromAgent::Stage { seq, stage, line } => {
                 if let Some(line) = line {
                     tracing::info!(%slot, ?stage, "{}", last(&line));
@@ -131,9 +146,9 @@ impl Agents {
             }
             FromAgent::Tail { seq, text } => {
                 if tracing::enabled!(tracing::Level::DEBUG) {
-                    tracing::debug!(%slot, seq, "its workload wrote: {}", last(&text));
+                    tracing::debug!(%slot, seq, "workload output: {}", last(&text));
                 }
-                seat.output = cx.controller.providers().secrets().lines(&slot.group, &text);
+                agent.output = cx.controller.providers().secrets().lines(&slot.group, &text);
             }
             FromAgent::Beat => {}
             FromAgent::Exit { seq: _, status, tail } => {
@@ -142,10 +157,10 @@ impl Agents {
                 let record = record.and_then(|record| record.of_attempt(attempt));
                 let workload = record.and_then(|one| one.exited_workload(session)).cloned();
                 let Some(workload) = workload else {
-                    seat.say(AgentCommand::Send(ToAgent::Taken));
+                    agent.send(AgentCommand::Send(ToAgent::Taken));
                     return None;
                 };
-                self.leaving.insert(attempt.uuid);
+                self.exiting.insert(attempt.uuid);
                 cx.facts.push(Fact::Exited { slot, attempt, workload, status, tail });
                 cx.facts.set_trigger("exit");
             }
@@ -156,35 +171,35 @@ impl Agents {
         None
     }
 
-    /// What the agent of a slot told last of what its workload wrote.
+    /// The last output that the agent of `slot` reported.
     pub(crate) fn output(&self, cx: &Context, slot: &LogicalNodeId) -> Result<OutputView, Refusal> {
         let attempts =
             cx.controller.cluster().record(slot).into_iter().flat_map(|one| one.attempts());
-        let seats = attempts.filter_map(|one| self.seats.get(&one.attempt.uuid));
-        let told = seats.map(|seat| OutputView {
+        let connected = attempts.filter_map(|one| self.connected.get(&one.attempt.uuid));
+        let views = connected.map(|agent| OutputView {
             slot: slot.clone(),
-            attempt: seat.attempt.ordinal,
-            lines: seat.output.iter().map(ToString::to_string).collect(),
+            attempt: agent.attempt.ordinal,
+            lines: agent.output.iter().map(ToString::to_string).collect(),
         });
-        told.into_iter().next().ok_or_else(|| {
-            let message = format!("no agent is heard that tells what `{slot}` writes");
+        views.into_iter().next().ok_or_else(|| {
+            let message = format!("cannot get the output of `{slot}`: its agent is not connected");
             refuse(RefusalKind::Invalid, message)
         })
     }
 
-    /// Lets those agents go whose end the commit of `ticket` writes down.
-    pub(crate) fn release_agents(&mut self, cx: &mut Context, ticket: Ticket) {
+    /// Acknowledges each exit that the commit of `ticket` journals, once that commit is durable.
+    pub(crate) fn acknowledge_exits(&mut self, cx: &mut Context, ticket: Ticket) {
         let cluster = cx.controller.cluster();
-        self.leaving.retain(|attempt| {
-            let Some(seat) = self.seats.get(attempt) else { return false };
-            let record = cluster.record(&seat.slot);
-            let record = record.and_then(|record| record.of_attempt(seat.attempt));
-            if record.is_some_and(|one| one.stage.session() == Some(seat.session)) {
+        self.exiting.retain(|attempt| {
+            let Some(agent) = self.connected.get(attempt) else { return false };
+            let record = cluster.record(&agent.slot);
+            let record = record.and_then(|record| record.of_attempt(agent.attempt));
+            if record.is_some_and(|one| one.stage.session() == Some(agent.session)) {
                 return true;
             }
             let (answer, written) = oneshot::channel();
             cx.journal.defer(ticket, (), answer);
-            seat.say(AgentCommand::AckExit(written));
+            agent.send(AgentCommand::AckExit(written));
             false
         });
     }

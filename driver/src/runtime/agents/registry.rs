@@ -1,7 +1,6 @@
-//! The agents that the loop hears: who is there, who knocks, who is missed, and what was asked of them.
+//! The agents that are connected, joining or disconnected.
 //!
-//! What is heard turns into the same facts that providers and probes give (`hearing`); nothing here is kept on disk,
-//! since an agent that comes back says anew what a driver must know.
+//! None of this is stored: an agent that reconnects repeats everything that a driver needs to know.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -22,146 +21,150 @@ use crate::{
     util::deadline_map::DeadlineMap,
 };
 
-/// How far apart heartbeats are.
+/// The interval between heartbeats.
 pub(super) const HEARTBEAT: Duration = Duration::from_secs(5);
-/// How long an agent may be away before that is noted: as long as its longest pause between two tries, and a little.
-pub(super) const MISSED_AFTER: Duration = Duration::from_secs(15);
-/// How long an agent whose start is still under way waits at the door.
-pub(super) const KNOCK_TIME: Duration = Duration::from_secs(30);
-/// Time between two tries to open the door.
-pub(super) const OPEN_AGAIN: Duration = Duration::from_secs(5);
-/// How long passes wait for a door that is being opened: what is started meanwhile would have nothing to tell its agent.
-pub(super) const DOOR_TIME: Duration = Duration::from_secs(2);
-/// What is added to the numbers of an agent's reports: they follow all those of the provider's, and their count starts
-/// anew with each agent.
+/// How long an agent may be disconnected before it counts as lost. This is slightly more than its
+/// longest reconnect delay.
+pub(super) const LOST_AFTER: Duration = Duration::from_secs(15);
+/// How long a join request may wait for its node's start to finish.
+pub(super) const JOIN_WAIT: Duration = Duration::from_secs(30);
+/// The delay before another attempt to start the listener.
+pub(super) const LISTEN_RETRY: Duration = Duration::from_secs(5);
+/// How long passes wait for the listener to start. A node that starts earlier would get no address
+/// or token for its agent.
+pub(super) const LISTEN_WAIT: Duration = Duration::from_secs(2);
+/// Added to the sequence numbers of an agent's reports. They start again with each agent, and must
+/// sort after the provider's.
 pub(super) const SEQ_BASE: u64 = 1 << 32;
 
-/// An agent that is there.
+/// A connected agent.
 #[derive(Debug)]
-pub(crate) struct Seat {
+pub(crate) struct AgentConnection {
     pub(super) slot: LogicalNodeId,
     pub(super) attempt: AttemptId,
     pub(super) session: SessionId,
-    /// What tells it from any other.
+    /// Distinguishes this agent from others that have the same token.
     pub(super) seal: AgentSeal,
     pub(super) connection: u64,
-    /// True if it runs probes with options.
+    /// True if the agent supports probe options.
     pub(super) probe_options: bool,
     pub(super) to: mpsc::UnboundedSender<AgentCommand>,
-    /// What its workload wrote last.
+    /// The last lines of the workload's output.
     pub(super) output: Vec<Redacted>,
 }
 
-/// An agent that was there and is not.
+/// An agent whose connection has closed.
 #[derive(Clone, Debug)]
-pub(super) struct Missed {
+pub(super) struct Disconnected {
     pub(super) slot: LogicalNodeId,
     pub(super) attempt: AttemptId,
     pub(super) session: SessionId,
 }
 
-/// Whether agents can come.
+/// The state of the agent listener.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Entrance {
-    /// They cannot; from then on it is tried to open it.
-    Shut(Instant),
-    /// It is being opened; passes wait for it until then.
-    Opening(Instant),
-    /// They can.
-    Open,
+pub(super) enum ListenerState {
+    /// Not running. It may be started from this time on.
+    Stopped(Instant),
+    /// Starting. Passes wait for it until this time.
+    Starting(Instant),
+    Running,
 }
 
-/// All that is known of agents.
+/// Tracks agents from their join request until their workload exits.
 #[derive(Debug)]
 pub(crate) struct Agents {
-    /// Where to listen, if this driver does at all.
-    pub(super) place: Option<AgentListenConfig>,
-    /// Where the identity is kept.
+    /// `None` if this driver accepts no agents.
+    pub(super) config: Option<AgentListenConfig>,
+    /// The file with the listener's key and certificate.
     pub(super) identity: PathBuf,
-    /// Where doors are opened and served.
-    pub(super) doors: Option<mpsc::UnboundedSender<ListenRequest>>,
-    pub(super) entrance: Entrance,
-    /// The generation of which no group joins by agents.
-    pub(super) unasked: Option<Generation>,
-    /// By attempt.
-    pub(super) seats: BTreeMap<Uuid, Seat>,
-    /// By attempt: who said that its workload ended, until that is written down.
-    pub(super) leaving: BTreeSet<Uuid>,
-    /// Who waits at the door, by slot and connection.
+    /// Asks the API server to start the listener.
+    pub(super) listen_requests: Option<mpsc::UnboundedSender<ListenRequest>>,
+    pub(super) listener: ListenerState,
+    /// A generation in which no group uses agents, cached to avoid scanning the shape in each step.
+    pub(super) unused_in: Option<Generation>,
+    /// Connected agents, by attempt.
+    pub(super) connected: BTreeMap<Uuid, AgentConnection>,
+    /// Attempts whose agent reported an exit that is not journaled yet.
+    pub(super) exiting: BTreeSet<Uuid>,
+    /// Join requests that cannot be decided yet, by slot and connection.
     pub(super) waiting: DeadlineMap<(LogicalNodeId, u64), JoinRequest>,
-    /// By attempt: who is let in once its seal is written down.
-    pub(super) entering: BTreeMap<Uuid, JoinRequest>,
-    /// The attempts of those whose seal is not folded yet.
+    /// Join requests that are accepted once their seal is journaled, by attempt.
+    pub(super) joining: BTreeMap<Uuid, JoinRequest>,
+    /// Joining attempts whose seal is not folded yet.
     pub(super) unfolded: Vec<Uuid>,
-    /// The attempts of those whose seal is in a commit that was not answered yet.
-    pub(super) unanswered: VecDeque<(Ticket, Uuid)>,
-    /// By attempt, until they count as lost.
-    pub(super) missed: DeadlineMap<Uuid, Missed>,
+    /// Joining attempts whose seal is in a commit that has no result yet.
+    pub(super) uncommitted: VecDeque<(Ticket, Uuid)>,
+    /// Disconnected agents, by attempt, until they count as lost.
+    pub(super) disconnected: DeadlineMap<Uuid, Disconnected>,
 }
 
 impl Agents {
     /// Sets the channel on which the API server takes requests to listen.
     pub(crate) fn set_listener(&mut self, requests: mpsc::UnboundedSender<ListenRequest>) {
-        self.doors = Some(requests);
+        self.listen_requests = Some(requests);
     }
 
     /// The connection of the agent that joined `session` of `attempt`.
-    pub(crate) fn connection(&self, attempt: Uuid, session: SessionId) -> Option<&Seat> {
-        self.seats.get(&attempt).filter(|seat| seat.session == session)
+    pub(crate) fn connection(&self, attempt: Uuid, session: SessionId) -> Option<&AgentConnection> {
+        self.connected.get(&attempt).filter(|agent| agent.session == session)
     }
 
     /// False if the agent of `attempt` is connected and too old to support probe options.
     pub(crate) fn supports_probe_options(&self, attempt: Uuid) -> bool {
-        self.seats.get(&attempt).is_none_or(|seat| seat.probe_options)
+        self.connected.get(&attempt).is_none_or(|agent| agent.probe_options)
     }
 
     /// Extends every timeout after the driver was paused.
     pub(crate) fn postpone(&mut self, by: Duration) {
-        self.missed.postpone(by);
+        self.disconnected.postpone(by);
         self.waiting.postpone(by);
     }
 
-    /// None yet.
-    pub(crate) fn new(place: Option<AgentListenConfig>, identity: PathBuf) -> Self {
+    pub(crate) fn new(config: Option<AgentListenConfig>, identity: PathBuf) -> Self {
         Self {
-            place,
+            config,
             identity,
-            doors: None,
-            entrance: Entrance::Shut(Instant::now()),
-            unasked: None,
-            seats: BTreeMap::new(),
-            leaving: BTreeSet::new(),
+            listen_requests: None,
+            listener: ListenerState::Stopped(Instant::now()),
+            unused_in: None,
+            connected: BTreeMap::new(),
+            exiting: BTreeSet::new(),
             waiting: DeadlineMap::new(),
-            entering: BTreeMap::new(),
+            joining: BTreeMap::new(),
             unfolded: Vec::new(),
-            unanswered: VecDeque::new(),
-            missed: DeadlineMap::new(),
+            uncommitted: VecDeque::new(),
+            disconnected: DeadlineMap::new(),
         }
     }
 
-    /// The seat of a connection that still has it.
-    pub(super) fn seat(&mut self, attempt: Uuid, connection: u64) -> Option<&mut Seat> {
-        self.seats.get_mut(&attempt).filter(|seat| seat.connection == connection)
+    /// The agent of `attempt`, unless a newer connection has replaced `connection`.
+    pub(super) fn current_connection(
+        &mut self,
+        attempt: Uuid,
+        connection: u64,
+    ) -> Option<&mut AgentConnection> {
+        self.connected.get_mut(&attempt).filter(|agent| agent.connection == connection)
     }
 
-    /// Until when passes wait for the door, if they do.
-    pub(crate) fn opening(&self) -> Option<Instant> {
-        match self.entrance {
-            Entrance::Opening(until) => Some(until).filter(|until| *until > Instant::now()),
-            Entrance::Shut(_) | Entrance::Open => None,
+    /// If the listener is starting, the time until which passes wait for it.
+    pub(crate) fn listener_starting_until(&self) -> Option<Instant> {
+        match self.listener {
+            ListenerState::Starting(until) => Some(until).filter(|until| *until > Instant::now()),
+            ListenerState::Stopped(_) | ListenerState::Running => None,
         }
     }
 
-    /// When something is due of itself.
+    /// When the next timeout expires.
     pub(crate) fn next_at(&self) -> Option<Instant> {
-        let times = [self.waiting.next_at(), self.missed.next_at()];
+        let times = [self.waiting.next_at(), self.disconnected.next_at()];
         times.into_iter().flatten().min()
     }
 }
 
-impl Seat {
-    /// Says something to it; one that is gone comes back.
-    pub(crate) fn say(&self, said: AgentCommand) {
-        drop(self.to.send(said));
+impl AgentConnection {
+    /// Sends a command. Nothing happens if the agent has disconnected.
+    pub(crate) fn send(&self, command: AgentCommand) {
+        drop(self.to.send(command));
     }
 }

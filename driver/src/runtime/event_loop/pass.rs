@@ -11,7 +11,7 @@ use crate::{
     controller::{Pass, operation::rollback::Check},
     runtime::{
         inventory::collect::{notify_provider, watch_workloads},
-        probes::schedule::Place,
+        probes::schedule::ProbeTarget,
     },
 };
 
@@ -73,7 +73,7 @@ impl EventLoop {
         let groups: Vec<GroupId> = self.cx.controller.operations().handed_over().cloned().collect();
         for group in groups {
             for (slot, attempt) in self.cx.controller.begin_handoff(&group) {
-                self.inventory.look(&self.cx, &slot, attempt);
+                self.inventory.inspect(&self.cx, &slot, attempt);
             }
             let controller = &self.cx.controller;
             if !controller.operations().is_handoff_ready(controller.cluster(), &group) {
@@ -106,7 +106,7 @@ impl EventLoop {
     fn end_pass(&mut self, pass: Pass) {
         let output = self.cx.controller.finish_pass(pass);
         let ticket = output.commit.map(|commit| self.submit_pass(commit));
-        self.agents.note_entering(&mut self.cx, ticket);
+        self.agents.note_pass(&mut self.cx, ticket);
         if !output.failed_updates.is_empty() {
             match self.cx.controller.roll_back_updates(&output.failed_updates, self.cx.now()) {
                 Ok(commit) => drop(self.cx.submit(commit)),
@@ -114,20 +114,22 @@ impl EventLoop {
             }
         }
         for (slot, attempt) in &output.inspections {
-            self.inventory.look(&self.cx, slot, *attempt);
+            self.inventory.inspect(&self.cx, slot, *attempt);
         }
         for Check { slot, attempt, probe } in self.cx.controller.take_checks() {
             match probe {
-                Some(kind) => {
-                    self.probes.run_probe(&mut self.cx, &self.agents, Place { slot, attempt, kind })
-                }
-                None => self.inventory.look(&self.cx, &slot, attempt),
+                Some(kind) => self.probes.run_probe(
+                    &mut self.cx,
+                    &self.agents,
+                    ProbeTarget { slot, attempt, kind },
+                ),
+                None => self.inventory.inspect(&self.cx, &slot, attempt),
             }
         }
         for slot in &output.changed {
             notify_provider(&self.cx, slot);
             self.supervise(slot, output.now);
-            self.agents.judge_waiting(&mut self.cx, slot);
+            self.agents.retry_waiting(&mut self.cx, slot);
         }
         self.cx.facts.set_pass_requested(output.again);
         if output.again {
@@ -145,7 +147,7 @@ impl EventLoop {
         let blocks = !commit.intents.is_empty() || self.cx.controller.operations().any_verified();
         let ticket = self.cx.submit(commit);
         self.cx.journal.set_barrier(blocks.then_some(ticket));
-        self.agents.release_agents(&mut self.cx, ticket);
+        self.agents.acknowledge_exits(&mut self.cx, ticket);
         self.pacer.note_commit();
         ticket
     }

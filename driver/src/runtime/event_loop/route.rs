@@ -19,7 +19,7 @@ impl EventLoop {
         match message {
             Message::Report(report) => self.handle_report(report),
             Message::Agent(event) => {
-                if let Some(event) = self.agents.hear(&mut self.cx, event) {
+                if let Some(event) = self.agents.handle_agent_event(&mut self.cx, event) {
                     self.probes.handle_agent_event(&mut self.cx, event);
                 }
             }
@@ -75,10 +75,11 @@ impl EventLoop {
                     tracing::info!(%slot, stage = ?observation.stage, "{line}");
                 }
                 let (seq, stage) = (observation.seq, observation.stage);
-                cx.facts.push_patiently(Fact::Session { slot, attempt, session, seq, stage });
+                cx.facts.push_batched(Fact::Session { slot, attempt, session, seq, stage });
             }
             Report::Listed { provider, listing, visibility } => {
-                if self.inventory.take_listing(cx, provider.clone(), listing, millis(visibility)) {
+                if self.inventory.handle_listing(cx, provider.clone(), listing, millis(visibility))
+                {
                     self.requests.note_listing(&provider);
                     self.reload.note_listing(cx.controller.providers().backends());
                 }
@@ -92,7 +93,7 @@ impl EventLoop {
                 self.inventory.handle_inspection(cx, target, look);
             }
             Report::Probed { slot, attempt, session, kind, probe, answer } => {
-                self.probes.take_answer(cx, (slot, attempt), (session, kind, probe), answer);
+                self.probes.handle_result(cx, (slot, attempt), (session, kind, probe), answer);
             }
             Report::Said { slot, attempt, session, tail } => {
                 cx.facts.push(Fact::Said { slot, attempt, session, tail });
@@ -116,9 +117,9 @@ impl EventLoop {
     /// Starts the inspections and listings that `request` needs, and answers it if there are none.
     fn observe_for(&mut self, request: Request) {
         let Some(edit) = request.edit() else { return self.answer(request) };
-        let attempts = self.cx.controller.state().recovery_looks(edit);
+        let attempts = self.cx.controller.state().recovery_inspections(edit);
         for (slot, attempt) in &attempts {
-            self.inventory.look(&self.cx, slot, *attempt);
+            self.inventory.inspect(&self.cx, slot, *attempt);
         }
         let (mut inspections, mut listings) = (BTreeSet::from_iter(attempts), BTreeSet::new());
         if !self.cx.controller.is_driving() {

@@ -23,20 +23,20 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long clients may take to read their last response before the socket is closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How a driver ended.
+/// The result of a graceful shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ended {
-    /// Why it stopped.
+    /// The reason that the driver stopped.
     pub reason: StopReason,
-    /// Effects whose outcome the next driver has to look for.
+    /// The number of effects that were still in flight. The next driver inspects their outcome.
     pub unfinished: usize,
 }
 
-/// Why a driver could not go on; nothing was dispatched that the journal does not know.
+/// The reason that a driver could not continue. Every effect that it dispatched is in the journal.
 #[derive(Debug, thiserror::Error)]
 pub enum DriveError {
     /// The journal failed.
-    #[error("the journal failed; no effect was sent without it")]
+    #[error("the journal failed, so the driver stopped; every action that it started is recorded")]
     Journal(#[source] StoreError),
 }
 
@@ -62,7 +62,7 @@ impl EventLoop {
             let socket = paths.socket();
             let serving = api::Serving { handle, paths, clock, listen, doors, inbox };
             if let Err(error) = api::serve(serving, closed).await {
-                tracing::error!(%error, socket = %socket.display(), "the control socket is not served");
+                tracing::error!(%error, socket = %socket.display(), "cannot serve the control socket");
             }
         });
         let mut watchers = self.spawn_watchers();
@@ -82,7 +82,8 @@ impl EventLoop {
         {
             tracing::debug!(%error, "cannot remove the control socket");
         }
-        // The run lock is released last, so that no other driver creates a socket before this point.
+        // The run lock is released last, so that no other driver creates a socket before this
+        // point.
         drop(cx.journal);
         ended
     }
@@ -101,7 +102,7 @@ impl EventLoop {
             tasks.spawn(async move {
                 let changed = || mailbox.send(Message::FileChanged).is_ok();
                 if let Err(error) = watch_file(&file, changed).await {
-                    tracing::error!(%error, file = %file.display(), "the file is not watched");
+                    tracing::error!(%error, file = %file.display(), "cannot watch the config file");
                 }
             });
         }

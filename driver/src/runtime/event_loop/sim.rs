@@ -58,7 +58,7 @@ impl EventLoop {
     pub(crate) fn snapshot(&self, now: Timestamp) -> Snapshot {
         let mut snapshot = Snapshot::live(&self.cx.controller, self.publisher.driver(), now);
         snapshot.observed = self.inventory.first_round_over();
-        snapshot.proving |= self.reload.is_checking();
+        snapshot.verifying |= self.reload.is_checking();
         snapshot
     }
 }

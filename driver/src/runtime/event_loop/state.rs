@@ -86,7 +86,7 @@ impl EventLoop {
         snapshot.warnings = Arc::clone(self.inventory.warnings());
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.under_way = self.is_in_progress();
-        snapshot.proving |= self.reload.is_pending();
+        snapshot.verifying |= self.reload.is_pending();
         snapshot.observed = self.inventory.first_round_over();
         self.publisher.publish(snapshot);
     }

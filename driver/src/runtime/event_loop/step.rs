@@ -62,7 +62,11 @@ impl EventLoop {
 
     pub(super) fn poll_journal(&mut self) -> Result<(), DriveError> {
         while let Some(committed) = self.cx.journal.poll() {
-            self.agents.settle_entering(&mut self.cx, committed.ticket, committed.result.is_ok());
+            self.agents.note_commit_result(
+                &mut self.cx,
+                committed.ticket,
+                committed.result.is_ok(),
+            );
             self.cx
                 .journal
                 .complete(committed, &self.cx.dispatcher)
@@ -83,15 +87,15 @@ impl EventLoop {
             self.adopt_workloads();
         }
         let now = Instant::now();
-        self.agents.attend_agents(&mut self.cx, now);
-        self.probes.give_up_questions(&mut self.cx, now);
+        self.agents.poll(&mut self.cx, now);
+        self.probes.expire_agent_probes(&mut self.cx, now);
         self.agents.report_lost(&mut self.cx, now);
         if is_driving {
             if self.pacer.take_audit() {
                 self.cx.facts.set_trigger("audit");
                 self.cx.controller.mark_all();
             }
-            self.probes.probe_due(&mut self.cx, &self.agents);
+            self.probes.run_due(&mut self.cx, &self.agents);
         }
         while self.may_pass() && self.has_work() {
             self.run_pass();
@@ -115,10 +119,10 @@ impl EventLoop {
         let groups = self.cx.controller.cluster().groups();
         let records: Vec<_> = groups.flat_map(|(_, group)| group.records().cloned()).collect();
         for record in records {
-            self.agents.miss_agents(&record);
+            self.agents.await_reconnect(&record);
             self.supervise(&record.slot, self.cx.now());
         }
-        self.inventory.look_for_missing(&self.cx);
+        self.inventory.inspect_missing(&self.cx);
     }
 
     fn earliest_pass(&self) -> Instant {
@@ -127,7 +131,8 @@ impl EventLoop {
 
     /// True unless passes wait for the journal, the agent listener or the pacer.
     fn may_pass(&self) -> bool {
-        let is_blocked = self.cx.journal.has_barrier() || self.agents.opening().is_some();
+        let is_blocked =
+            self.cx.journal.has_barrier() || self.agents.listener_starting_until().is_some();
         !is_blocked && Instant::now() >= self.earliest_pass()
     }
 
@@ -165,7 +170,7 @@ impl EventLoop {
             at,
             &[self.reload.reread_at(), self.agents.next_at(), self.probes.next_timeout()],
         );
-        if let Some(until) = self.agents.opening() {
+        if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }
         let probe = self.probes.next_at().filter(|_| self.cx.controller.is_driving());

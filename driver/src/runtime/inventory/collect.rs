@@ -1,4 +1,4 @@
-//! Observing: listings, looks by id and watches are asked for, and what comes back turns into facts.
+//! Requests listings and inspections from providers, and turns the results into facts.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
@@ -24,7 +24,8 @@ use crate::{
     runtime::context::Context,
 };
 
-/// How often a provider that holds orphans is listed at least: who removed one by hand waits for what follows.
+/// The longest time between listings of a provider that has orphans. An operator who removes one by
+/// hand is waiting for the driver to notice.
 const ORPHAN_PERIOD: Duration = Duration::from_secs(5);
 
 /// Tracks the listings and inspections in progress, and the providers' warnings.
@@ -32,7 +33,7 @@ pub(crate) struct Inventory {
     listings: Listings,
     /// The attempts that are being inspected. Each maps to the session that its record was idle
     /// before when the inspection was requested.
-    looking: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
+    inspections: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
     /// True if a listing has arrived since the last pass.
     listed: bool,
     warnings: Warnings,
@@ -44,7 +45,7 @@ impl Inventory {
     pub(crate) fn new(providers: &ProviderInfo) -> Self {
         Self {
             listings: Listings::new(providers.capabilities()),
-            looking: BTreeMap::new(),
+            inspections: BTreeMap::new(),
             listed: false,
             warnings: Warnings::default(),
             retained: None,
@@ -63,7 +64,7 @@ impl Inventory {
 
     /// The attempts that are being inspected.
     pub(crate) fn inspecting(&self) -> impl Iterator<Item = &(LogicalNodeId, AttemptId)> {
-        self.looking.keys()
+        self.inspections.keys()
     }
 
     pub(crate) const fn warnings(&self) -> &Warnings {
@@ -89,10 +90,10 @@ impl Inventory {
     /// Follows up on the listings that the last pass folded.
     pub(crate) fn after_pass(&mut self, cx: &Context) {
         if std::mem::take(&mut self.listed) {
-            self.look_for_missing(cx);
+            self.inspect_missing(cx);
             // List the providers that have orphans again soon.
-            for name in holders_of_orphans(cx) {
-                self.listings.hasten(&name, ORPHAN_PERIOD);
+            for name in providers_with_orphans(cx) {
+                self.listings.bring_forward(&name, ORPHAN_PERIOD);
             }
         }
     }
@@ -104,40 +105,40 @@ impl Inventory {
         target: (LogicalNodeId, AttemptId),
         look: Inspection,
     ) {
-        let idle = self.looking.remove(&target).flatten();
+        let idle = self.inspections.remove(&target).flatten();
         let (slot, attempt) = target;
-        self.listings.looked(attempt);
+        self.listings.note_inspected(attempt);
         let visibility =
             cx.controller.providers().visibility(cx.controller.cluster(), &slot, attempt);
         cx.facts.set_trigger("look");
         cx.facts.push(Fact::Looked { slot, attempt, look, visibility, idle });
     }
 
-    /// Asks every provider at once.
+    /// Lists every provider now.
     pub(crate) fn list_all(&mut self, cx: &Context) {
         for name in self.listings.providers() {
             self.list(cx, &name);
         }
     }
 
-    /// Asks the providers whose period is over.
+    /// Lists the providers whose listing period is over.
     pub(crate) fn list_due(&mut self, cx: &Context) {
         for name in self.listings.due() {
             self.list(cx, &name);
         }
     }
 
-    /// Has those that hold orphans listed now, and says which: nothing else tells that a person removed one.
+    /// Lists the providers that have orphans, and returns their names. Only a listing shows that an
+    /// operator has removed an orphan.
     pub(crate) fn list_for_orphans(&mut self, cx: &Context) -> BTreeSet<ProviderName> {
-        let holders = holders_of_orphans(cx);
+        let holders = providers_with_orphans(cx);
         for name in &holders {
-            self.listings.hasten(name, Duration::ZERO);
+            self.listings.bring_forward(name, Duration::ZERO);
         }
         self.list_due(cx);
         holders
     }
 
-    /// Asks one provider for everything that it holds.
     fn list(&mut self, cx: &Context, name: &ProviderName) {
         let now = cx.now();
         if self.listings.begin(name, now) {
@@ -146,13 +147,13 @@ impl Inventory {
         }
     }
 
-    /// Looks at one attempt of a slot by its id, unless that is under way.
-    pub(crate) fn look(&mut self, cx: &Context, slot: &LogicalNodeId, attempt: AttemptId) {
+    /// Inspects one attempt, unless that is already in progress.
+    pub(crate) fn inspect(&mut self, cx: &Context, slot: &LogicalNodeId, attempt: AttemptId) {
         let record =
             cx.controller.cluster().record(slot).and_then(|record| record.of_attempt(attempt));
         let Some(record) = record else { return };
-        if let Entry::Vacant(asked) = self.looking.entry((slot.clone(), attempt)) {
-            asked.insert(record.idle_before());
+        if let Entry::Vacant(entry) = self.inspections.entry((slot.clone(), attempt)) {
+            entry.insert(record.idle_before());
             let provider = record.spec.provider.clone();
             let lease = record.stage.lease().cloned();
             cx.dispatcher.inspect(slot.clone(), attempt, &provider, lease);
@@ -160,7 +161,7 @@ impl Inventory {
     }
 
     /// Queues a listing as a fact. Returns false if the provider is unknown.
-    pub(crate) fn take_listing(
+    pub(crate) fn handle_listing(
         &mut self,
         cx: &mut Context,
         provider: ProviderName,
@@ -171,12 +172,12 @@ impl Inventory {
             for (slot, attempt) in
                 cx.controller.cluster().unconfirmed_by_listing(&provider, &listing)
             {
-                self.listings.await_look(attempt);
-                self.look(cx, &slot, attempt);
+                self.listings.await_inspection(attempt);
+                self.inspect(cx, &slot, attempt);
             }
         }
         let Some(asked_at) = self.listings.end(&provider) else { return false };
-        self.look_for_unsaid(cx, &provider, &listing);
+        self.inspect_unconfirmed(cx, &provider, &listing);
 
         let grace = limits::ABSENCE_GRACE.max(visibility);
         let fence = cx.controller.fence();
@@ -188,10 +189,10 @@ impl Inventory {
 
     /// Inspects the workloads whose state `listing` leaves open.
     ///
-    /// A partial listing proves no absence, so each node that it lacks is inspected too. Otherwise one malformed entry
-    /// would turn off loss detection for the whole provider.
-    fn look_for_unsaid(&mut self, cx: &Context, provider: &ProviderName, listing: &Listing) {
-        let mut open = unsaid(cx.controller.cluster(), listing);
+    /// A partial listing proves no absence, so each node that it lacks is inspected too. Otherwise
+    /// one malformed entry would turn off loss detection for the whole provider.
+    fn inspect_unconfirmed(&mut self, cx: &Context, provider: &ProviderName, listing: &Listing) {
+        let mut open = unconfirmed_workloads(cx.controller.cluster(), listing);
         if let Listing::Partial(owned, _) = listing {
             let shown = owned.iter().filter(|lease| !lease.site.unproven);
             let shown: BTreeSet<_> = shown.map(|lease| lease.attempt).collect();
@@ -200,29 +201,34 @@ impl Inventory {
             open.extend(unvouched.filter(|(_, attempt)| !shown.contains(&attempt.uuid)));
         }
         for (slot, attempt) in open {
-            self.look(cx, &slot, attempt);
+            self.inspect(cx, &slot, attempt);
         }
     }
 
-    /// Looks by id at everything that the last listings lacked (C1).
-    pub(crate) fn look_for_missing(&mut self, cx: &Context) {
+    /// Inspects every attempt that the last listings lacked, because one listing does not prove
+    /// that it is gone.
+    pub(crate) fn inspect_missing(&mut self, cx: &Context) {
         for (slot, attempt) in cx.controller.cluster().missing() {
-            self.look(cx, &slot, attempt);
+            self.inspect(cx, &slot, attempt);
         }
     }
 }
 
-/// The attempts with a workload that `listing` shows without saying how it fares, or of which their record may not know.
-pub(crate) fn unsaid(cluster: &ClusterState, listing: &Listing) -> Vec<(LogicalNodeId, AttemptId)> {
+/// The attempts whose workload `listing` shows in an unknown state, or in one that their record may
+/// not reflect.
+pub(crate) fn unconfirmed_workloads(
+    cluster: &ClusterState,
+    listing: &Listing,
+) -> Vec<(LogicalNodeId, AttemptId)> {
     let (Listing::Complete(owned) | Listing::Partial(owned, _)) = listing else {
         return Vec::new();
     };
     let attempt = |lease: &OwnedLease| {
         let attempts = cluster.record(&lease.slot)?.attempts();
-        let asks = |one: &&NodeRecord| {
+        let needs_inspection = |one: &&NodeRecord| {
             one.attempt.uuid == lease.attempt && one.needs_inspection(&lease.workload)
         };
-        Some((lease.slot.clone(), attempts.into_iter().find(asks)?.attempt))
+        Some((lease.slot.clone(), attempts.into_iter().find(needs_inspection)?.attempt))
     };
     owned.iter().filter_map(attempt).collect()
 }
@@ -240,17 +246,17 @@ pub(crate) fn notify_provider(cx: &Context, slot: &LogicalNodeId) {
     }
 }
 
-/// The providers that hold orphans, but for those that do not answer or asked for a pause.
-fn holders_of_orphans(cx: &Context) -> BTreeSet<ProviderName> {
+/// The providers that have orphans, except those that are unreachable or asked for a pause.
+fn providers_with_orphans(cx: &Context) -> BTreeSet<ProviderName> {
     let cluster = cx.controller.cluster();
-    let answers = |name: &&ProviderName| {
+    let responds = |name: &&ProviderName| {
         let known = cluster.providers().get(*name);
         known.is_some_and(|one| {
             !one.is_blind() && one.paused_until.is_none_or(|until| until <= cx.now())
         })
     };
     let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
-    orphans.map(|(name, _)| name).filter(answers).cloned().collect()
+    orphans.map(|(name, _)| name).filter(responds).cloned().collect()
 }
 
 /// Watches the workloads of `slot`, so that their exits are reported.

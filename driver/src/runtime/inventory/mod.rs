@@ -4,4 +4,4 @@ pub(crate) mod collect;
 
 mod schedule;
 
-pub(crate) use schedule::FIRST_ROUND_BOUND;
+pub(crate) use schedule::FIRST_ROUND_TIMEOUT;

@@ -1,6 +1,8 @@
-//! What a workload wrote last is asked for shortly before its time to join is over, so that the failure can quote it.
+//! Fetches a workload's last output shortly before its join timeout, so that the failure can quote
+//! it.
 //!
-//! An end comes with its last lines; one that never joins runs on, and only its output says what it waits for.
+//! An exit comes with its last lines. A workload that never joins keeps running, and only its
+//! output shows what it is waiting for.
 
 use std::time::Duration;
 
@@ -14,12 +16,12 @@ use tokio::time::Instant;
 use super::run::Probes;
 use crate::runtime::context::Context;
 
-/// How long before that time it is asked; half of it where it is shorter than twice that.
-const BEFORE: Duration = Duration::from_secs(5);
+/// How long before the timeout the output is fetched, but at most half of the timeout.
+const LEAD_TIME: Duration = Duration::from_secs(5);
 
 impl Probes {
-    /// Brings who is asked of a slot up to who is to join there.
-    pub(super) fn note_joining(
+    /// Schedules or cancels the fetch for each attempt of `slot`.
+    pub(super) fn schedule_log_tail(
         &mut self,
         slot: &LogicalNodeId,
         record: Option<&NodeRecord>,
@@ -37,13 +39,13 @@ impl Probes {
             };
             let whole = Duration::from_millis(until.since(one.since).get());
             let left = Duration::from_millis(until.since(now).get());
-            let at = Instant::now() + left.saturating_sub(BEFORE.min(whole / 2));
+            let at = Instant::now() + left.saturating_sub(LEAD_TIME.min(whole / 2));
             self.joining.insert((slot.clone(), side), at, (slot.clone(), one.attempt, session));
         }
     }
 
-    /// Asks what those wrote whose time is nearly over.
-    pub(super) fn ask_last_lines(&mut self, cx: &Context) {
+    /// Fetches the output of the workloads whose join timeout is near.
+    pub(super) fn fetch_log_tails(&mut self, cx: &Context) {
         for (slot, attempt, session) in self.joining.take_due(Instant::now()) {
             let record = cx.controller.cluster().record(&slot);
             let Some(record) = record.and_then(|record| record.of_attempt(attempt)) else {

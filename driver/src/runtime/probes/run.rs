@@ -1,6 +1,6 @@
-//! Asking workloads by their probes, beside the passes, and what comes back.
+//! Runs probes between passes, and turns their results into facts.
 //!
-//! An answer that tells nothing new is dropped here, so that a fleet that is well costs no pass.
+//! A result that changes nothing is dropped here, so that a healthy fleet causes no passes.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use reconciler_core::{
 use tokio::time::Instant;
 
 use super::{
-    schedule::{Place, Prober},
-    via_agent::Asked,
+    schedule::{ProbeSchedule, ProbeTarget},
+    via_agent::AgentProbe,
 };
 use crate::{
     controller::operation::rollback::Check,
@@ -26,22 +26,22 @@ use crate::{
 
 /// Schedules probes, and runs them through the dispatcher or an agent.
 pub(crate) struct Probes {
-    schedule: Prober,
+    schedule: ProbeSchedule,
     /// Workloads that have not joined yet, by the time at which to fetch their last output.
     pub(super) joining:
         DeadlineMap<(LogicalNodeId, AttemptSide), (LogicalNodeId, AttemptId, SessionId)>,
     /// Probes that agents are running, by attempt and request id.
-    pub(super) asked: DeadlineMap<(Uuid, u64), Asked>,
-    pub(super) next_question: u64,
+    pub(super) pending: DeadlineMap<(Uuid, u64), AgentProbe>,
+    pub(super) next_request_id: u64,
 }
 
 impl Probes {
     pub(crate) fn new() -> Self {
         Self {
-            schedule: Prober::default(),
+            schedule: ProbeSchedule::default(),
             joining: DeadlineMap::new(),
-            asked: DeadlineMap::new(),
-            next_question: 1,
+            pending: DeadlineMap::new(),
+            next_request_id: 1,
         }
     }
 
@@ -49,7 +49,7 @@ impl Probes {
     pub(crate) fn track(&mut self, cluster: &ClusterState, slot: &LogicalNodeId, now: Timestamp) {
         let record = cluster.record(slot).map(AsRef::as_ref);
         self.schedule.note(slot, record, now);
-        self.note_joining(slot, record, now);
+        self.schedule_log_tail(slot, record, now);
     }
 
     /// When the next probe or output fetch is due.
@@ -58,46 +58,46 @@ impl Probes {
     }
 
     /// Ignores failures of the probes in progress, because the driver was paused while they ran.
-    pub(crate) fn distrust_running(&mut self) {
-        self.schedule.distrust_running();
+    pub(crate) fn mark_interrupted(&mut self) {
+        self.schedule.mark_interrupted();
     }
 
-    /// Asks the workloads whose turn it is.
-    pub(crate) fn probe_due(&mut self, cx: &mut Context, agents: &Agents) {
-        for place in self.schedule.take_due(Instant::now()) {
-            self.run_probe(cx, agents, place);
+    /// Runs the probes and output fetches that are due.
+    pub(crate) fn run_due(&mut self, cx: &mut Context, agents: &Agents) {
+        for target in self.schedule.take_due(Instant::now()) {
+            self.run_probe(cx, agents, target);
         }
-        self.ask_last_lines(cx);
+        self.fetch_log_tails(cx);
     }
 
     /// Runs one probe now.
-    pub(crate) fn run_probe(&mut self, cx: &mut Context, agents: &Agents, place: Place) {
-        let record = cx.controller.cluster().record(&place.slot);
-        let record = record.and_then(|record| record.of_attempt(place.attempt));
-        // What is not to be asked any more is taken off with the change that made it so.
+    pub(crate) fn run_probe(&mut self, cx: &mut Context, agents: &Agents, target: ProbeTarget) {
+        let record = cx.controller.cluster().record(&target.slot);
+        let record = record.and_then(|record| record.of_attempt(target.attempt));
+        // The change that removed this attempt also removes its probes from the schedule.
         let Some(record) = record else { return };
-        let options = probe_options(cx.controller.shape(), record, place.kind);
+        let options = probe_options(cx.controller.shape(), record, target.kind);
         // An agent of release 0.1 knows no options, so the driver runs such a probe itself.
-        let capable = options.is_none() || agents.supports_probe_options(place.attempt.uuid);
-        // A node that hangs takes its agent with it, so it is asked as one that has none.
+        let capable = options.is_none() || agents.supports_probe_options(target.attempt.uuid);
+        // If the agent is lost, the node may be hanging, so probe it directly.
         if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
-            self.ask_agent(cx, agents, place, options);
-        } else if let Some(probing) = probing(cx.controller.shape(), &place, record) {
+            self.probe_via_agent(cx, agents, target, options);
+        } else if let Some(probing) = probing(cx.controller.shape(), &target, record) {
             cx.dispatcher.probe_with(probing, options, cx.controller.providers().secrets());
         }
     }
 
-    /// Takes what came of asking; gives it back as a fact if it tells anything new.
-    pub(crate) fn take_answer(
+    /// Handles a probe result, and queues it as a fact if it changes anything.
+    pub(crate) fn handle_result(
         &mut self,
         cx: &mut Context,
         (slot, attempt): (LogicalNodeId, AttemptId),
         (session, kind, probe): (SessionId, ProbeKind, Arc<Probe>),
         answer: ProbeAnswer,
     ) {
-        let place = Place { slot, attempt, kind };
-        let trusted = self.schedule.answered(&place, session, &probe);
-        let check = Check { slot: place.slot, attempt, probe: Some(kind) };
+        let target = ProbeTarget { slot, attempt, kind };
+        let trusted = self.schedule.handle_answer(&target, session, &probe);
+        let check = Check { slot: target.slot, attempt, probe: Some(kind) };
         if cx.controller.note_probe(&check, &probe, &answer, cx.now()) {
             cx.facts.request_pass();
         }
@@ -128,8 +128,8 @@ fn probe_options(
     })
 }
 
-fn probing(shape: &ClusterShape, place: &Place, record: &NodeRecord) -> Option<Probing> {
-    let probe = record.policy.probes.of(place.kind)?;
+fn probing(shape: &ClusterShape, target: &ProbeTarget, record: &NodeRecord) -> Option<Probing> {
+    let probe = record.policy.probes.of(target.kind)?;
     Some(Probing {
         provider: record.spec.provider.clone(),
         request: record.request(shape.uuid),
@@ -137,7 +137,7 @@ fn probing(shape: &ClusterShape, place: &Place, record: &NodeRecord) -> Option<P
         endpoint: record.stage.endpoint()?.clone(),
         session: record.stage.session()?,
         workload: record.stage.workload()?.clone(),
-        kind: place.kind,
+        kind: target.kind,
         probe: Arc::clone(probe),
     })
 }

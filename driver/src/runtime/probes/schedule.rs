@@ -1,6 +1,7 @@
-//! When each workload is asked by its probes: each by its own interval, and never twice at once.
+//! Schedules probes. Each runs at its own interval, and never twice at once.
 //!
-//! Nothing of this is kept on disk: what answers amount to is the core's, and a driver that begins asks everybody.
+//! The schedule is not stored. Verdicts are part of the node's record, and a new driver probes
+//! every node.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,40 +19,39 @@ use tokio::time::Instant;
 
 /// One probe of one workload.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct ProbeTarget {
     pub(crate) slot: LogicalNodeId,
     pub(crate) attempt: AttemptId,
     pub(crate) kind: ProbeKind,
 }
 
-/// When a probe is asked next.
-struct Round {
+/// The schedule of one probe.
+struct Entry {
     session: SessionId,
     probe: Arc<Probe>,
     at: Instant,
-    under_way: bool,
+    running: bool,
     /// True if the driver was paused while the probe ran, so that a failure may be a false timeout.
     interrupted: bool,
 }
 
-type Rounds = BTreeMap<(AttemptId, ProbeKind), Round>;
+type Entries = BTreeMap<(AttemptId, ProbeKind), Entry>;
 
-/// When each workload is asked.
 #[derive(Default)]
-pub(super) struct Prober {
-    /// Of the slots that are asked at all.
-    rounds: BTreeMap<LogicalNodeId, Rounds>,
-    /// What is not under way, by time.
-    due: BTreeSet<(Instant, Place)>,
+pub(super) struct ProbeSchedule {
+    /// Only slots that have probes are present.
+    entries: BTreeMap<LogicalNodeId, Entries>,
+    /// The probes that are not running, ordered by due time.
+    due: BTreeSet<(Instant, ProbeTarget)>,
 }
 
-impl Prober {
-    /// When the next workload is to be asked.
+impl ProbeSchedule {
+    /// When the next probe is due.
     pub(super) fn next_at(&self) -> Option<Instant> {
         self.due.first().map(|(at, _)| *at)
     }
 
-    /// Brings what is asked of a slot up to what `record` says is to be; `None` for a slot that is gone.
+    /// Updates the probes of `slot` to match `record`, which is `None` if the slot is gone.
     pub(super) fn note(
         &mut self,
         slot: &LogicalNodeId,
@@ -59,76 +59,82 @@ impl Prober {
         now: Timestamp,
     ) {
         let attempts = || record.into_iter().flat_map(NodeRecord::attempts);
-        // The common case: nobody probes here, and nobody did.
+        // The common case: the slot has no probes and had none.
         let none = attempts().all(|one| one.policy.probes.is_empty());
-        if none && !self.rounds.contains_key(slot) {
+        if none && !self.entries.contains_key(slot) {
             return;
         }
-        let mut known = self.rounds.remove(slot).unwrap_or_default();
-        let mut rounds = Rounds::new();
+        let mut known = self.entries.remove(slot).unwrap_or_default();
+        let mut entries = Entries::new();
         for one in attempts() {
             let Some(session) = one.stage.session() else { continue };
             for (kind, probe, first) in one.probes() {
                 let (attempt, slot) = (one.attempt, slot.clone());
                 let same = known.remove(&(attempt, kind));
                 let same = same.filter(|r| r.session == session && *r.probe == **probe);
-                let round = same.unwrap_or_else(|| {
+                let entry = same.unwrap_or_else(|| {
                     let at = Instant::now() + length(first.since(now));
-                    Round {
+                    Entry {
                         session,
                         probe: Arc::clone(probe),
                         at,
-                        under_way: false,
+                        running: false,
                         interrupted: false,
                     }
                 });
-                // One that is there already is put there a second time, which changes nothing.
-                if !round.under_way {
-                    self.due.insert((round.at, Place { slot, attempt, kind }));
+                // Inserting an entry that is already there changes nothing.
+                if !entry.running {
+                    self.due.insert((entry.at, ProbeTarget { slot, attempt, kind }));
                 }
-                rounds.insert((attempt, kind), round);
+                entries.insert((attempt, kind), entry);
             }
         }
-        for ((attempt, kind), round) in known {
-            self.due.remove(&(round.at, Place { slot: slot.clone(), attempt, kind }));
+        for ((attempt, kind), entry) in known {
+            self.due.remove(&(entry.at, ProbeTarget { slot: slot.clone(), attempt, kind }));
         }
-        if !rounds.is_empty() {
-            self.rounds.insert(slot.clone(), rounds);
+        if !entries.is_empty() {
+            self.entries.insert(slot.clone(), entries);
         }
     }
 
-    fn round(&mut self, place: &Place) -> Option<&mut Round> {
-        self.rounds.get_mut(&place.slot)?.get_mut(&(place.attempt, place.kind))
+    fn entry(&mut self, target: &ProbeTarget) -> Option<&mut Entry> {
+        self.entries.get_mut(&target.slot)?.get_mut(&(target.attempt, target.kind))
     }
 
-    /// Takes what is due by `now`: it is under way from here on, and asked again an interval later.
-    pub(super) fn take_due(&mut self, now: Instant) -> Vec<Place> {
+    /// Takes the probes that are due and marks them as running. Each is due again one interval
+    /// later.
+    pub(super) fn take_due(&mut self, now: Instant) -> Vec<ProbeTarget> {
         let mut taken = Vec::new();
         while self.due.first().is_some_and(|(at, _)| *at <= now) {
-            let Some((_, place)) = self.due.pop_first() else { break };
-            let Some(round) = self.round(&place) else { continue };
-            (round.under_way, round.at) = (true, now + length(round.probe.interval));
-            taken.push(place);
+            let Some((_, target)) = self.due.pop_first() else { break };
+            let Some(entry) = self.entry(&target) else { continue };
+            (entry.running, entry.at) = (true, now + length(entry.probe.interval));
+            taken.push(target);
         }
         taken
     }
 
-    /// An answer came: the probe is asked again when its interval is over. Returns false if a failure is not to count.
-    pub(super) fn answered(&mut self, place: &Place, session: SessionId, probe: &Probe) -> bool {
-        let Some(round) = self.round(place) else { return true };
-        let trusted = !std::mem::take(&mut round.interrupted);
-        if round.session == session && *round.probe == *probe && round.under_way {
-            round.under_way = false;
-            let at = round.at;
-            self.due.insert((at, place.clone()));
+    /// Records a result, and schedules the next run. Returns false if a failure must be ignored.
+    pub(super) fn handle_answer(
+        &mut self,
+        target: &ProbeTarget,
+        session: SessionId,
+        probe: &Probe,
+    ) -> bool {
+        let Some(entry) = self.entry(target) else { return true };
+        let trusted = !std::mem::take(&mut entry.interrupted);
+        if entry.session == session && *entry.probe == *probe && entry.running {
+            entry.running = false;
+            let at = entry.at;
+            self.due.insert((at, target.clone()));
         }
         trusted
     }
 
     /// Marks the probes in progress as interrupted by a pause of the driver.
-    pub(super) fn distrust_running(&mut self) {
-        for round in self.rounds.values_mut().flat_map(BTreeMap::values_mut) {
-            round.interrupted = round.under_way;
+    pub(super) fn mark_interrupted(&mut self) {
+        for entry in self.entries.values_mut().flat_map(BTreeMap::values_mut) {
+            entry.interrupted = entry.running;
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Asking workloads through their agents: the driver says when, the agent asks, and what came of it is counted as
-//! anybody's answer is. An agent that is not there is no answer.
+//! Runs probes through a node's agent. The driver keeps the schedule, and the results count like
+//! any others. If the agent is not connected, the result is unknown.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,7 +12,7 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::{run::Probes, schedule::Place};
+use super::{run::Probes, schedule::ProbeTarget};
 use crate::{
     mailbox::agent::AgentCommand,
     runtime::{
@@ -21,12 +21,12 @@ use crate::{
     },
 };
 
-/// How much longer than its own time an answer of an agent may take on its way.
-const ANSWER_MARGIN: Duration = Duration::from_secs(10);
+/// The time that a result may take in addition to the probe's own timeout.
+const RESULT_MARGIN: Duration = Duration::from_secs(10);
 
-/// A question that an agent was given.
+/// A probe that an agent is running.
 #[derive(Clone, Debug)]
-pub(super) struct Asked {
+pub(super) struct AgentProbe {
     slot: LogicalNodeId,
     attempt: AttemptId,
     session: SessionId,
@@ -37,85 +37,86 @@ pub(super) struct Asked {
 impl Probes {
     pub(crate) fn handle_agent_event(&mut self, cx: &mut Context, event: ProbeEvent) {
         match event {
-            ProbeEvent::Answer { attempt, id, answer } => self.answered(cx, attempt, id, answer),
-            ProbeEvent::Disconnected(attempt) => self.give_up_questions_to(cx, attempt),
+            ProbeEvent::Answer { attempt, id, answer } => {
+                self.handle_answer(cx, attempt, id, answer)
+            }
+            ProbeEvent::Disconnected(attempt) => self.expire_probes_of(cx, attempt),
         }
     }
 
     /// When the next probe that an agent is running times out.
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
-        self.asked.next_at()
+        self.pending.next_at()
     }
 
     /// Extends those timeouts after the driver was paused.
     pub(crate) fn postpone(&mut self, by: Duration) {
-        self.asked.postpone(by);
+        self.pending.postpone(by);
     }
 
-    /// Has the agent at `place` run a probe. `options` are present if the probe needs more than [`ToAgent::Ask`].
-    pub(super) fn ask_agent(
+    /// Asks the agent to run a probe. `options` are present if it needs more than [`ToAgent::Ask`].
+    pub(super) fn probe_via_agent(
         &mut self,
         cx: &mut Context,
         agents: &Agents,
-        place: Place,
+        target: ProbeTarget,
         options: Option<Arc<ProbeOptions>>,
     ) {
-        let Place { slot, attempt, kind } = place;
+        let ProbeTarget { slot, attempt, kind } = target;
         let record = cx.controller.cluster().record(&slot);
         let Some(record) = record.and_then(|record| record.of_attempt(attempt)) else { return };
         let probe = record.policy.probes.of(kind);
         let Some((probe, session)) = probe.zip(record.stage.session()) else { return };
         let probe = Arc::clone(probe);
         let time = Duration::from_millis(probe.timeout.get());
-        let until = Instant::now() + time + ANSWER_MARGIN;
+        let until = Instant::now() + time + RESULT_MARGIN;
         let uuid = attempt.uuid;
-        let seat = agents.connection(uuid, session);
-        let asked = Asked { slot, attempt, session, kind, probe };
-        let Some(seat) = seat else { return self.unanswered(cx, asked) };
-        let id = self.next_question;
-        self.next_question = id.wrapping_add(1);
-        let (check, timeout_ms) = (asked.probe.check.clone(), asked.probe.timeout.get());
-        seat.say(match options.map(Arc::unwrap_or_clone) {
+        let agent = agents.connection(uuid, session);
+        let pending = AgentProbe { slot, attempt, session, kind, probe };
+        let Some(agent) = agent else { return self.report_unknown(cx, pending) };
+        let id = self.next_request_id;
+        self.next_request_id = id.wrapping_add(1);
+        let (check, timeout_ms) = (pending.probe.check.clone(), pending.probe.timeout.get());
+        agent.send(match options.map(Arc::unwrap_or_clone) {
             Some(options) => AgentCommand::Probe(ProbeRequest::new(id, check, options, timeout_ms)),
             None => AgentCommand::Send(ToAgent::Ask { id, check, timeout_ms }),
         });
-        self.asked.insert((uuid, id), until, asked);
+        self.pending.insert((uuid, id), until, pending);
     }
 
-    /// Takes an answer of the agent of `attempt`.
-    fn answered(&mut self, cx: &mut Context, attempt: Uuid, id: u64, answer: Answer) {
-        let Some((_, asked)) = self.asked.remove(&(attempt, id)) else { return };
-        let group = &asked.slot.group;
-        let said = |text: &str| cx.controller.providers().secrets().last_lines(group, text);
+    fn handle_answer(&mut self, cx: &mut Context, attempt: Uuid, id: u64, answer: Answer) {
+        let Some((_, pending)) = self.pending.remove(&(attempt, id)) else { return };
+        let group = &pending.slot.group;
+        let redact = |text: &str| cx.controller.providers().secrets().last_lines(group, text);
         let answer = match answer {
             Answer::Passed => ProbeAnswer::Passed,
-            Answer::Failed(text) => ProbeAnswer::Failed(said(&text)),
-            Answer::Unknown(text) => ProbeAnswer::Unknown(said(&text)),
+            Answer::Failed(text) => ProbeAnswer::Failed(redact(&text)),
+            Answer::Unknown(text) => ProbeAnswer::Unknown(redact(&text)),
         };
-        self.counted(cx, asked, answer);
+        self.report(cx, pending, answer);
     }
 
-    /// Gives up the questions to which no answer came in time.
-    pub(crate) fn give_up_questions(&mut self, cx: &mut Context, now: Instant) {
-        for asked in self.asked.take_due(now) {
-            self.unanswered(cx, asked);
+    /// Reports the probes that timed out as unknown.
+    pub(crate) fn expire_agent_probes(&mut self, cx: &mut Context, now: Instant) {
+        for pending in self.pending.take_due(now) {
+            self.report_unknown(cx, pending);
         }
     }
 
-    /// Gives up the questions to the agent of `gone`, which is not there any more.
-    fn give_up_questions_to(&mut self, cx: &mut Context, gone: Uuid) {
-        for (_, asked) in self.asked.take_range((gone, 0)..=(gone, u64::MAX)) {
-            self.unanswered(cx, asked);
+    /// Reports the probes of a disconnected agent as unknown.
+    fn expire_probes_of(&mut self, cx: &mut Context, gone: Uuid) {
+        for (_, pending) in self.pending.take_range((gone, 0)..=(gone, u64::MAX)) {
+            self.report_unknown(cx, pending);
         }
     }
 
-    fn unanswered(&mut self, cx: &mut Context, asked: Asked) {
-        let why = Redacted::new("its agent is not heard of");
-        self.counted(cx, asked, ProbeAnswer::Unknown(why));
+    fn report_unknown(&mut self, cx: &mut Context, pending: AgentProbe) {
+        let why = Redacted::new("its agent is not responding");
+        self.report(cx, pending, ProbeAnswer::Unknown(why));
     }
 
-    fn counted(&mut self, cx: &mut Context, asked: Asked, answer: ProbeAnswer) {
-        let Asked { slot, attempt, session, kind, probe } = asked;
-        self.take_answer(cx, (slot, attempt), (session, kind, probe), answer);
+    fn report(&mut self, cx: &mut Context, pending: AgentProbe, answer: ProbeAnswer) {
+        let AgentProbe { slot, attempt, session, kind, probe } = pending;
+        self.handle_result(cx, (slot, attempt), (session, kind, probe), answer);
     }
 }

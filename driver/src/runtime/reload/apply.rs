@@ -109,7 +109,7 @@ impl Reload {
         result: Result<Checks, Refusal>,
     ) {
         self.open_checks = self.open_checks.saturating_sub(1);
-        if !self.file.as_ref().is_some_and(|file| file.still_says(edit)) {
+        if !self.file.as_ref().is_some_and(|file| file.has_content(edit)) {
             return;
         }
         self.lacks_prerequisite = result.is_err();
@@ -135,11 +135,8 @@ impl Reload {
 
     /// Plans the file's content and confirms that plan.
     fn apply(&mut self, cx: &mut Context, edit: &Edit, checks: Checks) -> Result<(), String> {
-        let source = Requester {
-            face: Frontend::File,
-            who: "the desired-state file".to_owned(),
-            typed: None,
-        };
+        let source =
+            Requester { face: Frontend::File, who: "the config file".to_owned(), typed: None };
         let confirming = cx.controller.confirm_file(edit, &source, checks, cx.now());
         match confirming.map_err(|refusal| refusal.message)? {
             Confirming::Needs(missing) => {
@@ -165,7 +162,9 @@ impl Reload {
         let Some(file) = &mut self.file else { return };
         if file.note_problem(problem) {
             let (path, problem) = (file.path().display(), problem.unwrap_or_default());
-            let text = format!("{path} is not applied; the last good shape stays: {problem}");
+            let text = format!(
+                "{path} was not applied, and the previous config stays in effect: {problem}"
+            );
             let commit = cx.controller.record_event("file", &text, cx.now());
             cx.submit(commit);
         }

@@ -1,5 +1,7 @@
-//! The config file that a driver follows. It is applied when what it declares has changed, not merely because it is
-//! there, so a restart of the driver keeps live edits.
+//! The config file that a driver watches.
+//!
+//! The file is applied only when its declarations change, so live edits survive a restart of the
+//! driver.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +24,8 @@ use crate::{
     view::{Edit, FileView},
 };
 
-/// How long content that removes or replaces nodes must stay unchanged: a half-written file can be valid.
+/// How long content that removes or replaces nodes must stay unchanged: a half-written file can be
+/// valid.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
 /// Why new, valid content is not applied yet.
@@ -38,7 +41,7 @@ impl Pending {
     const fn text(self) -> &'static str {
         match self {
             Self::Confirmation => {
-                "its content is new and waits: `levelhead plan` shows it, and how to confirm it"
+                "it has changes that need confirmation; run `levelhead plan` to review them"
             }
             Self::Quiet(_) => {
                 "the change removes or replaces nodes, so it is applied once the file has been unchanged for 5 seconds"
@@ -47,25 +50,26 @@ impl Pending {
     }
 }
 
-/// A followed file and what was last seen of it.
+/// The watched file and a summary of its last content.
 pub(super) struct WatchedConfig {
     path: PathBuf,
     load: Load,
     /// The providers that the driver was started with.
     providers: BTreeMap<ProviderName, ProviderDecl>,
-    /// The counts of its last valid content.
+    /// The node counts of the last valid content.
     counts: BTreeMap<GroupId, u32>,
-    /// How many nodes it declares as switched off.
+    /// The number of stopped nodes that it declares.
     offs: BTreeMap<GroupId, u32>,
-    /// What its nodes are.
+    /// The revisions that it declares.
     revisions: BTreeMap<GroupId, String>,
-    /// What is wrong with its present content; reported once per content.
+    /// The error in the current content. It is reported only once.
     problem: Option<String>,
     pending: Option<Pending>,
 
-    /// The digest of its present content, if that is valid.
+    /// The digest of the current content, if that is valid.
     digest: Option<String>,
-    /// When its present content will have been unchanged for the quiet period; `None` before the first read.
+    /// When the current content will have been unchanged for the quiet period. `None` before the
+    /// first read.
     quiet_at: Option<Instant>,
 }
 
@@ -84,12 +88,9 @@ impl WatchedConfig {
             content.providers.iter().filter(|(name, new)| self.providers.get(*name) != Some(new));
         let backends = controller.providers().backends();
         let hint = backends.reload_hint(changed.map(|(name, _)| name), controller.cluster());
-        Err(format!(
-            "its providers changed; a driver takes over providers only when it starts{hint}"
-        ))
+        Err(format!("its providers changed; restart the driver to use them{hint}"))
     }
 
-    /// Follows `path`.
     pub(super) fn new(
         path: PathBuf,
         load: Load,
@@ -135,7 +136,7 @@ impl WatchedConfig {
         is_new && self.pending.is_none()
     }
 
-    /// The time since the file last changed. Its status change time is used, because tools preserve the other one.
+    /// The time since the file last changed. This uses ctime, because many tools preserve mtime.
     fn age(&self) -> Option<Duration> {
         let meta = self.path.metadata().ok()?;
         let changed =
@@ -151,33 +152,35 @@ impl WatchedConfig {
         }
     }
 
-    /// Records that an operator confirmed `edit`, which earlier content of the file must not undo later.
+    /// Records that an operator confirmed `edit`, which earlier content of the file must not undo
+    /// later.
     pub(super) fn note_confirmed(&mut self, edit: &Edit) {
-        if self.reread_at().is_some() && (self.still_says(edit) || matches!(edit, Edit::Down)) {
+        if self.reread_at().is_some() && (self.has_content(edit) || matches!(edit, Edit::Down)) {
             self.pending = None;
         }
     }
 
-    /// True if `edit` is its present content.
-    pub(super) fn still_says(&self, edit: &Edit) -> bool {
+    /// True if `edit` is the file's current content.
+    pub(super) fn has_content(&self, edit: &Edit) -> bool {
         matches!(edit, Edit::File { digest, .. } if self.digest.as_ref() == Some(digest))
     }
 
-    /// Notes that the present content cannot be taken as it is.
+    /// Records that the current content is invalid.
     pub(super) fn note_invalid(&mut self) {
         (self.digest, self.pending) = (None, None);
     }
 
-    /// Notes what is wrong with the present content; true if that is to be told.
+    /// Stores the current error. Returns true if it is a new one.
     pub(super) fn note_problem(&mut self, problem: Option<&str>) -> bool {
         let news = problem.is_some() && self.problem.as_deref() != problem;
         self.problem = problem.map(ToOwned::to_owned);
         news
     }
 
-    /// The file as it is shown beside the live counts.
+    /// Compares the file with the `live` shape. `applied` is the digest of the last applied
+    /// content.
     pub(super) fn view(&self, live: &ClusterShape, applied: Option<&str>) -> FileView {
-        // A problem of it is over once it is applied, by whomever.
+        // Once the content is applied, by anyone, its problem no longer matters.
         let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
         let pending = self.pending.map(|pending| pending.text().to_owned());
         let (differs, off_differs) = if self.counts.is_empty() {

@@ -89,16 +89,16 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
     let send =
         move |result| drop(mailbox.send(Message::Checked(Box::new(Checked { then, result }))));
     match missing {
-        MissingPrerequisite::Look(mut images) => {
-            cx.dispatcher.images(images.looks(), move |found| {
-                send(images.found(found).map(|()| Checks { images, is_at_hand: false }));
+        MissingPrerequisite::Images(mut images) => {
+            cx.dispatcher.images(images.lookups(), move |found| {
+                send(images.found(found).map(|()| Checks { images, is_complete: false }));
             })
         }
-        MissingPrerequisite::Supply(images, needs) => {
+        MissingPrerequisite::LockAndSecrets(images, needs) => {
             cx.dispatcher.images(images.locks(), move |locked| {
                 drop(tokio::task::spawn_blocking(move || {
                     let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
-                    send(result.map(|()| Checks { images, is_at_hand: true }));
+                    send(result.map(|()| Checks { images, is_complete: true }));
                 }));
             });
         }

@@ -79,9 +79,9 @@ impl RequestQueue {
             Ok(subject) => subject,
             Err(refusal) => return drop(responder.send(Err(refusal))),
         };
-        let attempts = state.release_looks(&subject);
+        let attempts = state.release_inspections(&subject);
         for (slot, attempt) in &attempts {
-            inventory.look(cx, slot, *attempt);
+            inventory.inspect(cx, slot, *attempt);
         }
         let inspections = attempts.into_iter().collect();
         self.releases.push(PendingRelease { subject, confirm, inspections, responder });

@@ -26,7 +26,9 @@ fn a_missing_image_is_refused_with_nothing_touched() {
         assert!(told.contains(words), "{told}");
     }
     fleet.world.drive();
-    until_true("it is told", || fleet.world.status()["file"].to_string().contains("cannot be had"));
+    until_true("it is told", || {
+        fleet.world.status()["file"].to_string().contains("is unavailable")
+    });
     fleet.world.expect(71, &UP);
     assert_eq!(fleet.ids(), before);
 }

@@ -109,7 +109,8 @@ impl Health {
         })
     }
 
-    /// The failed checks with their errors. If the group has `degraded` meanwhile, one failure is enough.
+    /// The failed checks with their errors. If the group has `degraded` meanwhile, one failure is
+    /// enough.
     pub(crate) fn failures(&self, degraded: bool) -> impl Iterator<Item = (&LogicalNodeId, &str)> {
         let failed = self.open().filter(move |(_, progress)| progress.exhausted || degraded);
         failed.filter_map(|(check, progress)| Some((&check.slot, progress.error.as_deref()?)))
@@ -123,10 +124,15 @@ impl Health {
     }
 
     /// Records an inspection. Returns true if a check was waiting for it.
-    pub(crate) fn inspected(&mut self, check: &Check, look: &Inspection, now: Timestamp) -> bool {
+    pub(crate) fn inspected(
+        &mut self,
+        check: &Check,
+        inspection: &Inspection,
+        now: Timestamp,
+    ) -> bool {
         let Some(checks) = self.open_mut() else { return false };
         let Some(progress) = checks.get_mut(check) else { return false };
-        match look {
+        match inspection {
             Inspection::Present {
                 workload: WorkloadState::Running { .. } | WorkloadState::Unknown,
                 ..
@@ -157,7 +163,8 @@ impl Health {
             ProbeAnswer::Passed => return checks.remove(check).is_some(),
             ProbeAnswer::Failed(why) => {
                 progress.fail(format!("its {name} probe failed: {why}"), probe.failures);
-                // The regular schedule repeats liveness and readiness probes, but not startup probes.
+                // The regular schedule repeats liveness and readiness probes, but not startup
+                // probes.
                 progress.due = (kind == ProbeKind::Startup).then(|| now.after(probe.interval));
             }
             ProbeAnswer::Unknown(why) => {

@@ -29,13 +29,14 @@ use crate::controller::{
 };
 
 impl Operations {
-    /// True while a rollback has only its checks left. The run is neither converged nor held until they end.
+    /// True while a rollback has only its checks left. The run is neither converged nor held until
+    /// they end.
     pub(crate) fn is_checking_rollback(
         &self,
         cluster: &ClusterState,
         shape: &ClusterShape,
     ) -> bool {
-        let mut groups = self.going_back();
+        let mut groups = self.rolling_back();
         groups
             .any(|group| group_hold(cluster, group).is_none() && is_restored(cluster, shape, group))
     }
@@ -75,7 +76,7 @@ impl Operations {
         may_hold: bool,
         now: Timestamp,
     ) {
-        let groups: Vec<GroupId> = self.going_back().cloned().collect();
+        let groups: Vec<GroupId> = self.rolling_back().cloned().collect();
         for group in groups {
             let restored = is_restored(cx.cluster, cx.shape, &group);
             if may_hold {
@@ -146,7 +147,8 @@ impl Operations {
         }
     }
 
-    /// Journals that the checks of a rollback passed, and closes its operation with the next commit.
+    /// Journals that the checks of a rollback passed, and closes its operation with the next
+    /// commit.
     pub(crate) fn finish_rollback(
         &mut self,
         cx: &mut OperationContext<'_>,
@@ -162,13 +164,13 @@ impl Operations {
             let outcome = Outcome::Compensated;
             commit.operations.push(OperationWrite::Close { id, outcome, superseded_by: None });
             let text = format!("operation {id} is rolled back, and the restored nodes are healthy");
-            cx.recorder.tell(subject, "operation", &text, now, commit);
-            self.taken_back = true;
+            cx.recorder.record(subject, "operation", &text, now, commit);
+            self.unblocked = true;
         } else if open.health.has_passed() && !held {
             (open.health, open.restored) = (Health::Verified, Some(true));
             commit.operations.push(OperationWrite::Restored { id, proven: true });
             let checkpoint = OperationCheckpoint::RestoredHealthVerified;
-            cx.recorder.tell(
+            cx.recorder.record(
                 subject,
                 "checkpoint",
                 &format!("operation {id} reached {checkpoint}"),

@@ -1,7 +1,8 @@
 //! Verifies rollbacks and reports their outcome.
 //!
 //! `checks` tracks the inspections and probes that restored nodes must pass, and `health` runs them. `steps` writes
-//! the checkpoints of steps that block a rollback. `report` keeps a failed update visible afterwards.
+//! the checkpoints of steps that block a rollback. `report` keeps a failed update visible
+//! afterwards.
 
 mod checks;
 mod health;
@@ -10,5 +11,5 @@ mod steps;
 
 pub(crate) use checks::{Check, Health};
 pub(crate) use health::lift_health_hold;
-pub(crate) use report::{recognise_older, rows};
+pub(crate) use report::{rows, shape_of_row};
 pub(crate) use steps::{SentSteps, StepLog};

@@ -1,7 +1,7 @@
 //! Keeps a failed update visible after the driver has rolled it back.
 //!
-//! The nodes then match the live shape, but not what the user declared. The shape records this for each group until a
-//! file is applied or an edit changes that group.
+//! The nodes then match the live shape, but not what the user declared. The shape records this for
+//! each group until a file is applied or an edit changes that group.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub(crate) fn rows(shape: &ClusterShape) -> impl Iterator<Item = OutstandingView
 }
 
 /// The shape of a journal row. Release 0.1 recorded a failed update only in the row's `who` text.
-pub(crate) fn recognise_older(row: &ShapeRow) -> Arc<ClusterShape> {
+pub(crate) fn shape_of_row(row: &ShapeRow) -> Arc<ClusterShape> {
     let shape = row.shape.redigested();
     if row.source != ShapeSource::Driver || shape.failed_updates().next().is_some() {
         return Arc::new(shape);

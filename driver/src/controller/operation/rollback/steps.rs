@@ -1,7 +1,7 @@
 //! Writes the results of steps, and marks the steps that block a rollback.
 //!
-//! A hold that concerns a rollback puts its checkpoint on the step that caused it, or else on the slot's last step.
-//! When the hold ends, the step gets its previous checkpoint back.
+//! A hold that concerns a rollback puts its checkpoint on the step that caused it, or else on the
+//! slot's last step. When the hold ends, the step gets its previous checkpoint back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -196,7 +196,7 @@ impl Operations {
         if let Some((slot, _)) = steps.first().filter(|_| is_news) {
             let checkpoint = StepCheckpoint::new(slot.clone(), mark);
             let text = format!("operation {} stopped at {checkpoint}", open.id);
-            cx.recorder.tell(Subject::Group(group.clone()), "checkpoint", &text, now, commit);
+            cx.recorder.record(Subject::Group(group.clone()), "checkpoint", &text, now, commit);
         }
     }
 
