@@ -37,7 +37,7 @@ pub(crate) enum Verb {
     Standalone(StandaloneVerb),
     #[command(flatten)]
     Run(RunVerb),
-    /// Run a workload and report its health to the driver (used on nodes).
+    /// Run a workload on a node and report its health to the driver.
     Agent {
         /// Execute the workload as the child of the agent with this process ID.
         #[arg(long, value_name = "PID", hide = true)]
