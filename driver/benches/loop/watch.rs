@@ -109,7 +109,7 @@ fn console(socket: &Path) -> Console {
     let (pass, gaps) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
     let (seen, missed) = (Arc::clone(&pass), Arc::clone(&gaps));
     let task = tokio::spawn(async move {
-        let mut looker = link.look();
+        let mut looker = link.watch();
         loop {
             match looker.next().await {
                 Ok(Seen::View(view)) => seen.store(view.pass.get(), Ordering::Relaxed),

@@ -63,7 +63,8 @@ pub(crate) async fn confirm_provider(
     if changed && count == 0 && !force {
         let leases = leases(guard.binding().held().len());
         let message = format!(
-            "provider `{provider}` has {leases}, and {backend} has none of them, so it looks like another backend"
+            "provider `{provider}` has {leases}, and {backend} has none of them, so it looks like \
+             another backend"
         );
         let hint = Some(force_hint(provider));
         return Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) });

@@ -208,14 +208,16 @@ impl Guard {
             Mismatch::Unverified => return None,
             Mismatch::Moved(home) => (
                 format!(
-                    "provider `{name}` now points to {current}, but it still has {leases} on {home}. \
+                    "provider `{name}` now points to {current}, but it still has {leases} on \
+                     {home}. \
                      Point it back, or confirm that both are the same backend"
                 ),
                 format!("levelhead provider confirm {name}"),
             ),
             Mismatch::NoneFound => (
                 format!(
-                    "provider `{name}` has {leases} from a release that recorded no backend, and {current} has none \
+                    "provider `{name}` has {leases} from a release that recorded no backend, and \
+                     {current} has none \
                      of them"
                 ),
                 force_hint(name),

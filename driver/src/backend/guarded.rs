@@ -150,8 +150,8 @@ impl Provider for Guarded {
         self.0.provider.recognizes(lease)
     }
 
-    fn image<'a>(&'a self, ask: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        self.0.provider.image(ask)
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        self.0.provider.image(request)
     }
 
     fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
@@ -196,9 +196,9 @@ impl Provider for Guarded {
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
             let (guard, began, own) = (&self.0, Instant::now(), lease.map(unstamped));
-            let mut look = guard.provider.inspect(run, slot, attempt, own.as_ref()).await;
-            let vouched = match &mut look {
-                Inspection::Unknown { .. } => return look,
+            let mut inspection = guard.provider.inspect(run, slot, attempt, own.as_ref()).await;
+            let vouched = match &mut inspection {
+                Inspection::Unknown { .. } => return inspection,
                 Inspection::Absent => guard.vouch(began).await,
                 Inspection::Present { lease: found, .. } => {
                     guard.note_reported(began);
@@ -211,7 +211,7 @@ impl Provider for Guarded {
             };
             vouched
                 .and_then(|()| guard.check_lease(lease))
-                .map_or_else(|why| Inspection::Unknown { why }, |()| look)
+                .map_or_else(|why| Inspection::Unknown { why }, |()| inspection)
         })
     }
 
@@ -279,9 +279,9 @@ impl Provider for Guarded {
         Box::pin(self.effect(&run.lease, false, call))
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+    fn probe<'a>(&'a self, request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         Box::pin(async move {
-            let own = ProbeCall { lease: unstamped(&ask.lease), ..ask.clone() };
+            let own = ProbeCall { lease: unstamped(&request.lease), ..request.clone() };
             let began = Instant::now();
             let answer = self.0.provider.probe(&own).await;
             if !matches!(answer, ProbeAnswer::Failed(_)) {

@@ -103,7 +103,8 @@ impl ProviderGuards {
         let name = changed.find(|name| self.in_use().any(|guard| guard.name == **name));
         name.map_or_else(String::new, |name| {
             format!(
-                ". Provider `{name}` has leases and must keep its backend. If the change only names that backend \
+                ". Provider `{name}` has leases and must keep its backend. If the change only \
+                 names that backend \
                  differently, run `levelhead provider confirm {name}`"
             )
         })

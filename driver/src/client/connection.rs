@@ -45,7 +45,7 @@ impl DriverClient {
     }
 
     /// Starts watching the run.
-    pub fn look(&self) -> Watcher {
+    pub fn watch(&self) -> Watcher {
         match self {
             Self::Embedded(handle) => Watcher::embedded(handle.published()),
             Self::Attached(client) => Watcher::attached(Watch::new(client.clone())),

@@ -112,8 +112,8 @@ impl Offline {
     }
 
     /// The latest event of the run and of a few slots and groups, one per line.
-    pub fn news(&self) -> Vec<String> {
-        recent_plans::news(self.recovered.events.iter().rev().map(event_view))
+    pub fn recent_events(&self) -> Vec<String> {
+        recent_plans::recent_events(self.recovered.events.iter().rev().map(event_view))
     }
 
     /// Returns the journaled state as a snapshot of an unattended run.
@@ -223,7 +223,11 @@ impl Offline {
     ///
     /// # Errors
     /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
-    pub fn plan_unseen(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
+    pub fn plan_from_journal(
+        &self,
+        options: &Options,
+        edit: &Edit,
+    ) -> Result<PlanView, OfflineError> {
         let (_, mut state) = self.checked_controller(options, false)?;
         state.recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
         let view = state.prepare_plan(edit, (options.clock)())?.view()?;

@@ -24,7 +24,8 @@ use crate::{
 /// The capacity of each provider that declares one.
 pub(crate) type Declared = BTreeMap<ProviderName, Capacity>;
 
-const HINT: &str = "request fewer resources, scale down other groups, or raise the provider's capacity in the config file and restart the driver; then plan again";
+const HINT: &str = "request fewer resources, scale down other groups, or raise the provider's \
+    capacity in the config file and restart the driver; then plan again";
 
 pub(crate) fn declared(providers: &BTreeMap<ProviderName, ProviderDecl>) -> Declared {
     providers.iter().filter_map(|(name, decl)| Some((name.clone(), decl.capacity?))).collect()
@@ -65,21 +66,21 @@ pub(crate) fn check_capacity(
     }
     for group in target.groups().filter(|group| creating.contains(&group.group)) {
         let fits = ledger.admit(&group.spec.provider, &group.group, demand(group), Timestamp::ZERO);
-        fits.map_err(|short| capacity_refusal(group, peak(group), &short))?;
+        fits.map_err(|shortage| capacity_refusal(group, peak(group), &shortage))?;
     }
     Ok(())
 }
 
 /// The refusal for a group that needs `peak` nodes at once. It mentions surge if that is the cause.
-fn capacity_refusal(group: &RunNodeGroupSpec, peak: u32, short: &Shortage) -> Refusal {
+fn capacity_refusal(group: &RunNodeGroupSpec, peak: u32, shortage: &Shortage) -> Refusal {
     let (name, count) = (&group.group, group.count);
     let surge = peak.saturating_sub(count).min(group.policy.update.surge(count));
     let (message, hint) = if surge == 0 {
-        (format!("group {name}: {short}"), HINT.to_owned())
+        (format!("group {name}: {shortage}"), HINT.to_owned())
     } else {
         let needs = format!("its update runs {peak} nodes at once, {surge} of them as surge");
         let hint = format!("lower `max_surge` (with `max_unavailable` above 0), or {HINT}");
-        (format!("group {name}: {needs}; counting its current nodes as free, {short}"), hint)
+        (format!("group {name}: {needs}; counting its current nodes as free, {shortage}"), hint)
     };
     Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) }
 }
@@ -94,13 +95,13 @@ pub(crate) struct CapacityGate {
     creates: BTreeSet<(LogicalNodeId, AttemptSide)>,
     now: Timestamp,
     admitted: Admissions,
-    short: BTreeMap<LogicalNodeId, Shortage>,
+    shortages: BTreeMap<LogicalNodeId, Shortage>,
 }
 
 impl CapacityGate {
     /// The leases that fit, and the shortage of each slot whose lease does not.
     pub(crate) fn finish(self) -> (Admissions, BTreeMap<LogicalNodeId, Shortage>) {
-        (self.admitted, self.short)
+        (self.admitted, self.shortages)
     }
 
     /// Counts the capacity in use, but only if `plan` creates a lease.
@@ -141,8 +142,8 @@ impl CapacityGate {
                 self.admitted.extend(evidence.map(|evidence| (key, evidence)));
                 true
             }
-            Err(short) => {
-                self.short.insert(key.0, short);
+            Err(shortage) => {
+                self.shortages.insert(key.0, shortage);
                 false
             }
         }

@@ -67,7 +67,7 @@ pub(crate) enum AgentCommand {
 #[derive(Debug)]
 pub(crate) struct ListenRequest {
     pub(crate) run: Uuid,
-    pub(crate) place: AgentListenConfig,
+    pub(crate) config: AgentListenConfig,
     /// The file with the listener's key and certificate.
     pub(crate) identity: PathBuf,
 }

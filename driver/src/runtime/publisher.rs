@@ -44,7 +44,7 @@ impl Publisher {
     pub(crate) fn take_due(&mut self, in_progress: bool, observed: bool) -> bool {
         let last = self.sender.borrow();
         std::mem::take(&mut self.is_stale)
-            || (last.under_way && !in_progress)
+            || (last.in_progress && !in_progress)
             || (!last.observed && observed)
     }
 

@@ -70,7 +70,8 @@ fn skip(cx: &mut Context, gap: Duration, now: Timestamp) {
     cx.facts.request_pass();
     if gap >= REPORTED {
         let text = format!(
-            "the clock advanced {} s while the driver did not run (suspend, clock change or stop); deadlines were extended",
+            "the clock advanced {} s while the driver did not run (suspend, clock change or \
+             stop); deadlines were extended",
             gap.as_secs()
         );
         let commit = cx.controller.record_event("clock", &text, now);

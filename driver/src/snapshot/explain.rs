@@ -10,8 +10,8 @@ use reconciler_core::{
 };
 
 use super::{
+    node_view::{describe_rule, nodes},
     published::Snapshot,
-    run_view::{describe_rule, nodes},
 };
 use crate::view::{
     DriftView, ExplainView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse,
@@ -28,7 +28,7 @@ impl Snapshot {
             plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
         let beside: BTreeMap<&LogicalNodeId, &Reason> =
             plan.second_reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
-        let asked = |node: &NodeView| {
+        let is_subject = |node: &NodeView| {
             node.slot.group.as_str() == subject || node.slot.to_string() == subject
         };
         let drifts = classify(&self.cluster, &self.shape, self.fence());
@@ -57,7 +57,7 @@ impl Snapshot {
             ExplainView { drift, text, driven, ..ExplainView::new(node, explained) }
         };
         let ribbons = self.history.ribbons();
-        let found = nodes(self, &plan, &ribbons).into_iter().filter(asked);
+        let found = nodes(self, &plan, &ribbons).into_iter().filter(is_subject);
         let mut found: Vec<ExplainView> = found.map(view).collect();
         let known = |orphan: &OrphanView| found.iter().any(|one| one.node.slot == orphan.slot);
         let of = |orphan: &OrphanView| {

@@ -2,6 +2,7 @@
 
 pub(crate) mod explain;
 
+pub(crate) mod node_view;
 pub(crate) mod orphans;
 pub(crate) mod published;
 pub(crate) mod run_view;

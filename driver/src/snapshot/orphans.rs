@@ -13,7 +13,7 @@ use reconciler_core::{
     redact::{Redacted, without_brackets},
 };
 
-use super::{published::Snapshot, run_view::absent};
+use super::{node_view::absent, published::Snapshot};
 use crate::view::{ExplainView, OrphanView};
 
 impl Snapshot {
@@ -47,7 +47,8 @@ impl Snapshot {
         let counts =
             if *ended { "it still occupies its name" } else { "it counts towards its group" };
         let line = format!(
-            "orphan: {provider} has {lease}, which is not in the journal; {counts}, and Levelhead will not remove it"
+            "orphan: {provider} has {lease}, which is not in the journal; {counts}, and Levelhead \
+             will not remove it"
         );
         let what = format!("an operator to {end} at {provider}");
         let blockers = vec![Blocker { what, way_out: None }];

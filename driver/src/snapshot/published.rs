@@ -34,11 +34,11 @@ pub struct Snapshot {
     /// The maximum number of effects in flight.
     pub(crate) parallelism: u32,
     /// The slots that wait for capacity, each with a description of the shortage.
-    pub(crate) short: Arc<BTreeMap<LogicalNodeId, String>>,
+    pub(crate) shortages: Arc<BTreeMap<LogicalNodeId, String>>,
     /// The latest warnings of the providers.
     pub(crate) warnings: crate::controller::warnings::Warnings,
     /// True while an inspection, a queued fact or a next step may still change the state.
-    pub(crate) under_way: bool,
+    pub(crate) in_progress: bool,
     /// True while a rollback is being verified, or a changed config file is about to be applied.
     pub(crate) verifying: bool,
     /// True once every provider has been observed.
@@ -64,9 +64,9 @@ impl Snapshot {
             at: now,
             due: None,
             parallelism: controller.providers().parallelism(),
-            short: Arc::default(),
+            shortages: Arc::default(),
             warnings: Arc::default(),
-            under_way: false,
+            in_progress: false,
             verifying: false,
             observed: false,
             totals: recorder.totals().clone(),
@@ -81,8 +81,8 @@ impl Snapshot {
         Self {
             driver: Some(driver.clone()),
             due: controller.next_due(),
-            short: Arc::new(shortages.collect()),
-            under_way: true,
+            shortages: Arc::new(shortages.collect()),
+            in_progress: true,
             verifying: controller
                 .operations()
                 .is_checking_rollback(controller.cluster(), controller.shape()),
@@ -91,7 +91,7 @@ impl Snapshot {
     }
 
     /// True once the driver has listed every provider. It makes no decision before that.
-    pub const fn has_looked(&self) -> bool {
+    pub const fn has_observed(&self) -> bool {
         self.observed
     }
 
@@ -144,7 +144,7 @@ impl Snapshot {
             RunState::Unattended
         } else if outlook.outstanding.is_empty() && self.is_settled() {
             if self.is_rolled_back() { RunState::Held } else { RunState::Converged }
-        } else if outlook.is_stuck() && !self.under_way && !self.verifying {
+        } else if outlook.is_stuck() && !self.in_progress && !self.verifying {
             RunState::Held
         } else {
             RunState::Converging

@@ -116,7 +116,7 @@ fn a_token_lets_in_and_says_what_its_bearer_may_do() {
     run.converged();
     let said = run.view().events.iter().any(|event| event.text.contains("token ada: an operator"));
     assert!(said, "{:#?}", run.view().events);
-    let mut looker = driver::DriverClient::Attached(full.clone()).look();
+    let mut looker = driver::DriverClient::Attached(full.clone()).watch();
     let Seen::View(view) = run.block(looker.next()).unwrap() else { panic!("no gap") };
     assert_eq!((view.state, view.ready), (RunState::Converged, 3));
 

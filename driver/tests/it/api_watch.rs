@@ -167,8 +167,8 @@ fn the_end_of_a_driver_is_the_last_line() {
 fn an_onlooker_sees_the_run_wherever_it_is() {
     let stand = Stand::new(4);
     let run = stand.up(&[("web", 2)]);
-    let mut near = DriverClient::Embedded(run.handle.clone()).look();
-    let mut far = DriverClient::Attached(run.client()).look();
+    let mut near = DriverClient::Embedded(run.handle.clone()).watch();
+    let mut far = DriverClient::Attached(run.client()).watch();
     run.edit(&counts(&[("web", 4)]));
     run.converged();
     for looker in [&mut near, &mut far] {

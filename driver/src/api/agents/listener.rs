@@ -42,10 +42,10 @@ struct BoundListener {
 ///
 /// A port that the system chose earlier is reused, because running agents still connect to it.
 fn open(request: &ListenRequest) -> Result<BoundListener, ListenError> {
-    let ListenRequest { run, place, identity: path } = request;
+    let ListenRequest { run, config, identity: path } = request;
     let failed = |source| ListenError::Identity { path: path.clone(), source };
     let mut identity = Identity::load_or_create(path).map_err(failed)?;
-    let mut address = place.listen;
+    let mut address = config.listen;
     if let (0, Some(port)) = (address.port(), identity.port) {
         address.set_port(port);
     }
@@ -56,10 +56,10 @@ fn open(request: &ListenRequest) -> Result<BoundListener, ListenError> {
         Ok((listener, bound))
     };
     let (listener, bound) = bind().map_err(|source| ListenError::Bind { address, source })?;
-    if place.listen.port() == 0 {
+    if config.listen.port() == 0 {
         identity.save_port(bound, path).map_err(failed)?;
     }
-    let advertised = place.address.clone().unwrap_or_else(|| bound.to_string());
+    let advertised = config.address.clone().unwrap_or_else(|| bound.to_string());
     let grants = Grants::new(*run, &identity.secret, advertised, &identity.certificate);
     let tls = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?

@@ -35,7 +35,7 @@ pub(crate) struct Serving {
     /// The TLS listener, if the API is also served on the network.
     pub(crate) listen: Option<Listen>,
     /// Requests to open the agent listener.
-    pub(crate) doors: mpsc::UnboundedReceiver<ListenRequest>,
+    pub(crate) listen_requests: mpsc::UnboundedReceiver<ListenRequest>,
     /// The event loop's mailbox, for messages from agents.
     pub(crate) inbox: mpsc::UnboundedSender<Message>,
 }
@@ -46,7 +46,7 @@ pub(crate) struct Serving {
 ///
 /// Fails if the socket cannot be bound.
 pub(crate) async fn serve(serving: Serving, closed: oneshot::Receiver<()>) -> io::Result<()> {
-    let Serving { handle, paths, clock, listen, doors, inbox } = serving;
+    let Serving { handle, paths, clock, listen, listen_requests, inbox } = serving;
     let listener = unix_socket::listen(&paths.socket())?;
     let counters = Arc::new(ApiCounters::default());
     let feed = Feed::new(epoch(&handle));
@@ -54,7 +54,7 @@ pub(crate) async fn serve(serving: Serving, closed: oneshot::Receiver<()>) -> io
     let api = Api { handle, paths, clock, feed, counters: Arc::clone(&counters) };
     let (close, closing) = watch::channel(false);
     let network = network(listen, &api, closing.clone())?;
-    let agents = agents::serve(doors, inbox, closing.clone());
+    let agents = agents::serve(listen_requests, inbox, closing.clone());
     let path = api.paths.socket();
     let served = on_socket(path, listener, router(api, Guard::Owner), counters, closing);
     let ended = async move {

@@ -56,7 +56,7 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         let inputs = (self.state(), self.recorder.history());
-        let approval = self.planner.review(inputs, edit, consent, source, (used, checks), now)?;
+        let approval = self.planner.review(inputs, edit, (consent, source), (used, checks), now)?;
         self.accept(approval, edit, source, now)
     }
 

@@ -40,7 +40,8 @@ pub(crate) fn handoff_hold(row: &OperationRow, now: Timestamp) -> (GroupId, Hold
 
 fn hold_text(id: OperationId, then: &str) -> Redacted {
     let text = format!(
-        "operation {id} was handed off for rollback{then}; releasing the hold resumes the operation instead"
+        "operation {id} was handed off for rollback{then}; releasing the hold resumes the \
+         operation instead"
     );
     Redacted::new(&text)
 }

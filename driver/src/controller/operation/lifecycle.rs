@@ -179,8 +179,8 @@ impl Operations {
                 self.finish_rollback(cx, group, now, commit);
                 continue;
             }
-            let (seen, wanted) = (cx.cluster.group(group), cx.shape.group(group));
-            let converged = group_converged(seen.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
+            let (observed, wanted) = (cx.cluster.group(group), cx.shape.group(group));
+            let converged = group_converged(observed.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
                 && !cx.cluster.is_on_trial(group);
             if converged {
                 self.close(group);

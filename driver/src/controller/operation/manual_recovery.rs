@@ -111,7 +111,8 @@ impl Operations {
         commit.operations.push(OperationWrite::Break { id });
         self.unblocked = true;
         let text = format!(
-            "operation {id} was closed unfinished by an operator under plan {}; it could not be read: {}",
+            "operation {id} was closed unfinished by an operator under plan {}; it could not be \
+             read: {}",
             plan.short(),
             unread.why
         );

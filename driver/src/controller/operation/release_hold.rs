@@ -156,7 +156,7 @@ impl StateRef<'_> {
                 .iter()
                 .map(|(at, h)| format!("{at}: {}: {}", h.code.as_str(), h.text))
                 .collect(),
-            seen: self.seen(subject),
+            seen: self.describe_nodes(subject),
             hash,
             released: false,
         };
@@ -169,17 +169,17 @@ impl StateRef<'_> {
         Ok(ReleaseView { released: true, ..view })
     }
 
-    fn seen(&self, subject: &ReleaseTarget) -> Vec<String> {
+    fn describe_nodes(&self, subject: &ReleaseTarget) -> Vec<String> {
         let line = |(slot, attempt): &(LogicalNodeId, AttemptId)| {
             let record = self.cluster.record(slot)?.of_attempt(*attempt)?;
             let lease =
                 record.stage.lease().map_or("no lease".to_owned(), |l| format!("lease {}", l.id));
-            let doubt = match (record.missing_since, record.suspect_since) {
+            let suspicion = match (record.missing_since, record.suspect_since) {
                 (Some(_), _) => ", missing from the last listing",
                 (None, Some(_)) => ", exited according to the last listing",
                 (None, None) => "",
             };
-            Some(format!("{slot}: {}, {lease}{doubt}", record.stage.name().as_str()))
+            Some(format!("{slot}: {}, {lease}{suspicion}", record.stage.name().as_str()))
         };
         self.release_inspections(subject).iter().filter_map(line).collect()
     }

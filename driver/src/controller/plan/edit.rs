@@ -226,7 +226,7 @@ fn job(spec: &RunNodeGroupSpec) -> Result<&RunNodeGroupSpec, Refusal> {
 
 /// The refusal to remove a group that another one depends on.
 fn still_needed(error: &ShapeError) -> Refusal {
-    let hint = "remove the groups that depend on it too, or first remove it from their `after` in the config file";
+    let hint = "remove the groups that depend on it too, or first edit their `after` lists";
     Refusal { hint: Some(hint.to_owned()), ..invalid(error) }
 }
 

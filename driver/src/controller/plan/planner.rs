@@ -260,8 +260,7 @@ impl Planner {
         &self,
         (state, history): (StateRef<'_>, &History),
         edit: &Edit,
-        consent: Consent,
-        source: &Requester,
+        (consent, source): (Consent, &Requester),
         (used, checked): (bool, Checks),
         now: Timestamp,
     ) -> Result<Approval, Refusal> {

@@ -49,14 +49,14 @@ impl RecentPlans {
         // A client that was given an abbreviated hash of a stale plan knows only its first digits.
         match plans.iter().find(|(known, _)| known.short() == hash.short()) {
             Some((_, basis)) => lines.extend(basis.moved(&present.basis())),
-            None => lines.extend(news(events)),
+            None => lines.extend(recent_events(events)),
         }
         lines
     }
 }
 
 /// The latest event of the run and of a few other subjects. `events` must be newest first.
-pub(crate) fn news(events: impl Iterator<Item = EventView>) -> Vec<String> {
+pub(crate) fn recent_events(events: impl Iterator<Item = EventView>) -> Vec<String> {
     let mut last: Vec<EventView> = Vec::new();
     // Convergence follows every change, and would hide what the change was.
     for event in events.filter(|event| event.kind != "converged") {

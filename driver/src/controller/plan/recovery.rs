@@ -137,8 +137,8 @@ impl StateRef<'_> {
             let (before, after) = (self.shape.group(group), target.group(group));
             let Some(open) = self.operations.get(group) else { continue };
             let held = self.cluster.group(group).is_some_and(|state| state.hold().is_some());
-            let goes = after.is_none_or(|after| after.count == 0);
-            if before == after || goes || (held && open.goes_back()) {
+            let is_removed = after.is_none_or(|after| after.count == 0);
+            if before == after || is_removed || (held && open.goes_back()) {
                 continue;
             }
             let id = open.id;
@@ -146,7 +146,8 @@ impl StateRef<'_> {
                 let hint = match self.mode {
                     Mode::Driving => {
                         format!(
-                            "wait for it to finish; `levelhead recovery show {id}` shows its progress"
+                            "wait for it to finish; `levelhead recovery show {id}` shows its \
+                             progress"
                         )
                     }
                     Mode::ObserveOnly => format!("levelhead recovery resume {id}"),

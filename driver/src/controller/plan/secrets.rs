@@ -15,7 +15,8 @@ use reconciler_core::{
 
 use crate::view::{Refusal, RefusalKind, refusal::refuse};
 
-const HINT: &str = "make the referenced file or variable available to the driver (or to this command if no driver is running), then plan again";
+const HINT: &str = "make the referenced file or variable available to the driver (or to this \
+    command if no driver is running), then plan again";
 
 /// Registers every secret that a node may have received. Call it before reading any node's output,
 /// so that the output can be redacted.

@@ -34,7 +34,7 @@ impl Agents {
         if !matches!(self.listener, ListenerState::Stopped(until) if until <= now) {
             return;
         }
-        let (Some(place), Some(listen_requests)) = (&self.config, &self.listen_requests) else {
+        let (Some(config), Some(listen_requests)) = (&self.config, &self.listen_requests) else {
             return;
         };
         let shape = cx.controller.shape();
@@ -45,9 +45,9 @@ impl Agents {
             self.unused_in = Some(shape.generation);
             return;
         }
-        let (place, identity) = (place.clone(), self.identity.clone());
+        let (config, identity) = (config.clone(), self.identity.clone());
         self.listener =
-            match listen_requests.send(ListenRequest { run: shape.uuid, place, identity }) {
+            match listen_requests.send(ListenRequest { run: shape.uuid, config, identity }) {
                 Ok(()) => ListenerState::Starting(now + LISTEN_WAIT),
                 // The API server has ended because the driver is stopping.
                 Err(_gone) => ListenerState::Stopped(now + LISTEN_RETRY),
@@ -78,7 +78,7 @@ impl Agents {
         match event {
             AgentEvent::Listening(result) => self.handle_listening(cx, result),
             AgentEvent::Join(request) => {
-                self.handle_join_request(cx, request, Instant::now() + JOIN_WAIT)
+                self.handle_join_request(cx, request, Instant::now() + JOIN_WAIT);
             }
             AgentEvent::Frame { attempt, connection, frame } => {
                 return self.handle_frame(cx, attempt, connection, frame);

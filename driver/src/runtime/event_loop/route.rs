@@ -26,7 +26,7 @@ impl EventLoop {
             Message::Committed => {}
             Message::FileChanged => self.reload.request(),
             Message::Request(request) if self.inventory.first_round_over() => {
-                self.handle_request(request)
+                self.handle_request(request);
             }
             Message::Request(request) => self.requests.postpone(request),
             Message::Refreshed(request) => self.observe_for(request),
@@ -45,7 +45,7 @@ impl EventLoop {
         match message {
             Message::Report(report) => self.handle_report(report),
             Message::Request(request) | Message::Refreshed(request) => {
-                self.requests.postpone(request)
+                self.requests.postpone(request);
             }
             Message::Checked(checked) => {
                 if let DeferredApply::Apply { edit, consent, source, answer } = checked.then {
@@ -121,7 +121,8 @@ impl EventLoop {
         for (slot, attempt) in &attempts {
             self.inventory.inspect(&self.cx, slot, *attempt);
         }
-        let (mut inspections, mut listings) = (BTreeSet::from_iter(attempts), BTreeSet::new());
+        let mut inspections: BTreeSet<_> = attempts.into_iter().collect();
+        let mut listings = BTreeSet::new();
         if !self.cx.controller.is_driving() {
             // A plan that was made without a driver includes the inspections that follow the
             // listings. Its hash matches only if this plan does too.
@@ -154,7 +155,7 @@ impl EventLoop {
                 self.answer_releases();
             }
             Request::Output(slot, responder) => {
-                drop(responder.send(self.agents.output(&self.cx, &slot)))
+                drop(responder.send(self.agents.output(&self.cx, &slot)));
             }
             // A hanging journal must look like a hanging driver to the watchdog.
             Request::Ping(_) if self.cx.journal.has_barrier() => self.requests.postpone(request),

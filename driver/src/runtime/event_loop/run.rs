@@ -54,13 +54,13 @@ impl EventLoop {
         let mut server = JoinSet::new();
         let (closing, closed) = oneshot::channel::<()>();
         let path = paths.socket();
-        let (listen_requests, doors) = mpsc::unbounded_channel();
-        self.agents.set_listener(listen_requests);
+        let (sender, listen_requests) = mpsc::unbounded_channel();
+        self.agents.set_listener(sender);
         let (handle, clock, inbox) =
             (self.handle(), Arc::clone(&self.cx.clock), self.cx.mailbox.clone());
         server.spawn(async move {
             let socket = paths.socket();
-            let serving = api::Serving { handle, paths, clock, listen, doors, inbox };
+            let serving = api::Serving { handle, paths, clock, listen, listen_requests, inbox };
             if let Err(error) = api::serve(serving, closed).await {
                 tracing::error!(%error, socket = %socket.display(), "cannot serve the control socket");
             }

@@ -85,7 +85,7 @@ impl EventLoop {
         snapshot.file = self.reload.view(controller.desired()).map(Arc::new);
         snapshot.warnings = Arc::clone(self.inventory.warnings());
         snapshot.totals.store = self.cx.journal.stats();
-        snapshot.under_way = self.is_in_progress();
+        snapshot.in_progress = self.is_in_progress();
         snapshot.verifying |= self.reload.is_pending();
         snapshot.observed = self.inventory.first_round_over();
         self.publisher.publish(snapshot);

@@ -24,12 +24,13 @@ use crate::{
     util::deadline_map::DeadlineMap,
 };
 
+type Workload = (LogicalNodeId, AttemptId, SessionId);
+
 /// Schedules probes, and runs them through the dispatcher or an agent.
 pub(crate) struct Probes {
     schedule: ProbeSchedule,
     /// Workloads that have not joined yet, by the time at which to fetch their last output.
-    pub(super) joining:
-        DeadlineMap<(LogicalNodeId, AttemptSide), (LogicalNodeId, AttemptId, SessionId)>,
+    pub(super) joining: DeadlineMap<(LogicalNodeId, AttemptSide), Workload>,
     /// Probes that agents are running, by attempt and request id.
     pub(super) pending: DeadlineMap<(Uuid, u64), AgentProbe>,
     pub(super) next_request_id: u64,

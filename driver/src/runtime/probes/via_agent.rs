@@ -38,7 +38,7 @@ impl Probes {
     pub(crate) fn handle_agent_event(&mut self, cx: &mut Context, event: ProbeEvent) {
         match event {
             ProbeEvent::Answer { attempt, id, answer } => {
-                self.handle_answer(cx, attempt, id, answer)
+                self.handle_answer(cx, attempt, id, answer);
             }
             ProbeEvent::Disconnected(attempt) => self.expire_probes_of(cx, attempt),
         }

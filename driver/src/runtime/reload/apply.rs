@@ -74,7 +74,8 @@ impl Reload {
 
     /// Retries content that was refused for a reason that a new listing may have removed.
     pub(crate) fn note_listing(&mut self, backends: &ProviderGuards) {
-        self.requested |= backends.reload_is_due() | std::mem::take(&mut self.lacks_prerequisite);
+        self.requested |= backends.reload_is_due();
+        self.requested |= std::mem::take(&mut self.lacks_prerequisite);
     }
 
     /// Records that an operator confirmed `edit`.

@@ -44,7 +44,8 @@ impl Pending {
                 "it has changes that need confirmation; run `levelhead plan` to review them"
             }
             Self::Quiet(_) => {
-                "the change removes or replaces nodes, so it is applied once the file has been unchanged for 5 seconds"
+                "the change removes or replaces nodes, so it is applied once the file has been \
+                 unchanged for 5 seconds"
             }
         }
     }
@@ -172,9 +173,9 @@ impl WatchedConfig {
 
     /// Stores the current error. Returns true if it is a new one.
     pub(super) fn note_problem(&mut self, problem: Option<&str>) -> bool {
-        let news = problem.is_some() && self.problem.as_deref() != problem;
+        let is_new = problem.is_some() && self.problem.as_deref() != problem;
         self.problem = problem.map(ToOwned::to_owned);
-        news
+        is_new
     }
 
     /// Compares the file with the `live` shape. `applied` is the digest of the last applied

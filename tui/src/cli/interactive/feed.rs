@@ -33,7 +33,7 @@ pub(crate) async fn feed(
     shown: watch::Sender<LinkState>,
     reconnect_now: Arc<Notify>,
 ) {
-    let watcher = link.look();
+    let watcher = link.watch();
     let backoff = Backoff::new(u64::from(std::process::id()));
     let (clock, last_contact) = (system_clock(), system_clock()());
     let newest = None;
@@ -75,7 +75,7 @@ impl Feed {
     async fn step(&mut self) -> bool {
         match self.next_event().await {
             FeedEvent::Reconnect => {
-                self.watcher = self.link.look();
+                self.watcher = self.link.watch();
                 self.backoff.reset();
                 true
             }
@@ -155,7 +155,7 @@ impl Feed {
         }
         if incompatible {
             // Start a new stream, so that the next view is read in full.
-            self.watcher = self.link.look();
+            self.watcher = self.link.watch();
         }
         true
     }

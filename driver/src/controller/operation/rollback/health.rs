@@ -187,9 +187,9 @@ fn serves(record: &NodeRecord) -> bool {
 
 /// True if the nodes of a group are as declared again, and no unrelated hold stops the group.
 fn is_restored(cluster: &ClusterState, shape: &ClusterShape, group: &GroupId) -> bool {
-    let (seen, wanted) = (cluster.group(group), shape.group(group));
+    let (observed, wanted) = (cluster.group(group), shape.group(group));
     group_hold(cluster, group).is_none_or(|code| code == HoldCode::RestoredHealthFailed)
-        && nodes_converged(seen.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
+        && nodes_converged(observed.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
         && !cluster.is_on_trial(group)
 }
 

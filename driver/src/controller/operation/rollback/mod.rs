@@ -1,8 +1,8 @@
 //! Verifies rollbacks and reports their outcome.
 //!
-//! `checks` tracks the inspections and probes that restored nodes must pass, and `health` runs them. `steps` writes
-//! the checkpoints of steps that block a rollback. `report` keeps a failed update visible
-//! afterwards.
+//! `checks` tracks the inspections and probes that restored nodes must pass, and `health` runs
+//! them. `steps` writes the checkpoints of steps that block a rollback. `report` keeps a failed
+//! update visible afterwards.
 
 mod checks;
 mod health;

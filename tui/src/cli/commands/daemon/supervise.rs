@@ -69,7 +69,7 @@ pub(crate) async fn run(
             // A summary costs as much as a full view, so compute it only if systemd is listening.
             Ok(()) = published.changed(), if !is_ready && notifier.is_active() => {
                 let latest = published.borrow_and_update().clone();
-                if latest.has_looked() {
+                if latest.has_observed() {
                     is_ready = true;
                     notifier.ready(summary(&latest));
                 }

@@ -36,7 +36,7 @@ pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Out
 /// Plans `edit` from the journal alone.
 fn plan_offline(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
-    let plan = Offline::open(&context.paths)?.plan_unseen(&options, edit)?;
+    let plan = Offline::open(&context.paths)?.plan_from_journal(&options, edit)?;
     Ok(context.hints.plan(plan))
 }
 
@@ -108,7 +108,7 @@ pub(crate) async fn check_current(
         // The old plan's inputs were not stored, so list likely causes: the file's age and recent
         // events.
         moved.extend(file_age(context, edit));
-        moved.extend(Offline::open(&context.paths)?.news());
+        moved.extend(Offline::open(&context.paths)?.recent_events());
     }
     Err(Refusal {
         kind: RefusalKind::Stale,

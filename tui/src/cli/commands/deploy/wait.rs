@@ -60,7 +60,7 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
         }
         Err(failure) => return Err(failure),
     };
-    let mut watcher = link.look();
+    let mut watcher = link.watch();
     let mut last = None;
     loop {
         let seen = tokio::select! {

@@ -75,7 +75,7 @@ async fn watch(context: &Context, problems: bool) -> Outcome {
     let Some(link) = context.attached().await? else { return Err(nothing_happens()) };
     let on_screen = std::io::stdout().is_terminal() && !context.global.json;
     let mut stops = StopSignals::listen()?;
-    let mut updates = link.look();
+    let mut updates = link.watch();
     let mut is_first = true;
     loop {
         let seen = tokio::select! {

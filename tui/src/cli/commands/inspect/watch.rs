@@ -35,7 +35,7 @@ pub(crate) async fn run(context: &Context) -> Outcome {
 
 /// Like [`run`], on an existing connection.
 pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
-    let mut watcher = link.look();
+    let mut watcher = link.watch();
     let mut stops = StopSignals::listen()?;
     let mut known: BTreeMap<LogicalNodeId, String> = BTreeMap::new();
     let (mut pass, mut state) = (0, None);
