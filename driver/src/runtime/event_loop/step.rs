@@ -159,10 +159,9 @@ impl EventLoop {
         let first = |at: Instant, others: &[Option<Instant>]| {
             others.iter().flatten().copied().fold(at, Instant::min)
         };
-        let at = first(
-            Instant::now() + MAX_SLEEP,
-            &[self.inventory.next_at(), Some(self.pacer.audit_at())],
-        );
+        let is_driving = self.cx.controller.is_driving();
+        let audit = is_driving.then(|| self.pacer.audit_at());
+        let at = first(Instant::now() + MAX_SLEEP, &[self.inventory.next_at(), audit]);
         if self.cx.journal.has_barrier() || !self.inventory.first_round_over() {
             return at;
         }
@@ -173,7 +172,7 @@ impl EventLoop {
         if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }
-        let probe = self.probes.next_at().filter(|_| self.cx.controller.is_driving());
+        let probe = self.probes.next_at().filter(|_| is_driving);
         let deadline = self.next_deadline().map(|deadline| {
             let wait = Duration::from_millis(deadline.since(self.cx.now()).get());
             let wait = wait.min(NEAR_DEADLINE.max(wait / 2));
