@@ -27,7 +27,7 @@ fn a_yes_gets_through_however_fast_the_nodes_end() {
         let count = format!("web={count}");
         let scaled = world.expect(0, &["scale", &count, "--yes", "--detach", "--file", "FILE"]);
         assert!(scaled.err.contains("accepted as generation"), "{scaled:?}");
-        instead += u32::from(scaled.err.contains("applying this plan instead:\nweb"));
+        instead += u32::from(scaled.err.contains("applying this plan instead:\n~ group web"));
     }
     assert!(instead > 0, "nothing moved, so nothing was shown");
     world.expect(0, &["restart", "web", "--yes", "--detach", "--file", "FILE"]);
