@@ -1,6 +1,6 @@
 //! A plan lists the config keys that it changes.
 
-use std::fs;
+use std::{fs, os::unix::fs::PermissionsExt};
 
 use crate::world::World;
 
@@ -58,7 +58,9 @@ fn plan_up_and_an_attached_plan_show_the_changed_key() {
 #[test]
 fn keys_that_replace_nodes_are_listed_as_the_file_spells_them() {
     let world = running();
-    fs::write(world.dir().join("secret"), "hunter2").unwrap();
+    let secret = world.dir().join("secret");
+    fs::write(&secret, "hunter2").unwrap();
+    fs::set_permissions(&secret, fs::Permissions::from_mode(0o600)).unwrap();
     let edited = BEFORE.replace("86398", "86399").replace(r#"OLD = "x""#, r#"NEW = "a\u001B\n""#);
     world.write(&format!(
         r#"{edited}

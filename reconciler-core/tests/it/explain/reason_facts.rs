@@ -106,7 +106,7 @@ fn an_update_is_told_in_full() {
         "failed at: web-2: no such option".to_owned(),
     ];
     assert_eq!(facts(&told(&state, &target, "web-1"), &names), want);
-    want.push("beside: bootstrap-running".to_owned());
+    want.push("surge stage: bootstrap-running".to_owned());
     assert_eq!(facts(&told(&state, &target, "web-0"), &names), want);
 }
 
