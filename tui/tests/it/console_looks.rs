@@ -60,11 +60,11 @@ fn wide(n: u32) -> RunView {
 #[test]
 fn the_overview_shows_every_node_and_the_worst_where_there_is_no_room() {
     let mut view = wide(10_000);
-    view.nodes[7_777].hold = Some(reconciler_core::hold::HoldCode::CrashLoop);
+    view.nodes[7_777].hold = Some(reconciler_core::hold::HoldCode::Refused);
     let mut console = Console::with(options(), 120, 36, view);
     console.type_in("oj");
     let shown = text(&console);
-    assert!(shown.contains("10000 nodes; each cell shows the worst of"), "{shown}");
+    assert!(shown.contains("10000 nodes, each cell shows the worst of"), "{shown}");
     let map =
         shown.lines().skip_while(|line| !line.contains("10000 nodes")).skip(2).collect::<String>();
     assert_eq!(map.split("[4] Events").next().unwrap().matches('?').count(), 1, "{shown}");

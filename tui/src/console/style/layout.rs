@@ -177,7 +177,8 @@ pub(crate) fn split(area: Rect, height: u16) -> (Rect, Rect) {
 /// Centres a box of at most the given size, with a margin if the screen has room for one.
 pub(crate) fn centred(screen: Rect, width: u16, height: u16) -> Rect {
     let (across, down) = match Layout::of(screen).tier {
-        Tier::Full | Tier::Compact => (4, 2),
+        Tier::Full => (4, 2),
+        Tier::Compact => (0, 2),
         Tier::Minimal | Tier::TooSmall => (0, 0),
     };
     let width = width.min(screen.width.saturating_sub(across));

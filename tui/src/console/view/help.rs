@@ -15,7 +15,10 @@ pub(super) fn content(model: &Model) -> Content {
     let rest = Scope::ALL.iter().filter(|scope| !here.contains(scope));
     let mut body = Vec::new();
     let mut before = "";
-    for scope in here.iter().chain(rest) {
+    for (index, scope) in here.iter().chain(rest).enumerate() {
+        if index == here.len() {
+            body.extend(legend());
+        }
         let bound = model.options.keys.bindings(*scope, model.options.read_only);
         let mut shown = bound.filter(|bound| !bound.of.what.is_empty()).peekable();
         if shown.peek().is_none() {
@@ -29,7 +32,6 @@ pub(super) fn content(model: &Model) -> Content {
             body.push(row(&binding.shown, binding.of.what));
         }
     }
-    body.extend(legend());
     Content {
         title: format!("Help: {}", model.pane.title()),
         body,

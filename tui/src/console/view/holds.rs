@@ -46,8 +46,10 @@ fn explain(model: &Model, hold: &HoldView, area: Rect) -> Vec<Line> {
     let theme = Theme::of(model);
     let room = usize::from(area.width).saturating_sub(2);
     let key = |usual| model.options.keys.label(Context::Browse(Pane::Holds), usual);
-    let (release, open) = (key("r"), key("v"));
-    let hint = format!(" Press {release} to release, {open} for open operations, or run:");
+    let (release, open, copy) = (key("r"), key("v"), key("c"));
+    let hint = format!(
+        " Press {release} to release, {open} for open operations, or {copy} to copy this command:"
+    );
     let mut out = vec![
         Line::of(Role::Faint, hint),
         Line::of(Role::Strong, format!(" > {}", model.options.place.command(&hold.way_out))),

@@ -40,7 +40,8 @@ pub(super) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, screen: Rect) 
     if (more > 0 || top > 0)
         && let Some(mut pen) = Pen::new(buf, theme, edge(area), 0)
     {
-        pen.put(Role::Strong, &format!(" {more} more lines below "));
+        let label = if more == 0 { " end ".to_owned() } else { format!(" {more} more ") };
+        pen.put(Role::Strong, &label);
     }
 }
 

@@ -72,7 +72,7 @@ pub(crate) async fn run(
 
 /// Prints the status on every change, until interrupted or the driver exits.
 async fn watch(context: &Context, problems: bool) -> Outcome {
-    let Some(link) = context.attached().await? else { return Err(nothing_happens()) };
+    let Some(link) = context.attached().await? else { return Err(no_driver_to_watch()) };
     let on_screen = std::io::stdout().is_terminal() && !context.global.json;
     let mut stops = StopSignals::listen()?;
     let mut updates = link.watch();
@@ -106,7 +106,7 @@ async fn watch(context: &Context, problems: bool) -> Outcome {
 }
 
 /// The error for commands that need a running driver to watch.
-pub(crate) fn nothing_happens() -> Failure {
+pub(crate) fn no_driver_to_watch() -> Failure {
     Failure::new(Exit::Unavailable, "cannot watch the run: no driver is running")
         .hint("levelhead driver")
 }
@@ -212,9 +212,8 @@ fn show(context: &Context, view: &RunView, problems: bool) {
     ));
     print_groups(view);
     print_nodes(view, problems);
-    for line in remarks(view) {
-        print::line(line);
-    }
+    print::line("");
+    remarks(view).into_iter().for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
@@ -293,8 +292,11 @@ fn column_width(heading: &str, cells: impl Iterator<Item = usize>) -> usize {
 }
 
 fn reason(view: &RunView, node: &NodeView) -> String {
-    let due = node.due.filter(|_| next_retry(node).is_none());
-    let wait = due.map(|at| format!(" ({} left)", style::length(at.since(view.at).get())));
+    let left = node.due.map(|at| style::length(at.since(view.at).get()));
+    if let (Some(_), Some(left), Some(error)) = (next_retry(node), &left, &node.last_error) {
+        return format!("crash loop, retry in {left}: {error}");
+    }
+    let wait = left.map(|left| format!(" ({left} left)"));
 
     // Without a driver no event reports the failure, so show its cause here.
     let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();

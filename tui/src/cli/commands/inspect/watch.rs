@@ -9,7 +9,7 @@ use driver::{
 };
 use reconciler_core::id::LogicalNodeId;
 
-use super::status::nothing_happens;
+use super::status::no_driver_to_watch;
 use crate::{
     cli::{
         output::{
@@ -29,7 +29,7 @@ const PERIOD: Duration = Duration::from_millis(100);
 
 /// Prints changes until interrupted, or until the driver is gone.
 pub(crate) async fn run(context: &Context) -> Outcome {
-    let Some(link) = context.attached().await? else { return Err(nothing_happens()) };
+    let Some(link) = context.attached().await? else { return Err(no_driver_to_watch()) };
     follow(context, &link).await
 }
 

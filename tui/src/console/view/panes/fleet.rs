@@ -219,7 +219,7 @@ fn info(model: &Model, node: &NodeView) -> String {
         return format!("* {}", command.as_str());
     }
     if let Some(left) = stage::retry_at(node).and_then(|due| clock::left(due, model.now.wall)) {
-        return format!("retry in {left} (failure {})", node.failures);
+        return format!("retry {} in {left}", node.failures);
     }
     node.hold.map_or_else(|| node.reason.clone(), |code| code.as_str().to_owned())
 }

@@ -67,10 +67,10 @@ fn node_map(model: &Model, buf: &mut Buffer, area: Rect, group: &GroupView, node
         let scale = if per_cell == 1 {
             "one cell per node".to_owned()
         } else {
-            format!("each cell shows the worst of {per_cell}")
+            format!("{} nodes, each cell shows the worst of {per_cell}", nodes.len())
         };
         pen.put(Role::Strong, &format!(" {}: ", group.group));
-        pen.put(Role::Faint, &format!("{} nodes, {scale}", nodes.len()));
+        pen.put(Role::Faint, &scale);
     }
     if let Some(mut pen) = Pen::new(buf, theme, area, 1) {
         for (badge, _) in model.counts.of(&group.group) {
