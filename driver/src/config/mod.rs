@@ -27,7 +27,7 @@ pub use parse::{
 pub use registry::ProviderRegistry;
 pub use sections::provider::ProviderDecl;
 pub use starter::starter;
-pub(crate) use validate::provider_support::Fit;
+pub(crate) use validate::provider_support::ProviderSupport;
 pub use writeback::{WriteBackError, with_counts};
 
 #[doc(hidden)]

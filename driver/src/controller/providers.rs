@@ -13,7 +13,7 @@ use reconciler_core::{
 use super::capacity::{Declared, declared};
 use crate::{
     backend::{ProviderGuards, Providers},
-    config::Fit,
+    config::ProviderSupport,
     options::Options,
     util::clock::millis,
 };
@@ -24,7 +24,7 @@ pub(crate) struct ProviderInfo {
     backends: ProviderGuards,
     secrets: Secrets,
     declared: Declared,
-    fit: Fit,
+    fit: ProviderSupport,
     parallelism: u32,
 }
 
@@ -35,7 +35,7 @@ impl Default for ProviderInfo {
             backends: ProviderGuards::default(),
             secrets: Secrets::default(),
             declared: Declared::new(),
-            fit: Fit::default(),
+            fit: ProviderSupport::default(),
             parallelism: limits::PARALLELISM_DEFAULT,
         }
     }
@@ -51,7 +51,7 @@ impl ProviderInfo {
             backends,
             secrets: options.secrets.clone(),
             declared: declared(&options.providers),
-            fit: Fit::new(&options.providers, &options.catalogue),
+            fit: ProviderSupport::new(&options.providers, &options.catalogue),
             parallelism: options.parallelism,
         }
     }
@@ -75,7 +75,7 @@ impl ProviderInfo {
     }
 
     /// Validates groups against their providers.
-    pub(crate) const fn fit(&self) -> &Fit {
+    pub(crate) const fn fit(&self) -> &ProviderSupport {
         &self.fit
     }
 

@@ -94,7 +94,7 @@ impl Client {
         let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
         if !subject.chars().all(plain) {
             // Such a name cannot exist, and would need escaping in the URL.
-            let message = format!("no slot or group named `{subject}`");
+            let message = format!("there is no slot or group `{subject}`");
             return Err(refuse(RefusalKind::Invalid, message).into());
         }
         let path = format!("/v1/explain?subject={subject}");

@@ -1,5 +1,5 @@
-//! The listener's TLS configuration. It is loaded again when its files change, so a renewed certificate needs no
-//! restart.
+//! The listener's TLS configuration. It is reloaded when its files change, so a renewed certificate
+//! needs no restart.
 
 use std::{
     fs,
@@ -22,7 +22,8 @@ use super::{
 };
 use crate::util::mutex::locked;
 
-/// Mode bits that a private key must not have. The group may read it, as with Debian's `ssl-cert` group.
+/// Mode bits that a private key must not have. The group may read it, as with Debian's `ssl-cert`
+/// group.
 const KEY_TOO_OPEN: u32 = 0o037;
 
 /// The inode and status change time of each file.
@@ -41,7 +42,8 @@ impl ServerTls {
         Ok(Self { files: files.clone(), loaded })
     }
 
-    /// The acceptor for a new connection. While the files cannot be used, the last good ones stay in force.
+    /// Returns the acceptor for a new connection. If the files are invalid, the last good ones stay
+    /// in use.
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
         let current = versions(&self.files);
         let mut loaded = locked(&self.loaded);

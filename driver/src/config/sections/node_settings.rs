@@ -17,7 +17,8 @@ const USER_LEN_MAX: usize = 65;
 /// Reads the settings from a group's `boot` table.
 pub(crate) fn read(boot: &Section<'_>, has_image: bool, out: &mut Report) -> NodeSettings {
     let mut settings = NodeSettings::default();
-    // Spelling out a default must not replace nodes. An image has its own defaults, which these values override.
+    // Spelling out a default must not replace nodes. An image has its own defaults, which these
+    // values override.
     settings.stop_signal =
         stop_signal(boot, out).filter(|signal| has_image || *signal != StopSignal::TERM);
     settings.stop_target = word(boot, "stop_target", ["group", "main"], out)

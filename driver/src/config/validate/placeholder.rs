@@ -27,7 +27,8 @@ pub(crate) enum Host {
     Local,
     /// In an image. A node has a data directory if its `boot` uses one.
     Image,
-    /// Wherever the user's own program puts them. That program names the ports, and there is no data directory.
+    /// Wherever the user's own program puts them. That program names the ports, and there is no
+    /// data directory.
     External,
 }
 

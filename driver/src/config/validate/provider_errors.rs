@@ -2,7 +2,7 @@
 
 use reconciler_core::desired::RunNodeGroupSpec;
 
-use super::provider_support::Fit;
+use super::provider_support::ProviderSupport;
 use crate::{
     config::sections::agent::AgentListenConfig,
     config::{
@@ -23,7 +23,9 @@ pub(crate) fn check(
     out: &mut Report,
 ) {
     let loopback = agents.address.is_none() && agents.listen.ip().is_loopback();
-    for (group, problem) in Fit::new(&providers.valid, registry).problems(groups, loopback) {
+    for (group, problem) in
+        ProviderSupport::new(&providers.valid, registry).problems(groups, loopback)
+    {
         // These tables were read before, so their errors are already reported.
         let mut ignored = Report::default();
         let all = root.sub_free("group", "of groups", &mut ignored);

@@ -13,12 +13,12 @@ use crate::config::{registry::ProviderRegistry, sections::provider::ProviderDecl
 
 /// The declared providers of a run, with their factories.
 #[derive(Default)]
-pub(crate) struct Fit {
+pub(crate) struct ProviderSupport {
     providers: BTreeMap<ProviderName, ProviderDecl>,
     registry: ProviderRegistry,
 }
 
-impl Fit {
+impl ProviderSupport {
     pub(crate) fn new(
         providers: &BTreeMap<ProviderName, ProviderDecl>,
         registry: &ProviderRegistry,

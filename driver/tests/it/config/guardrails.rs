@@ -66,6 +66,6 @@ fn what_makes_no_sense_is_refused_at_its_place() {
     }
     let many = "max_destroy = 1\nreason = \"x\"\n[[guardrail]]\n".repeat(100);
     let found = problems(&text(&format!("{many}max_destroy = 1\nreason = \"x\"\n")));
-    assert!(found.iter().any(|problem| problem.message.contains("101 guardrails")), "{found:?}");
+    assert!(found.iter().any(|problem| problem.message.contains("guardrails: 101")), "{found:?}");
     assert!(!problems(&format!("{HEAD}guardrail = 3\n{WEB}")).is_empty());
 }

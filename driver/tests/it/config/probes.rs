@@ -181,7 +181,7 @@ fn a_probe_that_cannot_be_asked_is_refused_at_its_place() {
         refused(&lines, "at most 1d", (10, 32 + key.len()));
     }
     let long = format!("startup = {{ exec = [{}] }}\n", "\"a\", ".repeat(129));
-    assert!(problems(&text(&long))[0].message.contains("128 texts"));
+    assert!(problems(&text(&long))[0].message.contains("128 arguments"));
     let long = format!("startup = {{ http = \"/{}\" }}\n", "a".repeat(2_048));
     assert!(problems(&text(&long))[0].message.contains("2048 bytes"));
 }
@@ -198,7 +198,7 @@ fn the_port_is_named_where_there_is_not_one() {
     assert_eq!(check, Some(ProbeCheck::Http { port: "main".to_owned(), path: "/".to_owned() }));
     let rows = [
         ("command = [\"true\"]\n", "the node has no port to probe"),
-        ("command = [\"true\"]\nports = [\"a\", \"b\"]\n", "the node has several ports"),
+        ("command = [\"true\"]\nports = [\"a\", \"b\"]\n", "the node has several ports to probe"),
     ];
     for (boot, message) in rows {
         let found = problems(&group(boot));

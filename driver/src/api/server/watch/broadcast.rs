@@ -309,7 +309,7 @@ mod tests {
     }
 
     /// A subscription that accepts any view as its first.
-    fn subscription(feed: &Feed) -> Subscription {
+    fn client(feed: &Feed) -> Subscription {
         Subscription { feed: feed.clone(), from: (Weak::new(), Instant::now() - PERIOD_MIN) }
     }
 
@@ -332,18 +332,16 @@ mod tests {
         let (more, kept) = (RING_LINES + 88, u64::try_from(RING_LINES).unwrap());
         let feed = filled_feed(more, 10);
         let newest = u64::try_from(more).unwrap();
-        assert!(matches!(feed.next(&subscription(&feed), Some(newest)), Next::Wait));
+        assert!(matches!(feed.next(&client(&feed), Some(newest)), Next::Wait));
         assert!(
-            matches!(feed.next(&subscription(&feed), Some(newest - 1)), Next::Line(at, _) if at == newest)
+            matches!(feed.next(&client(&feed), Some(newest - 1)), Next::Line(at, _) if at == newest)
         );
         let oldest = newest - kept;
         assert!(
-            matches!(feed.next(&subscription(&feed), Some(oldest)), Next::Line(at, _) if at == oldest + 1)
+            matches!(feed.next(&client(&feed), Some(oldest)), Next::Line(at, _) if at == oldest + 1)
         );
-        assert!(matches!(feed.next(&subscription(&feed), Some(oldest - 1)), Next::Gap));
-        assert!(
-            matches!(feed.next(&subscription(&feed), None), Next::Snapshot(at, _) if at == newest)
-        );
+        assert!(matches!(feed.next(&client(&feed), Some(oldest - 1)), Next::Gap));
+        assert!(matches!(feed.next(&client(&feed), None), Next::Snapshot(at, _) if at == newest));
         assert_eq!(feed.parse_cursor(&feed.cursor(oldest)), Some(oldest));
         assert_eq!(feed.parse_cursor(&feed.cursor(newest + 1)), None);
         assert_eq!(feed.parse_cursor("2.1"), None);
@@ -353,12 +351,9 @@ mod tests {
     fn a_ring_is_bounded_in_bytes() {
         let feed = filled_feed(20, RING_BYTES / 4);
         assert!(feed.lock().bytes <= RING_BYTES && feed.lock().lines.len() == 4);
-        assert!(matches!(feed.next(&subscription(&feed), Some(15)), Next::Gap));
+        assert!(matches!(feed.next(&client(&feed), Some(15)), Next::Gap));
         let feed = filled_feed(3, RING_BYTES + 1);
-        assert!(
-            matches!(feed.next(&subscription(&feed), Some(2)), Next::Gap),
-            "a snapshot is no larger"
-        );
+        assert!(matches!(feed.next(&client(&feed), Some(2)), Next::Gap), "a snapshot is no larger");
         assert_eq!(feed.lock().bytes, 0);
     }
 
@@ -367,8 +362,8 @@ mod tests {
     fn a_new_client_never_starts_with_a_stale_view() {
         let feed = filled_feed(3, 10);
         feed.lock().of = None;
-        assert!(matches!(feed.next(&subscription(&feed), None), Next::Wait));
+        assert!(matches!(feed.next(&client(&feed), None), Next::Wait));
         feed.lock().of = Some((Weak::new(), Instant::now()));
-        assert!(matches!(feed.next(&subscription(&feed), None), Next::Snapshot(3, _)));
+        assert!(matches!(feed.next(&client(&feed), None), Next::Snapshot(3, _)));
     }
 }
