@@ -8,9 +8,9 @@
     reason = "the bench itself starts the task of its driver, and ends it"
 )]
 
-mod ground;
+mod fleet;
 mod provider;
-mod rig;
+mod store;
 mod watch;
 
 use std::{
@@ -18,7 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rig::Rig;
+use fleet::Rig;
 use rustix::time::{ClockId, clock_gettime};
 
 const NODES: u32 = 10_000;
@@ -56,7 +56,7 @@ fn main() -> io::Result<()> {
     let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let mut all = Vec::with_capacity(ROUNDS);
     for _ in 0..ROUNDS {
-        all.push(us(rig::restart(home.path(), &records, NODES)?) / 1e3);
+        all.push(us(fleet::restart(home.path(), &records, NODES)?) / 1e3);
     }
     tell("SD8 restart to the first command, 10000 records", median(all), "ms", Some(200.0))
 }

@@ -23,7 +23,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{rig::Rig, tell, us};
+use crate::{fleet::Rig, tell, us};
 
 const EXITS: u32 = 200;
 /// Passes are kept for so many exits; after these they are read.

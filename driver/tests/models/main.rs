@@ -5,4 +5,6 @@ mod fences;
 #[cfg(test)]
 mod finalizers;
 #[cfg(test)]
+mod saga;
+#[cfg(test)]
 mod triggers;

@@ -23,8 +23,8 @@ use reconciler_core::{
 };
 use tokio::{sync::mpsc, time::Instant};
 
-use crate::fake::{
-    Behaviour, FENCE, Fake, Rig, attempt, create, destroy, durable, lease, name, slot, start,
+use crate::support::fake::{
+    Behaviour, FENCE, Fake, Fixture, attempt, create, destroy, durable, lease, name, slot, start,
 };
 
 fn failure(report: &EffectReport) -> (Certainty, FailureClass) {
@@ -40,14 +40,14 @@ fn failing(certainty: Certainty, class: FailureClass) -> Behaviour {
 #[tokio::test(start_paused = true)]
 async fn an_expired_deadline_is_ambiguous_and_its_late_result_is_dropped() {
     let fake = Fake::new(Behaviour::Take(Duration::from_mins(1)), None);
-    let mut rig = Rig::over(&fake, 4);
+    let mut fx = Fixture::over(&fake, 4);
     let begun = Instant::now();
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    let report = rig.effect().await;
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let report = fx.effect().await;
     assert_eq!(begun.elapsed().as_secs(), 10);
     assert_eq!(failure(&report), (Certainty::Ambiguous, FailureClass::TimedOut));
     assert_eq!(report.look, Some(Inspection::Absent));
-    assert!(rig.is_silent().await);
+    assert!(fx.is_silent().await);
     assert_eq!(fake.finished.load(Ordering::SeqCst), 1, "the work went on to its end");
 }
 
@@ -55,51 +55,51 @@ async fn an_expired_deadline_is_ambiguous_and_its_late_result_is_dropped() {
 #[tokio::test(start_paused = true)]
 async fn a_result_one_tick_before_the_deadline_counts() {
     let fake = Fake::new(Behaviour::Take(Duration::from_millis(9_998)), None);
-    let mut rig = Rig::over(&fake, 4);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    assert!(rig.effect().await.result.is_ok());
+    let mut fx = Fixture::over(&fake, 4);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    assert!(fx.effect().await.result.is_ok());
 }
 
 /// R71: the longest timeout there is overflows nothing.
 #[tokio::test(start_paused = true)]
 async fn an_endless_timeout_is_no_panic() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
+    let mut fx = Fixture::over(&fake, 4);
     let mut intent = durable(1, &slot(0), create(&slot(0))).redeem();
     intent.timeout = Millis::new(u64::MAX);
-    rig.dispatcher.dispatch(Durable::seal(intent, OperationId::new(1), StepId::new(1), FENCE));
-    assert!(rig.effect().await.result.is_ok());
+    fx.dispatcher.dispatch(Durable::seal(intent, OperationId::new(1), StepId::new(1), FENCE));
+    assert!(fx.effect().await.result.is_ok());
 }
 
 /// D13: a panic in a provider is a definite error of that effect, and of no other.
 #[tokio::test(start_paused = true)]
 async fn a_panic_fails_one_effect_definitely() {
     let fake = Fake::new(Behaviour::Panic, None);
-    let mut rig = Rig::over(&fake, 1);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    let report = rig.effect().await;
+    let mut fx = Fixture::over(&fake, 1);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let report = fx.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Crashed));
     assert!(report.result.unwrap_err().message.as_str().contains("the script says so"));
     fake.behave(Behaviour::Succeed);
-    rig.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
-    assert!(rig.effect().await.result.is_ok());
+    fx.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
+    assert!(fx.effect().await.result.is_ok());
 }
 
 /// R66: one step has one effect; its repeat replays the result, and its number serves nothing else.
 #[tokio::test(start_paused = true)]
 async fn a_step_dispatched_twice_has_one_effect() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(1)), None);
-    let mut rig = Rig::over(&fake, 4);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    let first = rig.effect().await;
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    assert_eq!(rig.effect().await, first);
-    rig.dispatcher.dispatch(durable(1, &slot(0), destroy()));
-    let reused = rig.effect().await;
+    let mut fx = Fixture::over(&fake, 4);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let first = fx.effect().await;
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    assert_eq!(fx.effect().await, first);
+    fx.dispatcher.dispatch(durable(1, &slot(0), destroy()));
+    let reused = fx.effect().await;
     assert_eq!(reused.command, CommandKind::DestroyLease);
     assert_eq!(failure(&reused), (Certainty::Definite, FailureClass::Invalid));
-    assert!(rig.is_silent().await);
+    assert!(fx.is_silent().await);
     assert_eq!(fake.count(), 1);
 }
 
@@ -107,16 +107,16 @@ async fn a_step_dispatched_twice_has_one_effect() {
 #[tokio::test(start_paused = true)]
 async fn effects_under_way_never_exceed_the_parallelism() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(1)), None);
-    let mut rig = Rig::over(&fake, 3);
+    let mut fx = Fixture::over(&fake, 3);
     for n in 0..20 {
-        rig.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
+        fx.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
     }
-    assert_eq!(rig.dispatcher.in_flight(), 20);
+    assert_eq!(fx.dispatcher.in_flight(), 20);
     for _ in 0..20 {
-        assert!(rig.effect().await.result.is_ok());
+        assert!(fx.effect().await.result.is_ok());
     }
     assert_eq!(fake.most_under_way.load(Ordering::SeqCst), 3);
-    assert_eq!(rig.dispatcher.in_flight(), 0);
+    assert_eq!(fx.dispatcher.in_flight(), 0);
     let order = fake.order.lock().unwrap();
     assert!(order.is_sorted(), "first come, first served");
 }
@@ -128,16 +128,16 @@ async fn a_hanging_provider_does_not_delay_another() {
     let well = Fake::new(Behaviour::Succeed, None);
     let providers: BTreeMap<_, Arc<dyn Provider>> =
         BTreeMap::from([(name("stuck"), stuck as Arc<dyn Provider>), (name("fake"), well as _)]);
-    let mut rig = Rig::over_all(providers, 4);
+    let mut fx = Fixture::over_all(providers, 4);
     for n in 0..10 {
         let mut intent = durable(u64::from(n) + 1, &slot(n), create(&slot(n))).redeem();
         intent.provider = name("stuck");
         let step = intent.step;
-        rig.dispatcher.dispatch(Durable::seal(intent, OperationId::new(1), step, FENCE));
+        fx.dispatcher.dispatch(Durable::seal(intent, OperationId::new(1), step, FENCE));
     }
-    rig.dispatcher.dispatch(durable(11, &slot(11), create(&slot(11))));
+    fx.dispatcher.dispatch(durable(11, &slot(11), create(&slot(11))));
     let begun = Instant::now();
-    let report = rig.effect().await;
+    let report = fx.effect().await;
     assert_eq!(report.step, StepId::new(11));
     assert!(begun.elapsed() < Duration::from_secs(1));
 }
@@ -146,10 +146,10 @@ async fn a_hanging_provider_does_not_delay_another() {
 #[tokio::test(start_paused = true)]
 async fn a_changed_fence_refuses_the_effect() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
-    rig.fence.store(FENCE.get() + 1, Ordering::SeqCst);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    let report = rig.effect().await;
+    let mut fx = Fixture::over(&fake, 4);
+    fx.fence.store(FENCE.get() + 1, Ordering::SeqCst);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let report = fx.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Fenced));
     assert_eq!(fake.count(), 0);
 }
@@ -157,13 +157,16 @@ async fn a_changed_fence_refuses_the_effect() {
 /// R98: whoever hears of an effect finds its place free, so that the next one does not wait for other news.
 #[tokio::test(start_paused = true)]
 async fn a_place_is_free_when_its_report_is_heard() {
-    let (own, (free, mut places)) = (Arc::new(OnceLock::<Rig>::new()), mpsc::unbounded_channel());
-    let rig = Arc::clone(&own);
-    let hears =
-        move || free.send(rig.wait().dispatcher.available_permits().left(&name("fake"))).unwrap();
+    let (own, (free, mut places)) =
+        (Arc::new(OnceLock::<Fixture>::new()), mpsc::unbounded_channel());
+    let fx = Arc::clone(&own);
+    let on_report =
+        move || free.send(fx.wait().dispatcher.available_permits().left(&name("fake"))).unwrap();
     let fake: Arc<dyn Provider> = Fake::new(Behaviour::Succeed, None);
-    let rig = own.get_or_init(|| Rig::hearing(BTreeMap::from([(name("fake"), fake)]), 1, hears));
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let fx = own.get_or_init(|| {
+        Fixture::with_callback(BTreeMap::from([(name("fake"), fake)]), 1, on_report)
+    });
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
     assert_eq!(places.recv().await, Some(1));
 }
 
@@ -171,11 +174,11 @@ async fn a_place_is_free_when_its_report_is_heard() {
 #[tokio::test(start_paused = true)]
 async fn a_proof_of_another_step_is_refused() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
+    let mut fx = Fixture::over(&fake, 4);
     let intent = durable(1, &slot(0), create(&slot(0))).redeem();
     let foreign = Durable::seal(intent, OperationId::new(1), StepId::new(2), Fence::new(9));
-    rig.dispatcher.dispatch(foreign);
-    let report = rig.effect().await;
+    fx.dispatcher.dispatch(foreign);
+    let report = fx.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Invalid));
     assert_eq!(fake.count(), 0);
 }
@@ -183,9 +186,9 @@ async fn a_proof_of_another_step_is_refused() {
 /// An unknown provider is an answer, not silence.
 #[tokio::test(start_paused = true)]
 async fn an_unknown_provider_is_a_definite_failure() {
-    let mut rig = Rig::over_all(BTreeMap::new(), 4);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    let report = rig.effect().await;
+    let mut fx = Fixture::over_all(BTreeMap::new(), 4);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let report = fx.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Invalid));
 }
 
@@ -193,14 +196,14 @@ async fn an_unknown_provider_is_a_definite_failure() {
 #[tokio::test(start_paused = true)]
 async fn a_bucket_lets_a_burst_through_and_then_its_rate() {
     let fake = Fake::new(Behaviour::Succeed, Some(Rate { per_second: 5, burst: 10 }));
-    let mut rig = Rig::over(&fake, 32);
+    let mut fx = Fixture::over(&fake, 32);
     let begun = Instant::now();
     for n in 0..30 {
-        rig.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
+        fx.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
     }
     let mut times = Vec::new();
     for _ in 0..30 {
-        rig.effect().await;
+        fx.effect().await;
         times.push(begun.elapsed());
     }
     let at_once = times.iter().filter(|time| **time < Duration::from_millis(100)).count();
@@ -214,13 +217,13 @@ async fn a_bucket_lets_a_burst_through_and_then_its_rate() {
 #[tokio::test(start_paused = true)]
 async fn a_destroy_does_not_queue_behind_creations() {
     let fake = Fake::new(Behaviour::Succeed, Some(Rate { per_second: 5, burst: 1 }));
-    let mut rig = Rig::over(&fake, 32);
+    let mut fx = Fixture::over(&fake, 32);
     for n in 0..200 {
-        rig.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
+        fx.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
     }
     let begun = Instant::now();
-    rig.dispatcher.dispatch(durable(500, &slot(500), destroy()));
-    while rig.effect().await.command != CommandKind::DestroyLease {}
+    fx.dispatcher.dispatch(durable(500, &slot(500), destroy()));
+    while fx.effect().await.command != CommandKind::DestroyLease {}
     assert!(begun.elapsed() <= Duration::from_secs(1), "took {:?}", begun.elapsed());
 }
 
@@ -229,13 +232,13 @@ async fn a_destroy_does_not_queue_behind_creations() {
 async fn a_rate_limit_pauses_the_provider() {
     let limited = FailureClass::RateLimited { retry_after: Millis::from_secs(30) };
     let fake = Fake::new(failing(Certainty::Definite, limited), None);
-    let mut rig = Rig::over(&fake, 4);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    assert_eq!(failure(&rig.effect().await), (Certainty::Definite, limited));
+    let mut fx = Fixture::over(&fake, 4);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    assert_eq!(failure(&fx.effect().await), (Certainty::Definite, limited));
     fake.behave(Behaviour::Succeed);
     let begun = Instant::now();
-    rig.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
-    assert!(rig.effect().await.result.is_ok());
+    fx.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
+    assert!(fx.effect().await.result.is_ok());
     assert_eq!(begun.elapsed().as_secs(), 30);
 }
 
@@ -243,10 +246,10 @@ async fn a_rate_limit_pauses_the_provider() {
 #[tokio::test(start_paused = true)]
 async fn a_closed_dispatcher_answers() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
-    assert_eq!(rig.dispatcher.shutdown(Duration::from_secs(1)).await, 0);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    let report = rig.effect().await;
+    let mut fx = Fixture::over(&fake, 4);
+    assert_eq!(fx.dispatcher.shutdown(Duration::from_secs(1)).await, 0);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let report = fx.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Withdrawn));
     assert_eq!(fake.count(), 0);
 }
@@ -255,16 +258,16 @@ async fn a_closed_dispatcher_answers() {
 #[tokio::test(start_paused = true)]
 async fn shutdown_finishes_what_runs_and_refuses_what_waits() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(2)), None);
-    let mut rig = Rig::over(&fake, 1);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    rig.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
+    let mut fx = Fixture::over(&fake, 1);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    fx.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
     while fake.count() == 0 {
         tokio::task::yield_now().await;
     }
-    assert_eq!(rig.dispatcher.shutdown(Duration::from_secs(5)).await, 0);
-    let waiting = rig.effect().await;
+    assert_eq!(fx.dispatcher.shutdown(Duration::from_secs(5)).await, 0);
+    let waiting = fx.effect().await;
     assert_eq!(failure(&waiting), (Certainty::Definite, FailureClass::Withdrawn));
-    assert!(rig.effect().await.result.is_ok());
+    assert!(fx.effect().await.result.is_ok());
     assert_eq!(fake.count(), 1);
 }
 
@@ -272,21 +275,21 @@ async fn shutdown_finishes_what_runs_and_refuses_what_waits() {
 #[tokio::test(start_paused = true)]
 async fn shutdown_does_not_wait_beyond_its_bound() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(9)), None);
-    let rig = Rig::over(&fake, 1);
-    rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+    let fx = Fixture::over(&fake, 1);
+    fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
     while fake.count() == 0 {
         tokio::task::yield_now().await;
     }
-    assert_eq!(rig.dispatcher.shutdown(Duration::from_secs(1)).await, 1);
+    assert_eq!(fx.dispatcher.shutdown(Duration::from_secs(1)).await, 1);
 }
 
 /// D8, R69: destroying what is not there succeeds, and a look proves the absence.
 #[tokio::test(start_paused = true)]
 async fn destroying_the_absent_succeeds_with_a_look() {
     let fake = Fake::new(failing(Certainty::Definite, FailureClass::NotFound), None);
-    let mut rig = Rig::over(&fake, 4);
-    rig.dispatcher.dispatch(durable(1, &slot(0), destroy()));
-    let report = rig.effect().await;
+    let mut fx = Fixture::over(&fake, 4);
+    fx.dispatcher.dispatch(durable(1, &slot(0), destroy()));
+    let report = fx.effect().await;
     assert_eq!(report.result, Ok(EffectOutcome::Released));
     assert_eq!(report.look, Some(Inspection::Absent));
 }
@@ -298,9 +301,9 @@ async fn only_doubt_is_looked_after() {
         [(Certainty::Ambiguous, Some(Inspection::Absent)), (Certainty::Definite, None)]
     {
         let fake = Fake::new(failing(certainty, FailureClass::Unavailable), None);
-        let mut rig = Rig::over(&fake, 4);
-        rig.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-        assert_eq!(rig.effect().await.look, look);
+        let mut fx = Fixture::over(&fake, 4);
+        fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
+        assert_eq!(fx.effect().await.look, look);
     }
 }
 
@@ -308,57 +311,57 @@ async fn only_doubt_is_looked_after() {
 #[tokio::test(start_paused = true)]
 async fn session_reports_carry_their_session() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
-    rig.dispatcher.dispatch(durable(1, &slot(0), start(&slot(0))));
-    let Report::Session { session, observation, .. } = rig.next().await else {
+    let mut fx = Fixture::over(&fake, 4);
+    fx.dispatcher.dispatch(durable(1, &slot(0), start(&slot(0))));
+    let Report::Session { session, observation, .. } = fx.next().await else {
         panic!("a session's report comes first");
     };
     assert_eq!((session.get(), observation.stage), (1, SessionStage::SwactorStarting));
     let started = EffectOutcome::Started { workload: ProviderMetadata::default() };
-    assert_eq!(rig.effect().await.result, Ok(started));
+    assert_eq!(fx.effect().await.result, Ok(started));
 }
 
 /// C7: one listing per provider at a time, however often it is asked for.
 #[tokio::test(start_paused = true)]
 async fn listings_of_one_provider_coalesce() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
+    let mut fx = Fixture::over(&fake, 4);
     for _ in 0..5 {
-        rig.dispatcher.observe_listing(&name("fake"));
+        fx.dispatcher.observe_listing(&name("fake"));
     }
-    let Report::Listed { visibility, .. } = rig.next().await else {
+    let Report::Listed { visibility, .. } = fx.next().await else {
         panic!("a listing was asked for");
     };
     assert_eq!(visibility, Duration::from_secs(5));
-    assert!(rig.is_silent().await);
+    assert!(fx.is_silent().await);
     assert_eq!(fake.listings.load(Ordering::SeqCst), 1);
-    rig.dispatcher.observe_listing(&name("fake"));
-    assert!(matches!(rig.next().await, Report::Listed { .. }));
+    fx.dispatcher.observe_listing(&name("fake"));
+    assert!(matches!(fx.next().await, Report::Listed { .. }));
 }
 
 /// A workload is watched once, and may be watched again when its watch is over.
 #[tokio::test(start_paused = true)]
 async fn a_workload_is_watched_once() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
-    let watch = |rig: &Rig| {
+    let mut fx = Fixture::over(&fake, 4);
+    let watch = |fx: &Fixture| {
         let (slot, attempt) = (slot(0), attempt(&slot(0)));
-        rig.dispatcher.watch(&slot, attempt, &name("fake"), &lease(), &ProviderMetadata::default());
+        fx.dispatcher.watch(&slot, attempt, &name("fake"), &lease(), &ProviderMetadata::default());
     };
-    watch(&rig);
-    watch(&rig);
-    assert!(matches!(rig.next().await, Report::Exited { .. }));
-    assert!(rig.is_silent().await);
-    watch(&rig);
-    assert!(matches!(rig.next().await, Report::Exited { .. }));
+    watch(&fx);
+    watch(&fx);
+    assert!(matches!(fx.next().await, Report::Exited { .. }));
+    assert!(fx.is_silent().await);
+    watch(&fx);
+    assert!(matches!(fx.next().await, Report::Exited { .. }));
 }
 
 /// A look by id is answered by a look.
 #[tokio::test(start_paused = true)]
 async fn an_inspection_is_answered() {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
-    rig.dispatcher.inspect(slot(0), attempt(&slot(0)), &name("fake"), None);
-    let Report::Looked { look, .. } = rig.next().await else { panic!("a look was asked for") };
+    let mut fx = Fixture::over(&fake, 4);
+    fx.dispatcher.inspect(slot(0), attempt(&slot(0)), &name("fake"), None);
+    let Report::Looked { look, .. } = fx.next().await else { panic!("a look was asked for") };
     assert_eq!(look, Inspection::Absent);
 }

@@ -21,9 +21,10 @@ use tokio::{
     net::{TcpListener, TcpSocket},
 };
 
-use crate::{
-    fake::{self, Behaviour, Fake, Rig},
-    ward::{Node, Ward, argv, env, is_alive, pid_of, stays, until},
+use crate::support::{
+    fake,
+    fake::{Behaviour, Fake, Fixture},
+    sandbox::{Node, Sandbox, argv, env, is_alive, pid_of, sleeper, until},
 };
 
 /// A listener on a port of its own that gives the answer for each path.
@@ -50,14 +51,14 @@ async fn serves(answers: &'static [(&'static str, &'static str)]) -> u16 {
 
 #[tokio::test]
 async fn hanging_probes_of_one_group_do_not_delay_another_group() {
-    let mut rig = Rig::over(&Fake::new(Behaviour::Succeed, None), 4);
+    let mut fx = Fixture::over(&Fake::new(Behaviour::Succeed, None), 4);
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let ports =
         Arc::new(BTreeMap::from([("http".to_owned(), silent.local_addr().unwrap().port())]));
     let hanging = (0..40).map(|index| (fake::slot(index), http("/")));
     let other: LogicalNodeId = "other-0".parse().unwrap();
     for (slot, check) in hanging.chain([(other.clone(), tcp("http"))]) {
-        rig.dispatcher.probe(Probing {
+        fx.dispatcher.probe(Probing {
             provider: fake::name("fake"),
             request: fake::request(&slot),
             lease: fake::lease(),
@@ -68,17 +69,17 @@ async fn hanging_probes_of_one_group_do_not_delay_another_group() {
             probe: Arc::new(Probe { timeout: Millis::from_secs(20), ..Probe::new(check) }),
         });
     }
-    let Report::Probed { slot, answer, .. } = rig.next().await else { panic!("an answer") };
+    let Report::Probed { slot, answer, .. } = fx.next().await else { panic!("an answer") };
     assert_eq!((slot, answer), (other, ProbeAnswer::Passed));
 }
 
 async fn asked(port: u16, check: ProbeCheck) -> ProbeAnswer {
     let fake = Fake::new(Behaviour::Succeed, None);
-    let mut rig = Rig::over(&fake, 4);
+    let mut fx = Fixture::over(&fake, 4);
     let slot = fake::slot(0);
     let ports = BTreeMap::from([("http".to_owned(), port)]);
     let probe = Probe { timeout: Millis::new(2_000), ..Probe::new(check) };
-    rig.dispatcher.probe(Probing {
+    fx.dispatcher.probe(Probing {
         provider: fake::name("fake"),
         request: fake::request(&slot),
         lease: fake::lease(),
@@ -88,7 +89,7 @@ async fn asked(port: u16, check: ProbeCheck) -> ProbeAnswer {
         kind: ProbeKind::Readiness,
         probe: Arc::new(probe),
     });
-    let Report::Probed { answer, slot: of, .. } = rig.next().await else { panic!("an answer") };
+    let Report::Probed { answer, slot: of, .. } = fx.next().await else { panic!("an answer") };
     assert_eq!(of, slot);
     answer
 }
@@ -101,7 +102,7 @@ fn tcp(port: &str) -> ProbeCheck {
     ProbeCheck::Tcp { port: port.to_owned() }
 }
 
-fn says(answer: &ProbeAnswer, words: &str) {
+fn assert_fails_with(answer: &ProbeAnswer, words: &str) {
     let ProbeAnswer::Failed(said) = answer else { panic!("it failed: {answer:?}") };
     assert!(said.as_str().contains(words), "{said}");
 }
@@ -133,7 +134,7 @@ async fn a_request_passes_by_its_status() {
         ("/late", "timed out after 2000 ms"),
     ];
     for (path, words) in rows {
-        says(&asked(port, http(path)).await, words);
+        assert_fails_with(&asked(port, http(path)).await, words);
     }
 }
 
@@ -146,8 +147,8 @@ async fn a_connection_passes_once_it_stands() {
     let deaf = TcpSocket::new_v4().unwrap();
     deaf.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let closed = deaf.local_addr().unwrap().port();
-    says(&asked(closed, tcp("http")).await, "refused");
-    says(&asked(closed, http("/")).await, "refused");
+    assert_fails_with(&asked(closed, tcp("http")).await, "refused");
+    assert_fails_with(&asked(closed, http("/")).await, "refused");
     let ProbeAnswer::Unknown(why) = asked(port, tcp("sql")).await else { panic!("nobody's fault") };
     assert_eq!(why.as_str(), "the node has no port named `sql`");
 }
@@ -181,34 +182,34 @@ fn question(
 /// A command runs as the node's own would, and passes by its status; what it starts goes with it.
 #[tokio::test]
 async fn a_command_asks_in_the_ground_of_its_process() {
-    let ward = Ward::new();
+    let sandbox = Sandbox::new();
     let boot = BootSpec {
         env: env(&[("GREETING", "hello {slot}")]),
         ports: vec!["http".to_owned()],
-        ..stays()
+        ..sleeper()
     };
-    let node = ward.node(0, boot);
-    let (leased, workload) = ward.up(&node).await;
+    let node = sandbox.node(0, boot);
+    let (leased, workload) = sandbox.up(&node).await;
     let ask = |words: &[&str], ms| question(&node, &leased, &workload, words, ms);
-    let answer = async |words: &[&str], ms| ward.provider.probe(&ask(words, ms)).await;
+    let answer = async |words: &[&str], ms| sandbox.provider.probe(&ask(words, ms)).await;
     let same = "test \"$GREETING $LEVELHEAD_SLOT {port:http}\" = \"hello web-0 web-0 $PORT\"";
     assert_eq!(answer(&["sh", "-c", same], 5_000).await, ProbeAnswer::Passed);
     let failed = answer(&["sh", "-c", "echo no route >&2; exit 3"], 5_000).await;
-    says(&failed, "the command exited with 3: no route");
+    assert_fails_with(&failed, "the command exited with 3: no route");
     assert_eq!(
         answer(&["true"], 5_000).await,
         ProbeAnswer::Passed,
         "the last words were another's"
     );
-    says(&answer(&["./missing"], 5_000).await, "was not found");
+    assert_fails_with(&answer(&["./missing"], 5_000).await, "was not found");
     let begun = Instant::now();
     let hangs = "sleep 120 & echo $! > member; wait";
-    says(&answer(&["sh", "-c", hangs], 3_000).await, "timed out");
+    assert_fails_with(&answer(&["sh", "-c", hangs], 3_000).await, "timed out");
     assert!(begun.elapsed() < Duration::from_mins(1), "it was not waited for");
-    let member: i32 = ward.wrote(&node, "member").await.trim().parse().unwrap();
+    let member: i32 = sandbox.read_output(&node, "member").await.trim().parse().unwrap();
     until("its child is gone", || !is_alive(member)).await;
-    ward.destroy(&node, &leased).await.unwrap();
-    let gone = ward.provider.probe(&ask(&["true"], 5_000)).await;
+    sandbox.destroy(&node, &leased).await.unwrap();
+    let gone = sandbox.provider.probe(&ask(&["true"], 5_000)).await;
     assert!(matches!(gone, ProbeAnswer::Unknown(_)), "without a lease nobody is asked: {gone:?}");
 }
 
@@ -216,18 +217,18 @@ async fn a_command_asks_in_the_ground_of_its_process() {
 /// meanwhile taken for no workload and no hook.
 #[tokio::test]
 async fn the_probes_of_an_earlier_driver_are_ended() {
-    let mut ward = Ward::new();
-    let node = ward.node(0, stays());
-    let (leased, workload) = ward.up(&node).await;
+    let mut sandbox = Sandbox::new();
+    let node = sandbox.node(0, sleeper());
+    let (leased, workload) = sandbox.up(&node).await;
     let ask = |words: &[&str], ms| question(&node, &leased, &workload, words, ms);
-    let earlier = Arc::clone(&ward.provider);
+    let earlier = Arc::clone(&sandbox.provider);
     let hangs = ask(&["sh", "-c", "sleep 120 & echo $! > member; wait"], 100_000);
     let asked = tokio::spawn(async move { earlier.probe(&hangs).await });
-    let member: i32 = ward.wrote(&node, "member").await.trim().parse().unwrap();
-    ward.restart();
-    assert_eq!(ward.provider.probe(&ask(&["true"], 5_000)).await, ProbeAnswer::Passed);
+    let member: i32 = sandbox.read_output(&node, "member").await.trim().parse().unwrap();
+    sandbox.restart();
+    assert_eq!(sandbox.provider.probe(&ask(&["true"], 5_000)).await, ProbeAnswer::Passed);
     assert!(!is_alive(member), "what it started is gone");
-    says(&asked.await.unwrap(), "signal 9");
+    assert_fails_with(&asked.await.unwrap(), "signal 9");
     assert!(is_alive(pid_of(&workload)), "the workload is none of them");
-    ward.destroy(&node, &leased).await.unwrap();
+    sandbox.destroy(&node, &leased).await.unwrap();
 }

@@ -5,7 +5,7 @@ use std::os::unix::{ffi::OsStrExt, fs::symlink};
 use driver::config::{ConfigError, FILE_BYTES_MAX, ReadError, load, read};
 use tempfile::TempDir;
 
-use super::support::{HEAD, WEB, catalogue};
+use super::support::{HEAD, WEB, registry};
 
 fn directory() -> TempDir {
     tempfile::tempdir().expect("a directory for the test")
@@ -26,7 +26,7 @@ fn a_regular_file_is_read_and_bound_by_its_digest() {
     let digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     assert_eq!(source.digest, digest);
     std::fs::write(&path, format!("{HEAD}{WEB}")).unwrap();
-    assert!(load(&path, &catalogue()).is_ok());
+    assert!(load(&path, &registry()).is_ok());
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn links_are_followed_and_loops_directories_and_pipes_are_refused() {
 
 #[test]
 fn an_absent_file_names_the_command_that_writes_one() {
-    let error = load(&directory().path().join("none.toml"), &catalogue()).unwrap_err();
+    let error = load(&directory().path().join("none.toml"), &registry()).unwrap_err();
     let shown = error.render(false);
     assert!(shown.contains("No such file") && shown.contains("levelhead init"), "{shown}");
     assert_eq!(error.to_json()[0]["line"], 0);
@@ -69,7 +69,7 @@ fn the_first_byte_that_is_not_utf_8_is_named() {
     let dir = directory();
     let path = dir.path().join("latin.toml");
     std::fs::write(&path, b"a = 1\nb = \"\xc3\xa9\xe9\"\n").unwrap();
-    let error = load(&path, &catalogue()).unwrap_err();
+    let error = load(&path, &registry()).unwrap_err();
     let ConfigError::Read(ReadError::NotUtf8 { line, column, offset, .. }) = error else {
         panic!("another error: {error}");
     };
@@ -79,6 +79,6 @@ fn the_first_byte_that_is_not_utf_8_is_named() {
 #[test]
 fn a_hostile_path_cannot_reach_the_terminal() {
     let path = std::path::Path::new(std::ffi::OsStr::from_bytes(b"/none/\x1b[31mred\xff"));
-    let shown = load(path, &catalogue()).unwrap_err().render(false);
+    let shown = load(path, &registry()).unwrap_err().render(false);
     assert!(!shown.contains('\u{1b}'), "{shown:?}");
 }

@@ -5,10 +5,10 @@ use super::support::{HEAD, WEB, checked};
 const EXAMPLE: &str = include_str!("../../../../examples/local.toml");
 
 /// A small generator (xorshift), so that a failure names the seed that repeats it.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
-    fn roll(&mut self, below: usize) -> usize {
+impl Rng {
+    fn below(&mut self, below: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
@@ -43,17 +43,17 @@ const PIECES: [&str; 24] = [
     "{port:",
 ];
 
-fn damaged(dice: &mut Dice, text: &str) -> String {
+fn damaged(rng: &mut Rng, text: &str) -> String {
     let mut bytes = text.as_bytes().to_vec();
-    for _ in 0..=dice.roll(6) {
-        let at = dice.roll(bytes.len());
-        match dice.roll(4) {
-            0 => bytes[at] = u8::try_from(dice.roll(256)).unwrap_or_default(),
-            1 => drop(bytes.drain(at..(at + 1 + dice.roll(40)).min(bytes.len()))),
-            2 => drop(bytes.splice(at..at, PIECES[dice.roll(PIECES.len())].bytes())),
+    for _ in 0..=rng.below(6) {
+        let at = rng.below(bytes.len());
+        match rng.below(4) {
+            0 => bytes[at] = u8::try_from(rng.below(256)).unwrap_or_default(),
+            1 => drop(bytes.drain(at..(at + 1 + rng.below(40)).min(bytes.len()))),
+            2 => drop(bytes.splice(at..at, PIECES[rng.below(PIECES.len())].bytes())),
             _ => {
-                let from = dice.roll(bytes.len());
-                let part = bytes[from..(from + dice.roll(60)).min(bytes.len())].to_vec();
+                let from = rng.below(bytes.len());
+                let part = bytes[from..(from + rng.below(60)).min(bytes.len())].to_vec();
                 drop(bytes.splice(at..at, part));
             }
         }
@@ -68,8 +68,8 @@ fn damaged(dice: &mut Dice, text: &str) -> String {
 fn damaged_texts_are_refused_with_places_and_never_panic() {
     let minimal = format!("{HEAD}{WEB}");
     for seed in 1..=600_u64 {
-        let mut dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        let text = damaged(&mut dice, if seed % 2 == 0 { EXAMPLE } else { &minimal });
+        let mut rng = Rng(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let text = damaged(&mut rng, if seed % 2 == 0 { EXAMPLE } else { &minimal });
         let Err(error) = checked(&text) else { continue };
         let lines = text.matches('\n').count() + 1;
         assert!(!error.diagnostics().is_empty(), "seed {seed} is refused without a reason");

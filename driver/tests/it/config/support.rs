@@ -68,7 +68,7 @@ impl ProviderFactory for Factory {
 
 /// `process`, which can neither run images nor promise resources but runs hooks, and `exec`, which needs a program
 /// and is the other way round.
-pub(crate) fn catalogue() -> ProviderRegistry {
+pub(crate) fn registry() -> ProviderRegistry {
     let process: Arc<dyn ProviderFactory> =
         Arc::new(Factory { kind: "process", required: None, able: false });
     let exec: Arc<dyn ProviderFactory> =
@@ -86,7 +86,7 @@ pub(crate) const WEB: &str =
 
 /// Checks a text.
 pub(crate) fn checked(text: &str) -> Result<Loaded, ConfigError> {
-    check(&Source::new("cluster.toml", text), &catalogue())
+    check(&Source::new("cluster.toml", text), &registry())
 }
 
 /// The problems of a text that must be refused.

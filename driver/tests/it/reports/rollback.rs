@@ -4,32 +4,32 @@ use driver::StartMode;
 use reconciler_core::{desired::ProbeKind, hold::HoldCode};
 
 use super::support::{fail_update, held, operation_reaches, probe};
-use crate::{
-    stand::{Stand, counts},
-    updating::stand,
+use crate::support::{
+    test_env::{TestEnv, counts},
+    updates::update_env,
 };
 
 /// So long that no probe runs a second time on its regular schedule.
 const HOUR_MS: u64 = 3_600_000;
 
-fn with_probes(interval_ms: u64) -> Stand {
-    let mut stand = stand();
-    let probes = &mut stand.policy.probes;
+fn with_probes(interval_ms: u64) -> TestEnv {
+    let mut env = update_env();
+    let probes = &mut env.policy.probes;
     for declared in [&mut probes.startup, &mut probes.liveness, &mut probes.readiness] {
         *declared = Some(probe(interval_ms));
     }
-    stand
+    env
 }
 
 #[test]
 fn every_probe_runs_on_every_restored_node() {
-    let stand = with_probes(HOUR_MS);
-    let run = stand.up(&[("web", 2)]);
-    stand.world.until("each probe has run once", |land| land.probed.len() == 6);
-    stand.world.with(|land| land.probed.clear());
-    fail_update(&stand, &run);
+    let env = with_probes(HOUR_MS);
+    let run = env.up(&[("web", 2)]);
+    env.world.until("each probe has run once", |state| state.probed.len() == 6);
+    env.world.with(|state| state.probed.clear());
+    fail_update(&env, &run);
     run.rolled_back();
-    let mut probed = stand.world.with(|land| land.probed.clone());
+    let mut probed = env.world.with(|state| state.probed.clone());
     probed.sort();
     let expected =
         ["web-0", "web-1"].map(|slot| ProbeKind::ALL.map(|kind| (slot.to_owned(), kind)));
@@ -40,10 +40,10 @@ fn every_probe_runs_on_every_restored_node() {
 #[test]
 fn a_failed_probe_holds_the_group_and_keeps_the_restored_nodes() {
     for kind in [ProbeKind::Startup, ProbeKind::Readiness] {
-        let stand = with_probes(HOUR_MS);
-        let run = stand.up(&[("web", 2)]);
-        stand.world.with(|land| land.failing.insert(kind));
-        fail_update(&stand, &run);
+        let env = with_probes(HOUR_MS);
+        let run = env.up(&[("web", 2)]);
+        env.world.with(|state| state.failing.insert(kind));
+        fail_update(&env, &run);
         let text = held(&run, "web", HoldCode::RestoredHealthFailed);
         assert!(text.contains(&format!("its {} probe failed", kind.as_str())), "{text}");
         assert!(run.view().nodes.iter().all(|node| node.attempt == 1));
@@ -53,15 +53,15 @@ fn a_failed_probe_holds_the_group_and_keeps_the_restored_nodes() {
 
 #[test]
 fn a_held_rollback_repairs_its_nodes_and_finishes_once_they_pass() {
-    let stand = with_probes(100);
-    let run = stand.up(&[("web", 2)]);
-    stand.world.with(|land| land.failing.insert(ProbeKind::Startup));
-    fail_update(&stand, &run);
+    let env = with_probes(100);
+    let run = env.up(&[("web", 2)]);
+    env.world.with(|state| state.failing.insert(ProbeKind::Startup));
+    fail_update(&env, &run);
     held(&run, "web", HoldCode::RestoredHealthFailed);
-    stand.world.exit("web-1", 1);
+    env.world.exit("web-1", 1);
     run.until("the node is replaced", |view| view.nodes[1].attempt > 1);
-    stand.world.with(|land| land.failing.clear());
-    operation_reaches(&stand, "compensated");
+    env.world.with(|state| state.failing.clear());
+    operation_reaches(&env, "compensated");
     run.rolled_back();
     run.stop();
 }
@@ -69,19 +69,19 @@ fn a_held_rollback_repairs_its_nodes_and_finishes_once_they_pass() {
 #[test]
 fn only_the_file_or_an_edit_of_the_group_settles_a_rollback() {
     for by_file in [true, false] {
-        let stand = stand();
-        let run = stand.up(&[("web", 2)]);
-        fail_update(&stand, &run);
+        let env = update_env();
+        let run = env.up(&[("web", 2)]);
+        fail_update(&env, &run);
         run.rolled_back();
         run.stop();
-        let run = stand.drive(StartMode::Driving);
+        let run = env.drive(StartMode::Driving);
         // Neither a new driver nor an edit that leaves the group alone settles it.
         run.edit(&counts(&[("web", 2)]));
         run.rolled_back();
-        run.edit(&if by_file { stand.declare(&[("web", 2)]) } else { counts(&[("web", 1)]) });
+        run.edit(&if by_file { env.declare(&[("web", 2)]) } else { counts(&[("web", 1)]) });
         run.converged();
         run.stop();
-        let run = stand.drive(StartMode::Driving);
+        let run = env.drive(StartMode::Driving);
         run.converged();
         run.stop();
     }
@@ -89,17 +89,17 @@ fn only_the_file_or_an_edit_of_the_group_settles_a_rollback() {
 
 #[test]
 fn each_convergence_is_one_event() {
-    let stand = Stand::new(2);
-    let run = stand.up(&[("web", 2)]);
-    stand.world.exit("web-0", 1);
+    let env = TestEnv::new(2);
+    let run = env.up(&[("web", 2)]);
+    env.world.exit("web-0", 1);
     run.until("the node is replaced", |view| view.nodes[0].attempt == 2);
     run.converged();
     run.stop();
     // A driver that finds the run converged has nothing to report.
-    let run = stand.drive(StartMode::Driving);
+    let run = env.drive(StartMode::Driving);
     run.converged();
     run.stop();
-    let mut events = stand.journal().events(None, 1_000).unwrap();
+    let mut events = env.journal().events(None, 1_000).unwrap();
     events.retain(|event| event.kind == "converged");
     assert_eq!(events.iter().map(|event| event.count).collect::<Vec<_>>(), [1, 1], "{events:#?}");
     assert!(events[1].text.as_str().starts_with("2 of 2 nodes ready, generation 1"));

@@ -10,32 +10,32 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::{
-    stand::{Run, Stand, eventually},
-    updating,
-    world::Act,
+use crate::support::{
+    test_env::{Run, TestEnv, eventually},
+    updates,
+    world::Fault,
 };
 
 /// The checkpoints of all steps in the journal, newest first.
-pub(super) fn steps(stand: &Stand) -> Vec<String> {
-    let rows = stand.journal().steps(500).unwrap();
+pub(super) fn steps(env: &TestEnv) -> Vec<String> {
+    let rows = env.journal().steps(500).unwrap();
     rows.into_iter().map(|row| row.checkpoint.unwrap().to_string()).collect()
 }
 
 /// The checkpoint of the newest operation.
-pub(super) fn operation(stand: &Stand) -> Option<String> {
-    let newest = stand.journal().operations(1).unwrap().pop();
+pub(super) fn operation(env: &TestEnv) -> Option<String> {
+    let newest = env.journal().operations(1).unwrap().pop();
     newest.map(|row| row.checkpoint.unwrap().to_string())
 }
 
 #[track_caller]
-pub(super) fn step_reaches(stand: &Stand, checkpoint: &str) {
-    eventually(checkpoint, || steps(stand).iter().any(|found| found == checkpoint));
+pub(super) fn step_reaches(env: &TestEnv, checkpoint: &str) {
+    eventually(checkpoint, || steps(env).iter().any(|found| found == checkpoint));
 }
 
 #[track_caller]
-pub(super) fn operation_reaches(stand: &Stand, checkpoint: &str) {
-    eventually(checkpoint, || operation(stand).as_deref() == Some(checkpoint));
+pub(super) fn operation_reaches(env: &TestEnv, checkpoint: &str) {
+    eventually(checkpoint, || operation(env).as_deref() == Some(checkpoint));
 }
 
 /// Waits until the run is held, with `code` on `subject`, and returns the text of that hold.
@@ -57,8 +57,8 @@ pub(super) fn probe(interval_ms: u64) -> Arc<Probe> {
 }
 
 /// Starts an update whose first node fails to start, so that the driver rolls it back.
-pub(super) fn fail_update(stand: &Stand, run: &Run) {
-    let fails = Act::Fail(FailureClass::Invalid);
-    stand.world.script(CommandKind::StartBootstrap, Some("web-0"), 1, fails);
-    run.edit(&updating::other(stand, "broken"));
+pub(super) fn fail_update(env: &TestEnv, run: &Run) {
+    let fails = Fault::Fail(FailureClass::Invalid);
+    env.world.script(CommandKind::StartBootstrap, Some("web-0"), 1, fails);
+    run.edit(&updates::with_command(env, "broken"));
 }

@@ -9,21 +9,21 @@ use reconciler_core::observed::{LeaseFacts, LeaseId};
 
 use super::{
     engine::{image_with_a_volume, remove},
-    rig::{Rig, options},
+    support::fixture::{Fixture, options},
 };
 
-async fn volume_of(rig: &Rig) -> String {
-    let mounts = rig.docker.inspect_container(&rig.name(), None).await.unwrap().mounts.unwrap();
+async fn volume_of(fx: &Fixture) -> String {
+    let mounts = fx.docker.inspect_container(&fx.name(), None).await.unwrap().mounts.unwrap();
     assert_eq!(mounts.len(), 1, "{mounts:?}");
     mounts[0].name.clone().unwrap()
 }
 
 /// Replaces the rig's container by one as release 0.1 made it, which writes to its anonymous volume and exits.
-async fn as_first_release(rig: &Rig, lease: LeaseFacts) -> LeaseFacts {
-    let config = rig.docker.inspect_container(&rig.name(), None).await.unwrap().config.unwrap();
+async fn as_first_release(fx: &Fixture, lease: LeaseFacts) -> LeaseFacts {
+    let config = fx.docker.inspect_container(&fx.name(), None).await.unwrap().config.unwrap();
     let mut labels = config.labels.unwrap();
     labels.remove("levelhead.data").unwrap();
-    rig.destroy(&lease).await.unwrap();
+    fx.destroy(&lease).await.unwrap();
     let body = ContainerCreateBody {
         image: config.image,
         labels: Some(labels),
@@ -31,34 +31,34 @@ async fn as_first_release(rig: &Rig, lease: LeaseFacts) -> LeaseFacts {
         network_disabled: Some(true),
         ..ContainerCreateBody::default()
     };
-    let name = CreateContainerOptions { name: Some(rig.name()), ..Default::default() };
-    let id = rig.docker.create_container(Some(name), body).await.unwrap().id;
-    rig.docker.start_container(&id, None).await.unwrap();
-    futures_util::StreamExt::count(rig.docker.wait_container(&id, None)).await;
+    let name = CreateContainerOptions { name: Some(fx.name()), ..Default::default() };
+    let id = fx.docker.create_container(Some(name), body).await.unwrap().id;
+    fx.docker.start_container(&id, None).await.unwrap();
+    futures_util::StreamExt::count(fx.docker.wait_container(&id, None)).await;
     LeaseFacts { id: LeaseId::new(&id), ..lease }
 }
 
 #[tokio::test]
 async fn the_anonymous_volume_of_a_container_of_the_first_release_stays_with_its_slot() {
-    let Some(mut rig) = Rig::new(&[]).await else { return };
-    let image = image_with_a_volume(&rig.docker, &rig.run.to_string()).await;
-    rig.spec.shape.image = Some(image.clone());
-    let store = DockerFactory.data_store(&options(&[]), &rig.place, rig.run).unwrap().unwrap();
-    let old = as_first_release(&rig, rig.create().await.unwrap().lease).await;
-    let anonymous = volume_of(&rig).await;
+    let Some(mut fx) = Fixture::new(&[]).await else { return };
+    let image = image_with_a_volume(&fx.docker, &fx.run.to_string()).await;
+    fx.spec.shape.image = Some(image.clone());
+    let store = DockerFactory.data_store(&options(&[]), &fx.provider_env, fx.run).unwrap().unwrap();
+    let old = as_first_release(&fx, fx.create().await.unwrap().lease).await;
+    let anonymous = volume_of(&fx).await;
     let planned = store.list().await.unwrap();
     assert!(matches!(&planned[..], [one] if one.id == anonymous && one.in_use), "{planned:?}");
 
-    rig.destroy(&old).await.unwrap();
-    let new = rig.create().await.unwrap().lease;
-    assert_eq!(volume_of(&rig).await, anonymous);
+    fx.destroy(&old).await.unwrap();
+    let new = fx.create().await.unwrap().lease;
+    assert_eq!(volume_of(&fx).await, anonymous);
     assert!(store.delete(&planned).await.is_err(), "it is in use");
     // Not even `docker rm --volumes` deletes it now.
-    remove(&rig.docker, new.id.as_str()).await;
+    remove(&fx.docker, new.id.as_str()).await;
     assert!(matches!(&store.list().await.unwrap()[..], [one] if !one.in_use));
 
     store.delete(&planned).await.unwrap();
-    assert!(rig.docker.inspect_volume(&anonymous).await.is_err());
-    rig.docker.remove_image(&image, None::<RemoveImageOptions>, None).await.unwrap();
-    rig.clean().await;
+    assert!(fx.docker.inspect_volume(&anonymous).await.is_err());
+    fx.docker.remove_image(&image, None::<RemoveImageOptions>, None).await.unwrap();
+    fx.clean().await;
 }

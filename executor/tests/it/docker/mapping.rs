@@ -7,7 +7,7 @@ use reconciler_core::effect::WorkloadState;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::rig::{PATIENCE, Rig, fresh_run};
+use super::support::fixture::{Fixture, TIMEOUT, fresh_run};
 
 /// The whole table of options and needs, as `docker inspect` shows it.
 #[tokio::test]
@@ -23,20 +23,20 @@ async fn options_and_needs_reach_the_container() {
         ("volumes", json!([{ "name": "cache", "path": "/cache" }])),
         ("log_max_bytes", json!(65_536)),
     ];
-    let Some(mut rig) = Rig::new(&more).await else {
+    let Some(mut fx) = Fixture::new(&more).await else {
         return;
     };
-    rig.spec.shape.cpu_millis = Some(500);
-    rig.spec.shape.memory_mib = Some(64);
-    rig.spec.shape.labels.insert("tier".to_owned(), "front".to_owned());
-    rig.spec.boot.ports = vec!["http".to_owned()];
-    rig.spec.boot.workdir = Some("/tmp".to_owned());
-    rig.spec.boot.env.insert("WHO".to_owned(), "{slot} on {port}".to_owned());
-    let leased = rig.create().await.unwrap();
-    let found = rig.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
+    fx.spec.shape.cpu_millis = Some(500);
+    fx.spec.shape.memory_mib = Some(64);
+    fx.spec.shape.labels.insert("tier".to_owned(), "front".to_owned());
+    fx.spec.boot.ports = vec!["http".to_owned()];
+    fx.spec.boot.workdir = Some("/tmp".to_owned());
+    fx.spec.boot.env.insert("WHO".to_owned(), "{slot} on {port}".to_owned());
+    let leased = fx.create().await.unwrap();
+    let found = fx.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
     let (config, host) = (found.config.unwrap(), found.host_config.unwrap());
     let outside = leased.endpoint.unwrap().ports["http"];
-    assert_eq!(found.name.unwrap(), format!("/{}", rig.name()));
+    assert_eq!(found.name.unwrap(), format!("/{}", fx.name()));
     assert_eq!(config.user.as_deref(), Some("1000:1000"));
     assert_eq!(config.working_dir.as_deref(), Some("/tmp"));
     assert_eq!(config.hostname.as_deref(), Some("web-0"));
@@ -45,8 +45,8 @@ async fn options_and_needs_reach_the_container() {
         assert!(env.contains(&line.to_owned()), "{line}: {env:?}");
     }
     let labels = config.labels.unwrap();
-    let attempt = rig.attempt().uuid.to_string();
-    let revision = rig.spec.revision().to_string();
+    let attempt = fx.attempt().uuid.to_string();
+    let revision = fx.spec.revision().to_string();
     let wanted = [
         ("team", "red"),
         ("tier", "front"),
@@ -70,22 +70,21 @@ async fn options_and_needs_reach_the_container() {
     assert_eq!((at("/host").read_only, at("/host").source.as_deref()), (Some(true), Some("/etc")));
     let cache = at("/cache").source.clone().unwrap();
     assert_eq!(cache, format!("levelhead-{attempt}-cache"));
-    rig.destroy(&leased.lease).await.unwrap();
-    rig.clean().await;
+    fx.destroy(&leased.lease).await.unwrap();
+    fx.clean().await;
 }
 
 /// A node is reached where its endpoint says, on the port that its command was given.
 #[tokio::test]
 async fn a_node_serves_where_its_endpoint_says() {
     let more = [("networks", json!(["bridge"])), ("init", json!(true))];
-    let Some(mut rig) = Rig::new(&more).await else {
+    let Some(mut fx) = Fixture::new(&more).await else {
         return;
     };
-    rig.spec.boot.command =
-        ["httpd", "-f", "-p", "{port}", "-h", "/etc"].map(String::from).to_vec();
-    let leased = rig.create().await.unwrap();
+    fx.spec.boot.command = ["httpd", "-f", "-p", "{port}", "-h", "/etc"].map(String::from).to_vec();
+    let leased = fx.create().await.unwrap();
     let endpoint = leased.endpoint.clone().unwrap();
-    let workload = rig.start(&leased, 1).await.unwrap();
+    let workload = fx.start(&leased, 1).await.unwrap();
     let page = async {
         loop {
             if let Ok(page) = get(&endpoint.host, endpoint.ports["main"]).await
@@ -94,13 +93,13 @@ async fn a_node_serves_where_its_endpoint_says() {
                 break;
             }
             assert_eq!(
-                rig.workload(&leased.lease).await,
+                fx.workload(&leased.lease).await,
                 WorkloadState::Running { workload: workload.clone() }
             );
         }
     };
-    tokio::time::timeout_at((Instant::now() + PATIENCE).into(), page).await.unwrap();
-    rig.clean().await;
+    tokio::time::timeout_at((Instant::now() + TIMEOUT).into(), page).await.unwrap();
+    fx.clean().await;
 }
 
 async fn get(host: &str, port: u16) -> std::io::Result<String> {
@@ -115,29 +114,29 @@ async fn get(host: &str, port: u16) -> std::io::Result<String> {
 #[tokio::test]
 async fn gpus_are_asked_for() {
     let more = [("gpu_driver", json!("nvidia"))];
-    let Some(mut rig) = Rig::new(&more).await else { return };
-    rig.spec.shape.gpus = Some(2);
-    let leased = rig.create().await.unwrap();
-    let found = rig.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
+    let Some(mut fx) = Fixture::new(&more).await else { return };
+    fx.spec.shape.gpus = Some(2);
+    let leased = fx.create().await.unwrap();
+    let found = fx.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
     let devices = found.host_config.unwrap().device_requests.unwrap();
     assert_eq!((devices[0].count, devices.len()), (Some(2), 1));
     assert_eq!(devices[0].driver.as_deref(), Some("nvidia"));
     assert_eq!(devices[0].capabilities.clone().unwrap(), [["gpu".to_owned()]]);
-    rig.destroy(&leased.lease).await.unwrap();
-    rig.clean().await;
+    fx.destroy(&leased.lease).await.unwrap();
+    fx.clean().await;
 }
 
 /// On networks of one's own a node is known by its slot and by its group, also on those that it joins after its creation.
 #[tokio::test]
 async fn a_node_is_found_by_its_slot_and_its_group() {
     let names = [0, 1].map(|nth| format!("levelhead-test-{}-{nth}", fresh_run()));
-    let Some(rig) = Rig::new(&[("networks", json!(names))]).await else { return };
+    let Some(fx) = Fixture::new(&[("networks", json!(names))]).await else { return };
     for name in &names {
         let request = NetworkCreateRequest { name: name.clone(), ..Default::default() };
-        rig.docker.create_network(request).await.unwrap();
+        fx.docker.create_network(request).await.unwrap();
     }
-    let leased = rig.create().await.unwrap();
-    let found = rig.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
+    let leased = fx.create().await.unwrap();
+    let found = fx.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
     let networks = found.network_settings.unwrap().networks.unwrap();
     for name in &names {
         let known = networks[name].aliases.clone().unwrap_or_default();
@@ -145,9 +144,9 @@ async fn a_node_is_found_by_its_slot_and_its_group() {
             assert!(known.iter().any(|one| one == wanted), "{name}: {known:?}");
         }
     }
-    rig.destroy(&leased.lease).await.unwrap();
-    let docker = rig.docker.clone();
-    rig.clean().await;
+    fx.destroy(&leased.lease).await.unwrap();
+    let docker = fx.docker.clone();
+    fx.clean().await;
     for name in &names {
         docker.remove_network(name).await.unwrap();
     }

@@ -8,7 +8,7 @@ use std::sync::{
 use reconciler_core::effect::{ExitStatus, FailureClass, Listing, WorkloadState};
 use serde_json::{Value, json};
 
-use super::{mock::Mock, rig::Rig};
+use super::support::{fixture::Fixture, mock::Mock};
 
 fn version(oldest: &str, newest: &str) -> (u16, Value) {
     (200, json!({"MinAPIVersion": oldest, "ApiVersion": newest}))
@@ -24,9 +24,9 @@ async fn requests_name_the_supported_api_version_nearest_to_1_41() {
     ] {
         let mock =
             Mock::new(move |it| (it.line == "GET /version").then(|| version(oldest, newest)));
-        let rig = Rig::mocked(&mock, &[]);
-        rig.create().await.unwrap();
-        assert_eq!(rig.provider.list_owned(rig.run).await, Listing::Complete(Vec::new()));
+        let fx = Fixture::mocked(&mock, &[]);
+        fx.create().await.unwrap();
+        assert_eq!(fx.provider.list_owned(fx.run).await, Listing::Complete(Vec::new()));
         let versioned = mock.requests(&format!(" /v{used}/")).len();
         assert_eq!(versioned, mock.requests("").len() - 1, "{:?}", mock.requests(""));
     }
@@ -46,12 +46,12 @@ async fn the_api_version_is_negotiated_again_after_an_engine_upgrade() {
             Some((400, json!({"message": message})))
         }
     });
-    let rig = Rig::mocked(&mock, &[]);
-    rig.create().await.unwrap();
+    let fx = Fixture::mocked(&mock, &[]);
+    fx.create().await.unwrap();
     upgraded.store(true, Ordering::SeqCst);
-    let failure = rig.create().await.unwrap_err();
+    let failure = fx.create().await.unwrap_err();
     assert!(matches!(failure.class, FailureClass::RateLimited { .. }), "{failure:?}");
-    rig.create().await.unwrap();
+    fx.create().await.unwrap();
 }
 
 /// An engine that has one container, `made`, in Podman's state `stopped`, and lists `others` beside it.
@@ -89,32 +89,32 @@ fn podman(others: Vec<Value>) -> Mock {
 #[tokio::test]
 async fn podmans_stopped_state_is_an_exit() {
     let mock = podman(Vec::new());
-    let rig = Rig::mocked(&mock, &[]);
-    let leased = rig.create().await.unwrap();
-    let listing = rig.provider.list_owned(rig.run).await;
+    let fx = Fixture::mocked(&mock, &[]);
+    let leased = fx.create().await.unwrap();
+    let listing = fx.provider.list_owned(fx.run).await;
     assert!(matches!(&listing, Listing::Complete(owned) if owned.len() == 1), "{listing:?}");
-    let workload = rig.workload(&leased.lease).await;
+    let workload = fx.workload(&leased.lease).await;
     assert!(matches!(workload, WorkloadState::Exited { status: ExitStatus::Code(3), .. }));
 }
 
 #[tokio::test]
 async fn a_repeated_create_adopts_the_container_on_podman() {
     let mock = podman(Vec::new());
-    let rig = Rig::mocked(&mock, &[]);
-    let first = rig.create().await.unwrap();
-    assert_eq!(rig.create().await.unwrap().lease, first.lease);
+    let fx = Fixture::mocked(&mock, &[]);
+    let first = fx.create().await.unwrap();
+    assert_eq!(fx.create().await.unwrap().lease, first.lease);
 }
 
 #[tokio::test]
 async fn volumes_are_created_with_labels_and_removed_without_them() {
     let mock = podman(Vec::new());
-    let rig = Rig::mocked(&mock, &[("volumes", json!([{"name": "cache", "path": "/cache"}]))]);
-    let leased = rig.create().await.unwrap();
-    let name = format!("levelhead-{}-cache", rig.attempt().uuid);
+    let fx = Fixture::mocked(&mock, &[("volumes", json!([{"name": "cache", "path": "/cache"}]))]);
+    let leased = fx.create().await.unwrap();
+    let name = format!("levelhead-{}-cache", fx.attempt().uuid);
     let created = &mock.requests("/volumes/create")[0].body;
     assert_eq!(created["Name"], name);
-    assert_eq!(created["Labels"]["levelhead.run"], rig.run.to_string());
-    rig.destroy(&leased.lease).await.unwrap();
+    assert_eq!(created["Labels"]["levelhead.run"], fx.run.to_string());
+    fx.destroy(&leased.lease).await.unwrap();
     assert_eq!(mock.requests(&format!("DELETE /v1.41/volumes/{name}")).len(), 1);
 }
 
@@ -124,15 +124,15 @@ async fn malformed_entries_do_not_hide_other_containers() {
         json!({"Id": 7, "Names": ["/number"]}),
         json!({"Id": "a", "Names": ["/odd"], "State": "hibernating", "Labels": ["a"], "Ports": 1}),
     ]);
-    let mut rig = Rig::mocked(&mock, &[]);
-    let leased = rig.create().await.unwrap();
-    rig.provider = rig.another(&[mock.host()]);
-    let listing = rig.provider.list_owned(rig.run).await;
+    let mut fx = Fixture::mocked(&mock, &[]);
+    let leased = fx.create().await.unwrap();
+    fx.provider = fx.another(&[mock.host()]);
+    let listing = fx.provider.list_owned(fx.run).await;
     let Listing::Partial(owned, why) = listing else { panic!("{listing:?}") };
     assert_eq!(owned.iter().map(|one| &one.lease).collect::<Vec<_>>(), [&leased.lease]);
     assert!(why.as_str().contains("container odd"), "{why}");
-    assert!(matches!(rig.workload(&leased.lease).await, WorkloadState::Exited { .. }));
-    rig.destroy(&leased.lease).await.unwrap();
+    assert!(matches!(fx.workload(&leased.lease).await, WorkloadState::Exited { .. }));
+    fx.destroy(&leased.lease).await.unwrap();
     assert_eq!(mock.requests("DELETE /v1.41/containers/made").len(), 1);
 }
 
@@ -173,7 +173,8 @@ async fn a_pull_that_cannot_succeed_is_refused_with_its_cause() {
             }
             request.line.contains("/images/").then(|| (404, json!({"message": "No such image"})))
         });
-        let failure = Rig::mocked(&mock, &[("pull", json!("missing"))]).create().await.unwrap_err();
+        let failure =
+            Fixture::mocked(&mock, &[("pull", json!("missing"))]).create().await.unwrap_err();
         assert_eq!(failure.class, class, "{failure:?}");
         let text = failure.message.as_str();
         assert!(

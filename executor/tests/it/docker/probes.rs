@@ -9,21 +9,21 @@ use reconciler_core::{
 };
 use serde_json::json;
 
-use super::rig::{PATIENCE, Rig};
+use super::support::fixture::{Fixture, TIMEOUT};
 
-async fn ask(rig: &Rig, lease: &LeaseFacts, words: &[&str], ms: u64) -> ProbeAnswer {
+async fn ask(fx: &Fixture, lease: &LeaseFacts, words: &[&str], ms: u64) -> ProbeAnswer {
     let ask = ProbeCall {
-        request: rig.request(),
+        request: fx.request(),
         lease: lease.clone(),
         workload: ProviderMetadata::default(),
         kind: ProbeKind::Readiness,
         argv: words.iter().map(|&word| word.to_owned()).collect(),
         timeout: Duration::from_millis(ms),
     };
-    rig.provider.probe(&ask).await
+    fx.provider.probe(&ask).await
 }
 
-fn says(answer: &ProbeAnswer, words: &str) {
+fn assert_fails_with(answer: &ProbeAnswer, words: &str) {
     let ProbeAnswer::Failed(said) = answer else { panic!("it failed: {answer:?}") };
     assert!(said.as_str().contains(words), "{said}");
 }
@@ -31,35 +31,38 @@ fn says(answer: &ProbeAnswer, words: &str) {
 /// It passes by its status, sees the container's own files and environment, and what it writes is told.
 #[tokio::test]
 async fn a_command_asks_within_the_container() {
-    let Some(mut rig) = Rig::new(&[]).await else { return };
-    let boot = &mut rig.spec.boot;
+    let Some(mut fx) = Fixture::new(&[]).await else { return };
+    let boot = &mut fx.spec.boot;
     boot.command = ["sh", "-c", "echo up > /own; sleep 3600"].map(String::from).to_vec();
     boot.env.insert("GREETING".to_owned(), "hello".to_owned());
-    let leased = rig.create().await.unwrap();
-    let none = ask(&rig, &leased.lease, &["true"], 10_000).await;
+    let leased = fx.create().await.unwrap();
+    let none = ask(&fx, &leased.lease, &["true"], 10_000).await;
     assert!(matches!(none, ProbeAnswer::Unknown(_)), "what does not run is not asked: {none:?}");
-    rig.start(&leased, 1).await.unwrap();
+    fx.start(&leased, 1).await.unwrap();
     let sees = "until test -e /own; do sleep 0.05; done; test $GREETING-{slot} = hello-web-0";
-    assert_eq!(ask(&rig, &leased.lease, &["sh", "-c", sees], 20_000).await, ProbeAnswer::Passed);
-    let failed = ask(&rig, &leased.lease, &["sh", "-c", "echo no route; exit 3"], 20_000).await;
-    says(&failed, "the command exited with 3: no route");
-    says(&ask(&rig, &leased.lease, &["./missing"], 20_000).await, "missing");
-    rig.clean().await;
+    assert_eq!(ask(&fx, &leased.lease, &["sh", "-c", sees], 20_000).await, ProbeAnswer::Passed);
+    let failed = ask(&fx, &leased.lease, &["sh", "-c", "echo no route; exit 3"], 20_000).await;
+    assert_fails_with(&failed, "the command exited with 3: no route");
+    assert_fails_with(&ask(&fx, &leased.lease, &["./missing"], 20_000).await, "missing");
+    fx.clean().await;
 }
 
 /// One that takes too long has failed, and no other is begun while it runs; a container that is gone is nobody's fault.
 #[tokio::test]
 async fn a_command_over_its_time_is_not_begun_a_second_time() {
-    let Some(rig) = Rig::new(&[("init", json!(true))]).await else { return };
-    let leased = rig.create().await.unwrap();
-    rig.start(&leased, 1).await.unwrap();
+    let Some(fx) = Fixture::new(&[("init", json!(true))]).await else { return };
+    let leased = fx.create().await.unwrap();
+    fx.start(&leased, 1).await.unwrap();
     let counts = "echo x >> /begun; while [ ! -e /enough ]; do sleep 0.05; done";
     for _ in 0..3 {
-        says(&ask(&rig, &leased.lease, &["sh", "-c", counts], 2_000).await, "timed out after");
+        assert_fails_with(
+            &ask(&fx, &leased.lease, &["sh", "-c", counts], 2_000).await,
+            "timed out after",
+        );
     }
     // Another kind has a command of its own.
     let one = ProbeCall {
-        request: rig.request(),
+        request: fx.request(),
         lease: leased.lease.clone(),
         workload: ProviderMetadata::default(),
         kind: ProbeKind::Liveness,
@@ -68,17 +71,17 @@ async fn a_command_over_its_time_is_not_begun_a_second_time() {
             .to_vec(),
         timeout: Duration::from_secs(20),
     };
-    assert_eq!(rig.provider.probe(&one).await, ProbeAnswer::Passed);
-    let deadline = Instant::now() + PATIENCE;
+    assert_eq!(fx.provider.probe(&one).await, ProbeAnswer::Passed);
+    let deadline = Instant::now() + TIMEOUT;
     let again = loop {
-        let again = ask(&rig, &leased.lease, &["true"], 5_000).await;
+        let again = ask(&fx, &leased.lease, &["true"], 5_000).await;
         if again == ProbeAnswer::Passed || Instant::now() >= deadline {
             break again;
         }
     };
     assert_eq!(again, ProbeAnswer::Passed, "the one that was left behind has ended");
-    rig.destroy(&leased.lease).await.unwrap();
-    let gone = ask(&rig, &leased.lease, &["true"], 5_000).await;
+    fx.destroy(&leased.lease).await.unwrap();
+    let gone = ask(&fx, &leased.lease, &["true"], 5_000).await;
     assert!(matches!(gone, ProbeAnswer::Unknown(_)), "{gone:?}");
-    rig.clean().await;
+    fx.clean().await;
 }

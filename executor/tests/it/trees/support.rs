@@ -6,7 +6,7 @@ use executor::plugin::{Leased, Provider as _, Stopped};
 use reconciler_core::{desired::NodeSettings, effect::CommandKind, observed::ProviderMetadata};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::ward::{Node, Ward, is_alive, until};
+use crate::support::sandbox::{Node, Sandbox, is_alive, until};
 
 /// Starts a process that has left its parent, session, environment and output, and writes its id to `escaped`.
 pub(super) const ESCAPE: &str = "rm -f escaped; \
@@ -14,8 +14,8 @@ pub(super) const ESCAPE: &str = "rm -f escaped; \
     until [ -s escaped ]; do sleep 0.01; done";
 
 /// The process id that a node wrote to `file`.
-pub(super) async fn pid_in(ward: &Ward, node: &Node, file: &str) -> i32 {
-    ward.wrote(node, file).await.trim().parse().unwrap()
+pub(super) async fn pid_in(sandbox: &Sandbox, node: &Node, file: &str) -> i32 {
+    sandbox.read_output(node, file).await.trim().parse().unwrap()
 }
 
 pub(super) fn parent_of(pid: i32) -> i32 {
@@ -36,11 +36,11 @@ pub(super) fn configured(mut node: Node, change: impl FnOnce(&mut NodeSettings))
 }
 
 pub(super) async fn stop(
-    ward: &Ward,
+    sandbox: &Sandbox,
     node: &Node,
     up: &(Leased, ProviderMetadata),
     grace: Duration,
 ) -> Stopped {
-    let ctx = ward.context(node, CommandKind::CancelBootstrap, "");
-    ward.provider.stop_workload(&ctx, &up.0.lease, &up.1, grace).await.unwrap()
+    let ctx = sandbox.context(node, CommandKind::CancelBootstrap, "");
+    sandbox.provider.stop_workload(&ctx, &up.0.lease, &up.1, grace).await.unwrap()
 }

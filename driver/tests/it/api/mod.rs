@@ -1,0 +1,8 @@
+//! The HTTP API, over the control socket and over TLS.
+
+mod limits;
+mod records;
+mod schema;
+mod socket;
+mod tls;
+mod watch;

@@ -1,3 +1,0 @@
-//! Effect permits.
-
-mod repairs;

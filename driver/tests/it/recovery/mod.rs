@@ -1,0 +1,6 @@
+//! Driver crashes, shutdowns and the recovery of interrupted operations.
+
+mod crashes;
+mod handoff;
+mod operations;
+mod shutdown;

@@ -1,0 +1,14 @@
+//! The event loop, run against a fake provider and a real journal.
+
+mod agents;
+mod ambiguity;
+mod clock_jump;
+mod drift;
+mod failures;
+mod guardrails;
+mod passes;
+mod permits;
+mod plans;
+mod reload;
+mod start_stop;
+mod updates;

@@ -1,0 +1,225 @@
+//! Laws of plan and apply in the real loop: a dry run writes nothing, what is confirmed is what was shown, once,
+//! and asking never stands in the way of the work.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use driver::{
+    Consent, Offline, StartMode,
+    view::{Edit, PlanView, RefusalKind, RunState},
+};
+
+use crate::support::test_env::{TestEnv, counts, eventually, source};
+
+/// A dry run: no driver, no lock.
+fn dry(env: &TestEnv, edit: &Edit) -> PlanView {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let offline = Offline::open(&env.paths()).unwrap();
+    runtime.block_on(offline.plan(&env.options(StartMode::Waiting), edit)).unwrap()
+}
+
+/// R79 to R82: what is shown of a plan is all that its hash vouches for: any of it changed is refused.
+#[test]
+fn a_kept_plan_that_was_changed_is_refused() {
+    let env = TestEnv::new(7);
+    let plan = dry(&env, &env.declare(&[("db", 1), ("web", 3)]));
+    assert_eq!(plan.check().map_err(|error| error.to_string()), Ok(()));
+    let kept = serde_json::to_string(&plan).unwrap();
+    let read: PlanView = serde_json::from_str(&kept).unwrap();
+    assert_eq!((read.check().is_ok(), &read), (true, &plan));
+    for (from, to) in [
+        ("\"key\":\"web-1", "\"key\":\"web-2"),
+        ("\"inverse\":\"DestroyLease\"", "\"inverse\":null"),
+        ("\"timeout_ms\":1", "\"timeout_ms\":9"),
+        ("\"requires\":\"new", "\"requires\":\"dormant"),
+        ("\"wave\":0", "\"wave\":1"),
+        ("\"parallelism\":", "\"parallelism\":1"),
+        ("\"slot\":\"web-1\",\"action\"", "\"slot\":\"web-2\",\"action\""),
+        ("\"serial\":", "\"serial\":1"),
+    ] {
+        let edited: PlanView = serde_json::from_str(&kept.replacen(from, to, 1)).unwrap();
+        assert_ne!(edited, plan, "{from} stands in the plan");
+        assert!(edited.check().is_err(), "{from} became {to}");
+    }
+}
+
+/// R84, C14: a dry run leaves no trace, and shows the hash that the driver which is started for it accepts; also
+/// the very first one.
+#[test]
+fn a_dry_run_writes_nothing_and_its_hash_holds() {
+    let env = TestEnv::new(3);
+    let edit = env.declare(&[("web", 2)]);
+    let first = dry(&env, &edit);
+    assert!(!env.paths().dir().exists(), "a dry run made a state directory");
+    let run = env.drive(StartMode::Waiting);
+    run.apply(&edit, first.hash).unwrap();
+    run.converged();
+    run.stop();
+
+    let bytes = env.bytes();
+    let (edit, calls) = (counts(&[("web", 3)]), env.world.with(|state| state.calls.len()));
+    let second = dry(&env, &edit);
+    assert_eq!((second.create, second.unchanged), (1, 2));
+    assert!(env.bytes() == bytes, "a dry run wrote to the journal");
+    assert_eq!(env.world.with(|state| state.calls.len()), calls);
+    let run = env.drive(StartMode::Waiting);
+    assert_eq!(run.plan(&edit).unwrap().hash, second.hash);
+    run.apply(&edit, second.hash).unwrap();
+    run.converged();
+    assert_eq!(run.view().ready, 3);
+    run.stop();
+    env.world.assert_invariants();
+}
+
+/// R85: a driver that waits for a confirmation observes, and does nothing else.
+#[test]
+fn a_driver_that_waits_decides_nothing() {
+    let env = TestEnv::new(2);
+    env.up(&[("web", 2)]).stop();
+    env.world.exit("web-0", 1);
+    let calls = env.world.with(|state| state.calls.len());
+    let run = env.drive(StartMode::Waiting);
+    run.until("the end is seen", |view| view.ready == 1);
+    let listings = env.world.with(|state| state.listings);
+    env.world.until("it is listed", |state| state.listings >= listings + 3);
+    assert_eq!(env.world.with(|state| state.calls.len()), calls);
+    let plan = run.plan(&Edit::None).unwrap();
+    assert_eq!(plan.repair, 1);
+    run.apply(&Edit::None, plan.hash).unwrap();
+    run.converged();
+    run.stop();
+    env.world.assert_invariants();
+}
+
+/// C14: a plan is good for one use, for the journal's life.
+#[test]
+fn a_plan_is_used_once() {
+    let env = TestEnv::new(3);
+    let run = env.drive(StartMode::Driving);
+    let edit = env.declare(&[("web", 3)]);
+    let plan = run.plan(&edit).unwrap();
+    run.apply(&edit, plan.hash).unwrap();
+    for _ in 0..2 {
+        let refusal = run.apply(&edit, plan.hash).unwrap_err();
+        assert_eq!(refusal.kind, RefusalKind::Stale);
+        assert!(refusal.message.contains("confirmed before"), "{refusal:?}");
+    }
+    run.converged();
+    run.stop();
+    let run = env.drive(StartMode::Driving);
+    let refusal = run.apply(&edit, plan.hash).unwrap_err();
+    assert!(refusal.message.contains("confirmed before"), "{refusal:?}");
+    run.stop();
+    env.world.assert_invariants();
+}
+
+/// R85, P3: what moved between plan and apply makes the hash stale, says what moved, and changes nothing.
+#[test]
+fn a_plan_is_stale_once_the_world_moved() {
+    let env = TestEnv::new(3);
+    env.up(&[("web", 2)]).stop();
+    let edit = counts(&[("web", 3)]);
+    let plan = dry(&env, &edit);
+    env.world.exit("web-0", 1);
+    let run = env.drive(StartMode::Waiting);
+    let (bytes, calls) = (run.view().generation, env.world.with(|state| state.calls.len()));
+    let refusal = run.apply(&edit, plan.hash).unwrap_err();
+    assert_eq!(refusal.kind, RefusalKind::Stale);
+    assert!(!refusal.moved.is_empty() && refusal.hint.is_some(), "{refusal:?}");
+    assert_eq!(run.view().generation, bytes);
+    assert_eq!(env.world.with(|state| state.calls.len()), calls);
+
+    let plan = run.plan(&edit).unwrap();
+    run.apply(&edit, plan.hash).unwrap();
+    run.converged();
+    run.stop();
+    env.world.assert_invariants();
+}
+
+/// P3: who consented beforehand to whatever an edit takes has it planned and confirmed between two passes, and is told
+/// what that was; another wish is not covered by it.
+#[test]
+fn a_consent_covers_what_moves_and_no_other_wish() {
+    let env = TestEnv::new(3);
+    let run = env.up(&[("web", 2)]);
+    let edit = counts(&[("web", 3)]);
+    let plan = run.plan(&edit).unwrap();
+    env.world.exit("web-0", 1);
+    run.until("the nodes moved", |view| view.nodes.iter().any(|node| node.attempt == 2));
+    assert_eq!(run.apply(&edit, plan.hash).unwrap_err().kind, RefusalKind::Stale);
+    let accept =
+        |edit: &Edit, consent| run.block(run.handle.accept(edit.clone(), consent, source()));
+    let consent = Consent::since(plan.hash, plan.base);
+    let accepted = accept(&edit, consent).unwrap();
+    let instead = accepted.plan.expect("another plan than the one that was shown");
+    assert_ne!(instead.hash, plan.hash);
+    assert_eq!((accepted.generation, instead.target), (plan.target, plan.target));
+    run.converged();
+    assert_eq!(run.view().ready, 3);
+
+    let refused = accept(&counts(&[("web", 1)]), consent).unwrap_err();
+    assert_eq!(refused.kind, RefusalKind::Stale);
+    let plan = run.plan(&Edit::Down).unwrap();
+    let exact = accept(&Edit::Down, Consent::since(plan.hash, plan.base)).unwrap();
+    assert_eq!(exact.plan, None, "what was shown is not told again");
+    run.converged();
+    run.stop();
+    env.world.assert_invariants();
+}
+
+/// R90, R106: what is as declared already opens nothing and writes nothing.
+#[test]
+fn an_empty_plan_opens_nothing() {
+    let env = TestEnv::new(2);
+    let run = env.up(&[("web", 2)]);
+    let view = run.view();
+    let written = || env.journal().passes(1).unwrap().first().is_some_and(|p| p.pass == view.pass);
+    eventually("the last pass is written", written);
+    assert!(env.journal().operations(10).unwrap().iter().all(|o| o.closed_at.is_some()));
+    let (bytes, calls) = (env.bytes(), env.world.with(|state| state.calls.len()));
+    for edit in [Edit::None, counts(&[("web", 2)]), env.declare(&[("web", 2)])] {
+        let plan = run.plan(&edit).unwrap();
+        assert!(plan.empty && plan.steps.is_empty(), "{plan:?}");
+        assert_eq!(run.apply(&edit, plan.hash).unwrap(), view.generation);
+    }
+    assert_eq!(run.view().state, RunState::Converged);
+    assert_eq!(env.world.with(|state| state.calls.len()), calls);
+    assert!(env.bytes() == bytes, "an empty plan was journaled");
+    run.stop();
+    env.world.assert_invariants();
+}
+
+/// R62, P7: however often a plan is asked for, the work goes on at once: no result waits for the next listing.
+#[test]
+fn asking_for_plans_does_not_hold_the_work_up() {
+    let mut env = TestEnv::new(12);
+    env.listing_period = Duration::from_hours(1);
+    let run = env.drive(StartMode::Driving);
+    run.edit(&env.declare(&[("web", 12)]));
+    let goes_on = Arc::new(AtomicBool::new(true));
+    let askers: Vec<_> = (0..2)
+        .map(|_| {
+            let (handle, goes_on) = (run.handle.clone(), Arc::clone(&goes_on));
+            std::thread::spawn(move || {
+                let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+                while goes_on.load(Ordering::SeqCst) {
+                    runtime.block_on(handle.plan(Edit::None)).unwrap();
+                }
+            })
+        })
+        .collect();
+    run.converged();
+    run.edit(&counts(&[("web", 1)]));
+    run.converged();
+    goes_on.store(false, Ordering::SeqCst);
+    for asker in askers {
+        asker.join().unwrap();
+    }
+    run.stop();
+    env.world.assert_invariants();
+}

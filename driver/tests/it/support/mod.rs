@@ -1,0 +1,8 @@
+//! Fixtures and test doubles.
+
+pub(crate) mod http;
+pub(crate) mod provider;
+pub(crate) mod slow_journal;
+pub(crate) mod test_env;
+pub(crate) mod updates;
+pub(crate) mod world;

@@ -1,0 +1,39 @@
+//! The example program passes the battery that every provider must pass.
+
+use std::{path::Path, process::Command, time::Duration};
+
+use executor::{
+    conformance::{SuiteOptions, run},
+    plugin::{ProviderEnv, ProviderFactory, ProviderOptions},
+    provider::exec::ExecFactory,
+    secret::Secrets,
+};
+use reconciler_core::id::Uuid;
+use serde_json::json;
+use tempfile::TempDir;
+
+/// The example of the documentation with its hooks, run by the Python of this machine; without one there is nothing to show.
+#[tokio::test]
+async fn the_example_program_passes_the_battery() {
+    if !Command::new("python3").arg("--version").output().is_ok_and(|out| out.status.success()) {
+        return crate::skip::missing("python3");
+    }
+    let directory = TempDir::new().unwrap();
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/exec-provider-hooks.py");
+    let options = ProviderOptions::from([
+        ("program".to_owned(), json!(["python3", example])),
+        ("hooks".to_owned(), json!(true)),
+    ]);
+    let provider_env = ProviderEnv {
+        state_dir: directory.path().join("state"),
+        base_dir: directory.path().to_owned(),
+        secrets: Secrets::new(directory.path().to_owned()),
+    };
+    let provider = ExecFactory.build(&options, &provider_env).unwrap();
+    let name = "mine".parse().unwrap();
+    let mut suite = SuiteOptions::new(name, "trial".parse().unwrap(), Uuid::from_bytes([9; 16]));
+    suite.bound = Duration::from_secs(20);
+    let report = run(provider, suite).await;
+    assert!(report.passed(), "{report}");
+    assert!(!report.to_string().contains("skipped"), "{report}");
+}

@@ -1,0 +1,6 @@
+//! The process provider.
+
+mod hooks;
+mod lifecycle;
+mod recovery;
+mod sessions;

@@ -1,0 +1,4 @@
+//! Fixtures and test doubles.
+
+pub(crate) mod fake;
+pub(crate) mod sandbox;
