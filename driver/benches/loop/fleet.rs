@@ -1,4 +1,4 @@
-//! A driver on such a ground, and what it is asked to do.
+//! A driver with a converged fleet, and the measurements taken on it.
 
 use std::{
     collections::BTreeMap,
@@ -27,20 +27,20 @@ use tempfile::TempDir;
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use crate::{
-    provider::{Instantly, lease_id},
-    store::{self, Forgetful, RUN, claim, run_name, shape_row},
+    provider::{InstantProvider, lease_id},
+    store::{self, NullStore, RUN, claim, run_name, shape_row},
     us,
 };
 
-/// A machine that is busy with other things is slow; the figures tell.
-const PATIENCE: Duration = Duration::from_mins(5);
-/// What a retry waits at least, once it is not the first.
-const WAITS: Millis = Millis::new(300);
+/// Generous, so that a busy machine gives slow results instead of an error.
+const TIMEOUT: Duration = Duration::from_mins(5);
+/// The minimum delay at which a retry counts as a backoff.
+const MIN_BACKOFF: Millis = Millis::new(300);
 
-/// A driver with a settled fleet.
-pub(crate) struct Rig {
+/// A driver with a converged fleet.
+pub(crate) struct Fleet {
     handle: Handle,
-    provider: Arc<Instantly>,
+    provider: Arc<InstantProvider>,
     calls: tokio::sync::Mutex<mpsc::UnboundedReceiver<Instant>>,
     task: JoinHandle<Result<Ended, DriveError>>,
     slots: Vec<LogicalNodeId>,
@@ -48,7 +48,7 @@ pub(crate) struct Rig {
     home: TempDir,
 }
 
-impl Drop for Rig {
+impl Drop for Fleet {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -72,22 +72,24 @@ fn options(dir: &Path) -> io::Result<Options> {
     })
 }
 
-fn providers(provider: &Arc<Instantly>) -> io::Result<BTreeMap<ProviderName, Arc<dyn Provider>>> {
+fn providers(
+    provider: &Arc<InstantProvider>,
+) -> io::Result<BTreeMap<ProviderName, Arc<dyn Provider>>> {
     let name: ProviderName = "instant".parse().map_err(io::Error::other)?;
     Ok(BTreeMap::from([(name, Arc::clone(provider) as Arc<dyn Provider>)]))
 }
 
-impl Rig {
-    /// Brings `n` nodes up, and waits until all are ready.
+impl Fleet {
+    /// Starts `n` nodes and waits until all are ready.
     pub(crate) async fn up(n: u32) -> io::Result<Self> {
         let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-        let (provider, calls) = Instantly::new(Vec::new());
+        let (provider, calls) = InstantProvider::new(Vec::new());
         let steps = Arc::new(AtomicU64::new(0));
         let counted = Arc::clone(&steps);
         let driver: Driver = start_on(options(home.path())?, |_, wake| {
             let mut recovered = MemoryStore::new().recovered();
             recovered.shape = Some(shape_row(n)?);
-            let (store, fence) = (Box::new(Forgetful::new(wake, counted)), recovered.fence);
+            let (store, fence) = (Box::new(NullStore::new(wake, counted)), recovered.fence);
             let fence: FenceReader = Arc::new(move || fence);
             Ok::<_, io::Error>(Backends {
                 store,
@@ -104,35 +106,35 @@ impl Rig {
         });
         let slots = slots.collect();
         let calls = tokio::sync::Mutex::new(calls);
-        let rig = Self { handle, provider, calls, task, slots, steps, home };
-        rig.settled().await?;
-        while rig.calls.lock().await.try_recv().is_ok() {}
-        Ok(rig)
+        let fleet = Self { handle, provider, calls, task, slots, steps, home };
+        fleet.settled().await?;
+        while fleet.calls.lock().await.try_recv().is_ok() {}
+        Ok(fleet)
     }
 
     async fn settled(&self) -> io::Result<()> {
         let mut published = self.handle.published();
         let settled = published.wait_for(|p| p.standing().converged);
-        let waited = tokio::time::timeout(PATIENCE, settled).await;
+        let waited = tokio::time::timeout(TIMEOUT, settled).await;
         let waited = waited.map_err(|_late| {
             let ended = if self.task.is_finished() { "; the driver has ended" } else { "" };
-            io::Error::other(format!("the fleet did not settle within {PATIENCE:?}{ended}"))
+            io::Error::other(format!("the fleet did not settle within {TIMEOUT:?}{ended}"))
         })?;
         waited.map(drop).map_err(io::Error::other)
     }
 
-    /// Where the driver is called.
+    /// The path of the control socket.
     pub(crate) fn socket(&self) -> PathBuf {
         StatePaths::new(self.home.path()).socket()
     }
 
-    /// How long each of the last passes took, in microseconds, by its number.
-    pub(crate) fn took(&self) -> BTreeMap<u64, u64> {
+    /// The duration of each recent pass in microseconds, by pass number.
+    pub(crate) fn pass_times(&self) -> BTreeMap<u64, u64> {
         let latest = self.handle.published().borrow().clone();
         latest.view().passes.iter().map(|pass| (pass.pass.get(), pass.micros)).collect()
     }
 
-    /// How many steps were journaled.
+    /// The number of steps journaled.
     pub(crate) fn steps(&self) -> u64 {
         self.steps.load(Ordering::Relaxed)
     }
@@ -149,7 +151,8 @@ impl Rig {
         published.cluster().groups().flat_map(|(_, group)| group.records().cloned()).collect()
     }
 
-    /// Ends the `n`th node's workload: the time until the executor is called for what follows from it.
+    /// Ends the workload of node `n`, and returns the time until the provider gets the next
+    /// command.
     pub(crate) async fn exit_to_command(&self, n: u32) -> io::Result<Duration> {
         let at = usize::try_from(n).map_err(io::Error::other)?;
         let slot = self.slots.get(at).ok_or_else(|| io::Error::other("no such slot"))?;
@@ -161,31 +164,31 @@ impl Rig {
         };
         let lease = lease.ok_or_else(|| io::Error::other("no record"))?;
         let mut calls = self.calls.lock().await;
-        let begun = Instant::now();
+        let started = Instant::now();
         if !self.provider.end(&lease) {
             return Err(io::Error::other(format!("{lease} is not watched")));
         }
-        let called = tokio::time::timeout(PATIENCE, calls.recv()).await?;
-        let taken = called.map(|at| at.duration_since(begun));
-        // The lease of the replacement; after that the fleet settles again.
-        tokio::time::timeout(PATIENCE, calls.recv()).await?;
+        let called = tokio::time::timeout(TIMEOUT, calls.recv()).await?;
+        let taken = called.map(|at| at.duration_since(started));
+        // Wait for the replacement's lease, and then for convergence.
+        tokio::time::timeout(TIMEOUT, calls.recv()).await?;
         self.settled().await?;
         taken.ok_or_else(|| io::Error::other("the provider is gone"))
     }
 }
 
-impl Rig {
-    /// Ends every workload at once: the longest time in which the driver took no event until all serve again, in
-    /// microseconds.
+impl Fleet {
+    /// Ends all workloads at once. Returns the longest time, in microseconds, that the driver was
+    /// unresponsive before it converged again.
     pub(crate) async fn stall(&self) -> io::Result<f64> {
         let handle = self.handle.clone();
         let (over, mut ended) = tokio::sync::oneshot::channel::<()>();
         let longest = tokio::spawn(async move {
             let mut longest = Duration::ZERO;
             while ended.try_recv().is_err() {
-                let asked = Instant::now();
+                let sent = Instant::now();
                 handle.ping().await.map_err(io::Error::other)?;
-                longest = longest.max(asked.elapsed());
+                longest = longest.max(sent.elapsed());
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             Ok::<_, io::Error>(us(longest))
@@ -193,15 +196,15 @@ impl Rig {
         self.provider.end_all();
         let mut published = self.handle.published();
         let moves = published.wait_for(|published| !published.standing().converged);
-        tokio::time::timeout(PATIENCE, moves).await?.map(drop).map_err(io::Error::other)?;
+        tokio::time::timeout(TIMEOUT, moves).await?.map(drop).map_err(io::Error::other)?;
         self.settled().await?;
         while self.calls.lock().await.try_recv().is_ok() {}
-        over.send(()).map_err(|()| io::Error::other("who measured is gone"))?;
+        over.send(()).map_err(|()| io::Error::other("the measuring task has ended"))?;
         longest.await.map_err(io::Error::other)?
     }
 
-    /// Ends the first `n` workloads and refuses their next leases once: how late each is asked for again, after the
-    /// moment at which that was due, in microseconds.
+    /// Ends the first `n` workloads and refuses their next lease once. Returns how late each retry
+    /// started, in microseconds.
     pub(crate) async fn late_retries(&self, n: u32) -> io::Result<Vec<f64>> {
         let count = usize::try_from(n).map_err(io::Error::other)?;
         self.provider.refuse(n);
@@ -217,12 +220,12 @@ impl Rig {
         while due.len() < count {
             let view = published.borrow_and_update().clone().view();
             for node in view.nodes.iter().filter(|node| node.failures > 0) {
-                // What comes at once is no retry that waits.
-                if let Some(at) = node.due.filter(|at| at.since(view.at) >= WAITS) {
+                // Ignore deadlines that are not backoffs.
+                if let Some(at) = node.due.filter(|at| at.since(view.at) >= MIN_BACKOFF) {
                     due.insert(node.slot.clone(), at);
                 }
             }
-            tokio::time::timeout(PATIENCE, published.changed()).await?.map_err(io::Error::other)?;
+            tokio::time::timeout(TIMEOUT, published.changed()).await?.map_err(io::Error::other)?;
         }
         self.settled().await?;
         while self.calls.lock().await.try_recv().is_ok() {}
@@ -235,7 +238,7 @@ impl Rig {
     }
 }
 
-/// What a provider lists of these records.
+/// The listing that matches these records.
 fn owned(records: &[Shared<NodeRecord>]) -> Vec<OwnedLease> {
     let of = |record: &Shared<NodeRecord>| {
         let (NodeStage::Dormant { lease, endpoint, member, .. }
@@ -257,15 +260,16 @@ fn owned(records: &[Shared<NodeRecord>]) -> Vec<OwnedLease> {
     records.iter().filter_map(of).collect()
 }
 
-/// Opens a journal of `records` whose shape wants one node more: the time until that node's lease is asked for.
+/// Starts a driver on a journal of `records` whose shape has one more node. Returns the time until
+/// that node's lease is requested.
 pub(crate) fn restart(home: &Path, records: &[Shared<NodeRecord>], n: u32) -> io::Result<Duration> {
     let dir = tempfile::tempdir_in(home)?;
     let state = dir.path().join("state");
     store::fill(&state, records, n + 1)?;
-    let (provider, mut calls) = Instantly::new(owned(records));
+    let (provider, mut calls) = InstantProvider::new(owned(records));
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let begun = Instant::now();
+    let started = Instant::now();
     let called = runtime.block_on(async {
         let driver: Driver = start_on(options(&state)?, |options, wake| {
             let opened = Journal::open(options.paths.dir(), &claim()?, wake);
@@ -280,9 +284,9 @@ pub(crate) fn restart(home: &Path, records: &[Shared<NodeRecord>], n: u32) -> io
             })
         })?;
         let task = tokio::spawn(driver.run());
-        let called = tokio::time::timeout(PATIENCE, calls.recv()).await?;
+        let called = tokio::time::timeout(TIMEOUT, calls.recv()).await?;
         task.abort();
         called.ok_or_else(|| io::Error::other("the provider is gone"))
     })?;
-    Ok(called.duration_since(begun))
+    Ok(called.duration_since(started))
 }

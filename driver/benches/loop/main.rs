@@ -1,11 +1,13 @@
-//! What the loop around the decider costs: latency, idleness, restart, and the longest time without a turn.
+//! Benchmarks the event loop: latency, idle cost, restart time and the longest stall.
 //!
-//! ST1, ST2, ST3, SC4, SD6 and SU1 run on a store in memory and a provider that answers at once, so that only the loop is
-//! measured; SD8 opens a journal on disk. A line of JSON per figure goes to standard output, the table to standard
-//! error. Run with `cargo bench -p driver --bench loop`.
+//! Most cases use an in-memory store and a provider that responds immediately, so that only the
+//! loop is measured. The restart case opens a journal on disk.
+//!
+//! Run with `cargo bench -p driver --bench loop`. Results go to stdout as JSON lines and to stderr
+//! as a table.
 #![expect(
     clippy::disallowed_methods,
-    reason = "the bench itself starts the task of its driver, and ends it"
+    reason = "the benchmark spawns and aborts its own driver task"
 )]
 
 mod fleet;
@@ -18,7 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fleet::Rig;
+use fleet::Fleet;
 use rustix::time::{ClockId, clock_gettime};
 
 const NODES: u32 = 10_000;
@@ -31,47 +33,42 @@ fn main() -> io::Result<()> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     steps()?;
-    let rig = runtime.block_on(Rig::up(NODES))?;
-    runtime.block_on(idle(&rig))?;
+    let fleet = runtime.block_on(Fleet::up(NODES))?;
+    runtime.block_on(idle(&fleet))?;
     let mut waits: Vec<f64> = Vec::with_capacity(EXITS as usize);
     for n in 0..EXITS {
-        waits.push(us(runtime.block_on(rig.exit_to_command(n * 7 % NODES))?));
+        waits.push(us(runtime.block_on(fleet.exit_to_command(n * 7 % NODES))?));
     }
     waits.sort_by(f64::total_cmp);
     let at = |share: usize| waits.get(waits.len() * share / 100).copied().unwrap_or_default();
-    tell("ST2 exit seen to command at the executor, median", at(50), "us", None)?;
-    tell("ST2 the same, p99", at(99), "us", Some(1_000.0))?;
-    let stall = runtime.block_on(rig.stall())? / 1e3;
-    tell(
-        "ST3 longest time without a turn, all of 10000 nodes end at once",
-        stall,
-        "ms",
-        Some(50.0),
-    )?;
-    runtime.block_on(late(&rig))?;
-    watch::consoles(&runtime, &rig)?;
-    let records = rig.records();
-    drop(rig);
+    report("exit to next command, median", at(50), "us", None)?;
+    report("exit to next command, p99", at(99), "us", Some(1_000.0))?;
+    let stall = runtime.block_on(fleet.stall())? / 1e3;
+    report("longest stall when 10000 nodes exit at once", stall, "ms", Some(50.0))?;
+    runtime.block_on(late(&fleet))?;
+    watch::consoles(&runtime, &fleet)?;
+    let records = fleet.records();
+    drop(fleet);
     drop(runtime);
     let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let mut all = Vec::with_capacity(ROUNDS);
     for _ in 0..ROUNDS {
         all.push(us(fleet::restart(home.path(), &records, NODES)?) / 1e3);
     }
-    tell("SD8 restart to the first command, 10000 records", median(all), "ms", Some(200.0))
+    report("restart to first command, 10000 records", median(all), "ms", Some(200.0))
 }
 
-/// SD6: all that a step costs but disk and provider, on one thread as a headless driver has it.
+/// Measures the cost of a step without disk or provider, on one thread like a headless driver.
 fn steps() -> io::Result<()> {
     let mut all = Vec::with_capacity(ROUNDS);
     for _ in 0..ROUNDS {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let begun = Instant::now();
-        let rig = runtime.block_on(Rig::up(NODES))?;
-        let steps = u32::try_from(rig.steps()).map_err(io::Error::other)?;
-        all.push(us(begun.elapsed()) / f64::from(steps));
+        let started = Instant::now();
+        let fleet = runtime.block_on(Fleet::up(NODES))?;
+        let steps = u32::try_from(fleet.steps()).map_err(io::Error::other)?;
+        all.push(us(started.elapsed()) / f64::from(steps));
     }
-    tell("SD6 10000 nodes up without disk or provider, per step", median(all), "us", Some(5.7))
+    report("time per step, 10000 nodes, no disk or provider", median(all), "us", None)
 }
 
 fn median(mut all: Vec<f64>) -> f64 {
@@ -79,8 +76,8 @@ fn median(mut all: Vec<f64>) -> f64 {
     all.get(all.len() / 2).copied().unwrap_or_default()
 }
 
-/// ST1: how much later than due a retry comes, beside how late timers of the same runtime are.
-async fn late(rig: &Rig) -> io::Result<()> {
+/// Measures how late retries start. The baseline is how late plain timers fire on the same runtime.
+async fn late(fleet: &Fleet) -> io::Result<()> {
     let mut timers = Vec::new();
     for n in 0..RETRIES {
         let due = tokio::time::Instant::now() + Duration::from_millis(800 + u64::from(n));
@@ -89,35 +86,35 @@ async fn late(rig: &Rig) -> io::Result<()> {
             us(due.elapsed())
         }));
     }
-    let mut floor = Vec::new();
+    let mut baseline = Vec::new();
     for timer in timers {
-        floor.push(timer.await.map_err(io::Error::other)? / 1e3);
+        baseline.push(timer.await.map_err(io::Error::other)? / 1e3);
     }
     let mut late: Vec<f64> =
-        rig.late_retries(RETRIES).await?.into_iter().map(|micros| micros / 1e3).collect();
+        fleet.late_retries(RETRIES).await?.into_iter().map(|micros| micros / 1e3).collect();
     let p99 = |all: &mut Vec<f64>| {
         all.sort_by(f64::total_cmp);
         all.get(all.len() * 99 / 100).copied().unwrap_or_default()
     };
-    let (floor, late) = (p99(&mut floor), p99(&mut late));
-    tell("ST1 floor: lateness of a timer, p99", floor, "ms", None)?;
-    tell("ST1 lateness of a due retry, p99", late, "ms", Some(floor + 5.0))
+    let (baseline, late) = (p99(&mut baseline), p99(&mut late));
+    report("baseline: timer lateness, p99", baseline, "ms", None)?;
+    report("retry lateness, p99", late, "ms", Some(baseline + 5.0))
 }
 
-/// SC4: nothing is due, and so nothing happens.
-async fn idle(rig: &Rig) -> io::Result<()> {
-    // What the start left behind, such as audits of what changed, is over before the measurement begins.
+/// Measures passes and CPU time while nothing is due.
+async fn idle(fleet: &Fleet) -> io::Result<()> {
+    // Let the work that follows startup, such as audits, finish first.
     tokio::time::sleep(Duration::from_secs(2)).await;
-    let (passes, spent) = (rig.passes(), processor_time());
+    let (passes, spent) = (fleet.passes(), cpu_time());
     tokio::time::sleep(IDLE).await;
-    let share = processor_time().saturating_sub(spent).as_secs_f64() / IDLE.as_secs_f64() * 100.0;
+    let share = cpu_time().saturating_sub(spent).as_secs_f64() / IDLE.as_secs_f64() * 100.0;
     #[expect(clippy::cast_precision_loss, reason = "a handful of passes at most")]
-    let more = (rig.passes() - passes) as f64;
-    tell("SC4 passes with nothing due, 10000 nodes", more, "", Some(0.0))?;
-    tell("SC4 processor time of that, of a core", share, "%", Some(0.1))
+    let more = (fleet.passes() - passes) as f64;
+    report("passes while idle, 10000 nodes", more, "", Some(0.0))?;
+    report("CPU use while idle, share of one core", share, "%", Some(0.1))
 }
 
-fn processor_time() -> Duration {
+fn cpu_time() -> Duration {
     let spent = clock_gettime(ClockId::ProcessCPUTime);
     let nanos = u32::try_from(spent.tv_nsec).unwrap_or_default();
     Duration::new(spent.tv_sec.cast_unsigned(), nanos)
@@ -127,18 +124,18 @@ fn us(time: Duration) -> f64 {
     time.as_secs_f64() * 1e6
 }
 
-/// One figure, as a row and as JSON.
-fn tell(case: &str, value: f64, unit: &str, must: Option<f64>) -> io::Result<()> {
-    let (gate, mark) = match must {
-        Some(must) if value > must => (format!("<= {must}"), "MISSED"),
-        Some(must) => (format!("<= {must}"), "ok"),
+/// Prints one result as a table row and as JSON. `target` is its upper limit.
+fn report(case: &str, value: f64, unit: &str, target: Option<f64>) -> io::Result<()> {
+    let (limit, verdict) = match target {
+        Some(target) if value > target => (format!("target <= {target:.2}"), "MISSED"),
+        Some(target) => (format!("target <= {target:.2}"), "ok"),
         None => (String::new(), ""),
     };
     let figure = format!("{value:.3} {unit}");
-    writeln!(io::stderr().lock(), "{case:<56}{figure:>16}{gate:>10}  {mark}")?;
-    let must = must.map_or("null".to_owned(), |must| must.to_string());
+    writeln!(io::stderr().lock(), "{case:<56}{figure:>16}{limit:>18}  {verdict}")?;
+    let target = target.map_or("null".to_owned(), |target| target.to_string());
     writeln!(
         io::stdout().lock(),
-        "{{\"case\":\"{case}\",\"unit\":\"{unit}\",\"value\":{value:.3},\"must\":{must}}}"
+        "{{\"case\":\"{case}\",\"unit\":\"{unit}\",\"value\":{value:.3},\"must\":{target}}}"
     )
 }

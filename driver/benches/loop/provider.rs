@@ -1,4 +1,4 @@
-//! A provider that answers at once, ends a workload when it is told to, and notes when it is called.
+//! A provider that responds immediately, ends workloads on request and timestamps its calls.
 
 use std::{
     collections::BTreeMap,
@@ -23,23 +23,23 @@ use reconciler_core::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-/// Makes everything up.
-pub(crate) struct Instantly {
+pub(crate) struct InstantProvider {
     capabilities: Capabilities,
-    /// What a listing shows.
+    /// The leases that listings return.
     owned: Vec<OwnedLease>,
     watched: Mutex<BTreeMap<LeaseId, oneshot::Sender<()>>>,
-    /// So many leases are refused from now on.
+    /// The number of upcoming creates to refuse.
     refusals: AtomicU32,
-    /// When each slot got its lease last, by the wall clock.
+    /// The wall-clock time of each slot's latest lease.
     leased: Mutex<BTreeMap<LogicalNodeId, SystemTime>>,
     calls: mpsc::UnboundedSender<Instant>,
 }
 
-impl Instantly {
-    /// Shows `owned` in its listings, and tells of each call that takes a lease or gives one back.
+impl InstantProvider {
+    /// Creates a provider that lists `owned`. The receiver gets the time of each create and
+    /// destroy.
     pub(crate) fn new(owned: Vec<OwnedLease>) -> (Arc<Self>, mpsc::UnboundedReceiver<Instant>) {
-        let (calls, told) = mpsc::unbounded_channel();
+        let (calls, receiver) = mpsc::unbounded_channel();
         let capabilities = Capabilities {
             kind: "instant",
             version: 1,
@@ -57,28 +57,28 @@ impl Instantly {
         };
         let (watched, leased) = (Mutex::default(), Mutex::default());
         let refusals = AtomicU32::new(0);
-        (Arc::new(Self { capabilities, owned, watched, refusals, leased, calls }), told)
+        (Arc::new(Self { capabilities, owned, watched, refusals, leased, calls }), receiver)
     }
 
-    /// Ends the workload of a lease; false if nobody watches it yet.
+    /// Ends the workload of a lease. Returns false if it is not watched yet.
     pub(crate) fn end(&self, lease: &LeaseId) -> bool {
-        self.watched().remove(lease).is_some_and(|waits| waits.send(()).is_ok())
+        self.watched().remove(lease).is_some_and(|sender| sender.send(()).is_ok())
     }
 
     /// Ends every workload that is watched.
     pub(crate) fn end_all(&self) {
-        for waits in std::mem::take(&mut *self.watched()).into_values() {
-            // One that nobody waits for any more has ended before.
-            waits.send(()).unwrap_or_default();
+        for sender in std::mem::take(&mut *self.watched()).into_values() {
+            // The watcher may already be gone.
+            sender.send(()).unwrap_or_default();
         }
     }
 
-    /// Refuses the next `n` leases, for certain.
+    /// Makes the next `n` creates fail definitely.
     pub(crate) fn refuse(&self, n: u32) {
         self.refusals.store(n, Ordering::Relaxed);
     }
 
-    /// When a slot got its lease last.
+    /// The time of the slot's latest lease.
     pub(crate) fn leased_at(&self, slot: &LogicalNodeId) -> Option<SystemTime> {
         self.leased.lock().unwrap_or_else(PoisonError::into_inner).get(slot).copied()
     }
@@ -93,17 +93,17 @@ impl Instantly {
     }
 
     fn called(&self) {
-        // After the measurement nobody listens.
+        // The receiver is dropped after the measurement.
         self.calls.send(Instant::now()).unwrap_or_default();
     }
 }
 
-/// The lease of an attempt.
+/// The lease ID of an attempt.
 pub(crate) fn lease_id(slot: &LogicalNodeId, attempt: AttemptId) -> LeaseId {
     LeaseId::new(&format!("{slot}.{}", attempt.ordinal))
 }
 
-impl Provider for Instantly {
+impl Provider for InstantProvider {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
     }
@@ -199,7 +199,7 @@ impl Provider for Instantly {
         self.watched().insert(lease.id.clone(), end);
         Some(Box::pin(async move {
             if ended.await.is_err() {
-                // Another watch took its place.
+                // A newer watch replaced this one.
                 std::future::pending::<()>().await;
             }
             Exit { status: ExitStatus::Code(0), tail: "".into() }

@@ -1,4 +1,4 @@
-//! What the loop stands on here: a store that keeps nothing, a journal that was filled beforehand, and a shape.
+//! Fixtures: a store that discards commits, a prefilled journal, and the benchmark's shape.
 
 use std::{
     collections::VecDeque,
@@ -32,22 +32,22 @@ use reconciler_core::{
 
 pub(crate) const RUN: Uuid = Uuid::from_bytes([7; 16]);
 
-/// Answers every commit at once and keeps nothing of it: neither a disk nor a growing table is in the way.
-pub(crate) struct Forgetful {
+/// Acknowledges every commit immediately and discards it, so that no storage cost is measured.
+pub(crate) struct NullStore {
     queue: VecDeque<(Ticket, Commit)>,
     last: u64,
     wake: StoreWake,
-    /// So many steps were handed over.
+    /// The number of steps submitted.
     steps: Arc<AtomicU64>,
 }
 
-impl Forgetful {
+impl NullStore {
     pub(crate) fn new(wake: StoreWake, steps: Arc<AtomicU64>) -> Self {
         Self { queue: VecDeque::new(), last: 0, wake, steps }
     }
 }
 
-impl Store for Forgetful {
+impl Store for NullStore {
     fn submit(&mut self, commit: Commit) -> Ticket {
         self.last += 1;
         let steps = u64::try_from(commit.intents.len()).unwrap_or(u64::MAX);
@@ -76,7 +76,7 @@ pub(crate) fn run_name() -> io::Result<RunName> {
     "bench".parse().map_err(io::Error::other)
 }
 
-/// `n` nodes that are ready as soon as they run.
+/// A shape of `n` nodes that are ready as soon as they run.
 pub(crate) fn shape(n: u32) -> io::Result<Arc<ClusterShape>> {
     let spec = NodeSpec {
         role: "worker".to_owned(),
@@ -97,7 +97,7 @@ pub(crate) fn shape(n: u32) -> io::Result<Arc<ClusterShape>> {
     shape.map(Arc::new).map_err(io::Error::other)
 }
 
-/// The row of that shape.
+/// The journal row for [`shape`].
 pub(crate) fn shape_row(n: u32) -> io::Result<ShapeRow> {
     Ok(ShapeRow {
         shape: shape(n)?,
@@ -109,7 +109,7 @@ pub(crate) fn shape_row(n: u32) -> io::Result<ShapeRow> {
     })
 }
 
-/// Who takes the journal.
+/// The claim with which the benchmark opens the journal.
 pub(crate) fn claim() -> io::Result<OwnerClaim> {
     Ok(OwnerClaim {
         run: RUN,
@@ -121,7 +121,7 @@ pub(crate) fn claim() -> io::Result<OwnerClaim> {
     })
 }
 
-/// Fills a journal with `records`, and with a shape that wants `n` nodes.
+/// Fills a journal with `records` and a shape of `n` nodes.
 pub(crate) fn fill(dir: &Path, records: &[Shared<NodeRecord>], n: u32) -> io::Result<()> {
     let opened = Journal::open(dir, &claim()?, Box::new(|| {}));
     let (mut journal, _) = opened.map_err(io::Error::other)?;
@@ -133,6 +133,7 @@ pub(crate) fn fill(dir: &Path, records: &[Shared<NodeRecord>], n: u32) -> io::Re
     let done = journal.wait().ok_or_else(|| io::Error::other("the journal did not answer"))?;
     done.result.map_err(io::Error::other)?;
     drop(journal);
-    // Who owns what is written with the intents that make it, or, as there were none here, by the next driver.
+    // Ownership rows are normally written with intents. There were none, so open the journal once
+    // more to create them outside the measurement.
     Journal::open(dir, &claim()?, Box::new(|| {})).map(drop).map_err(io::Error::other)
 }

@@ -1,6 +1,6 @@
-//! Tests of the driver through its public face; one binary, so that it links once.
+//! Integration tests of the driver's public API, in one binary so that they link once.
 
-#![expect(clippy::unwrap_used, reason = "what cannot fail in a test fails the test")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod api;
 mod config;

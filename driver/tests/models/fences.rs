@@ -1,4 +1,5 @@
-//! Fence and handoff: controllers that take, renew, hand over and write, in any order and with stale knowledge.
+//! Model of fences and handoffs. Controllers reclaim, renew, hand off and write in any order, based
+//! on stale reads.
 
 use reconciler_core::{
     id::{Fence, OperationId, PlanHash},
@@ -9,11 +10,10 @@ use reconciler_core::{
 };
 use stateright::{Checker as _, Model, Property};
 
-/// Controllers.
 const CONTROLLERS: usize = 3;
-/// How long a lease is, in steps of the clock of one second.
+/// The length of a lease, in clock ticks of one second.
 const LENGTH: u64 = 2;
-/// How far the clock runs.
+/// The last tick of the clock.
 const HORIZON: u64 = 6;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -21,18 +21,18 @@ struct State {
     now: u64,
     /// The journal's fence.
     fence: u64,
-    /// Who holds the operation, under which fence, until when.
+    /// The operation lease, as (owner, fence, expiry).
     lease: (usize, u64, u64),
     handoffs: u32,
-    /// What each controller believes: its own fence, and the lease as it last looked.
+    /// Each controller's own fence, and the lease as it last read it.
     own: [u64; CONTROLLERS],
     seen: [Option<(usize, u64, u64)>; CONTROLLERS],
-    /// The fence under which the last write was kept, and whether a lease was ever taken before its end.
+    /// The fence of the last accepted write, and whether a lease was ever taken before it expired.
     last_write: u64,
     stolen: bool,
-    /// A write that was kept under a fence older than one before it.
+    /// True if a write was accepted with a lower fence than an earlier one.
     regressed: bool,
-    /// How many takes went through for one and the same lease.
+    /// True if the same lease was taken twice.
     twice: bool,
     taken: Vec<(usize, u64, u64)>,
 }
@@ -40,10 +40,10 @@ struct State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Step {
     Tick,
-    Look(usize),
+    Read(usize),
     Reclaim(usize),
     HandOff(usize),
-    /// A write of one controller; its owner's renews the lease.
+    /// A write by one controller. A write by the owner renews the lease.
     Write(usize),
 }
 
@@ -80,17 +80,18 @@ impl State {
         }
     }
 
-    /// A take of what `controller` saw; the journal compares in one transaction.
+    /// Tries to take the lease that `controller` last read. The journal compares and swaps in one
+    /// transaction.
     fn take(&mut self, controller: usize, hands_off: bool) -> bool {
-        let Some(asked) = self.seen[controller] else { return false };
-        let (stands, lease, now) = (claimed(self.lease), self.lease(), at(self.now));
+        let Some(expected) = self.seen[controller] else { return false };
+        let (current, lease, now) = (claimed(self.lease), self.lease(), at(self.now));
         let fence = Fence::new(self.fence + 1);
         let taken = if hands_off {
             let length = LeaseLength::from_secs(LENGTH).unwrap();
-            hand_off((&stands, &lease), &claimed(asked), (name(controller), fence, length), now)
+            hand_off((&current, &lease), &claimed(expected), (name(controller), fence, length), now)
         } else {
             let to = (name(controller), fence);
-            reclaim((&stands, &lease), &claimed(asked), to, HolderLife::Unknown, now)
+            reclaim((&current, &lease), &claimed(expected), to, HolderLife::Unknown, now)
         };
         let Ok(taken) = taken else { return false };
         self.stolen |= self.now <= self.lease.2;
@@ -99,7 +100,7 @@ impl State {
         self.fence += 1;
         self.own[controller] = self.fence;
         self.handoffs = taken.handoffs;
-        // A reclaimed lease is as long as leases are; the model keeps to its own scale.
+        // A real reclaimed lease has the default length. The model uses its own shorter one.
         self.lease = (controller, self.fence, self.now + LENGTH);
         true
     }
@@ -147,7 +148,7 @@ impl Model for Fences {
         }
         for one in 0..CONTROLLERS {
             actions.extend([
-                Step::Look(one),
+                Step::Read(one),
                 Step::Reclaim(one),
                 Step::HandOff(one),
                 Step::Write(one),
@@ -162,7 +163,7 @@ impl Model for Fences {
                 state.now += 1;
                 true
             }
-            Step::Look(one) => {
+            Step::Read(one) => {
                 state.seen[one] = Some(state.lease);
                 true
             }
@@ -175,31 +176,29 @@ impl Model for Fences {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("no lease is taken before its end", |_, s: &State| !s.stolen),
+            Property::always("no lease is taken before it expires", |_, s: &State| !s.stolen),
             Property::always("one lease has one winner", |_, s: &State| !s.twice),
-            Property::always("kept writes never go back to an older fence", |_, s: &State| {
+            Property::always("the fence of accepted writes never decreases", |_, s: &State| {
                 !s.regressed
             }),
             Property::always("one controller at most may write", |_, s: &State| {
                 s.own.iter().filter(|own| **own == s.fence).count() == 1
             }),
-            Property::always("who holds the lease has the journal's fence", |_, s: &State| {
+            Property::always("the lease owner has the journal's fence", |_, s: &State| {
                 s.lease.1 == s.fence && s.own[s.lease.0] == s.fence
             }),
-            Property::sometimes("an abandoned operation goes to another", |_, s: &State| {
+            Property::sometimes("an abandoned operation is handed off", |_, s: &State| {
                 s.lease.0 != 0 && s.handoffs > 0
             }),
-            Property::sometimes(
-                "an owner that writes keeps it past the first end",
-                |_, s: &State| s.lease.0 == 0 && s.now > LENGTH && s.lease.2 > s.now,
-            ),
+            Property::sometimes("writes renew the owner's lease", |_, s: &State| {
+                s.lease.0 == 0 && s.now > LENGTH && s.lease.2 > s.now
+            }),
         ]
     }
 }
 
-/// R141, R143 to R145, C16: over every order of looks, takes, handoffs, writes and ticks of the clock.
 #[test]
-fn one_controller_at_a_time_in_every_order() {
+fn only_one_controller_can_write_in_any_interleaving() {
     let checker = Fences.checker().threads(2).spawn_bfs().join();
     checker.assert_properties();
     assert!(checker.unique_state_count() > 1_000, "{}", checker.unique_state_count());

@@ -1,4 +1,5 @@
-//! Finalizers: deletion, the end of the workload, the end of the lease, looks that come late or never, and crashes.
+//! Model of finalizers during a deletion, with late or missing inspections, false successes and
+//! crashes.
 
 use reconciler_core::{
     ownership::{Finalizer, FinalizerState, Finalizers, ResourceStatus},
@@ -7,25 +8,22 @@ use reconciler_core::{
 use stateright::{Checker as _, Model, Property};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each is a fact of its own, and all of them vary freely"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct State {
-    /// What there is: the lease, and the workload on it.
+    /// The real state: whether the lease and its workload exist.
     lease: bool,
     workload: bool,
-    /// What the record says: a deletion was begun, a workload may run, the lease may be there.
+    /// The record: deletion has begun, a workload may be running, the lease may exist.
     deleting: bool,
     may_run: bool,
     may_own: bool,
-    /// The row: nothing once it was dropped.
+    /// The ownership row, or `None` once it is deleted.
     row: Option<[FinalizerState; 2]>,
-    /// Effects that are on their way.
+    /// Effects in flight.
     cancel: bool,
     destroy: bool,
-    /// A lease that was given back while something ran on it.
-    torn: bool,
+    /// True if the lease was destroyed while its workload was running.
+    destroyed_in_use: bool,
     crashes: u8,
 }
 
@@ -38,8 +36,8 @@ enum Step {
     SeesNoWorkload,
     Destroy,
     DestroyHappens,
-    /// The provider says that it is done, and did nothing.
-    DestroyIsALie,
+    /// The provider reports success and does nothing.
+    DestroyHasNoEffect,
     SeesAbsence,
     Crash,
 }
@@ -52,7 +50,7 @@ impl State {
         Finalizers::of_parts(dependents, absence)
     }
 
-    fn standing(&self) -> ResourceStatus {
+    fn status(&self) -> ResourceStatus {
         let since = Timestamp::ZERO;
         match (self.may_own, self.deleting, self.may_run) {
             (false, _, _) => ResourceStatus::Absent,
@@ -62,10 +60,10 @@ impl State {
         }
     }
 
-    /// The record is written: the row follows.
+    /// Updates the ownership row after the record is written.
     fn recorded(&mut self) {
         let Some(before) = self.finalizers() else { return };
-        let after = before.after(self.standing());
+        let after = before.after(self.status());
         let parts = Finalizer::ALL.map(|finalizer| after.of(finalizer));
         self.row = (!after.are_released()).then_some(parts);
     }
@@ -85,7 +83,7 @@ impl Model for Deleting {
             row: Some([FinalizerState::Active; 2]),
             cancel: false,
             destroy: false,
-            torn: false,
+            destroyed_in_use: false,
             crashes: 0,
         }]
     }
@@ -99,7 +97,7 @@ impl Model for Deleting {
             Step::SeesNoWorkload,
             Step::Destroy,
             Step::DestroyHappens,
-            Step::DestroyIsALie,
+            Step::DestroyHasNoEffect,
             Step::SeesAbsence,
             Step::Crash,
         ]);
@@ -115,23 +113,23 @@ impl Model for Deleting {
             }
             Step::WorkloadEndsByItself => state.workload = false,
             Step::SeesNoWorkload if !state.workload => state.may_run = false,
-            // The journal's own question: the same function that it asks before it takes the intent.
+            // The journal makes the same check before it accepts the intent.
             Step::Destroy if state.finalizers().is_some_and(|f| f.allow_destroy()) => {
                 state.destroy = true;
             }
             Step::DestroyHappens if state.destroy => {
-                state.torn |= state.workload;
+                state.destroyed_in_use |= state.workload;
                 (state.destroy, state.lease) = (false, false);
             }
-            Step::DestroyIsALie if state.destroy => state.destroy = false,
+            Step::DestroyHasNoEffect if state.destroy => state.destroy = false,
             Step::SeesAbsence if !state.lease => (state.may_own, state.may_run) = (false, false),
-            // What was on its way may still happen, and nobody waits for it.
+            // Effects in flight may still happen after a crash.
             Step::Crash if state.crashes < 2 => state.crashes += 1,
             Step::CancelHappens
             | Step::SeesNoWorkload
             | Step::Destroy
             | Step::DestroyHappens
-            | Step::DestroyIsALie
+            | Step::DestroyHasNoEffect
             | Step::SeesAbsence
             | Step::Crash => return None,
         }
@@ -141,27 +139,28 @@ impl Model for Deleting {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("what is forgotten is gone", |_, s: &State| {
+            Property::always("the row outlives the lease", |_, s: &State| {
                 s.row.is_some() || !s.lease
             }),
-            Property::always("nothing runs on a lease that is given back", |_, s: &State| !s.torn),
+            Property::always("no workload runs on a destroyed lease", |_, s: &State| {
+                !s.destroyed_in_use
+            }),
             Property::always("a row's finalizers are in their order", |_, s: &State| {
                 s.row.is_none() || s.finalizers().is_some()
             }),
-            Property::always("a deletion is never taken back", |_, s: &State| {
+            Property::always("a deletion is never reverted", |_, s: &State| {
                 !s.deleting || s.row != Some([FinalizerState::Active; 2])
             }),
-            Property::sometimes("a deletion comes to its end", |_, s: &State| s.row.is_none()),
-            Property::sometimes("a lie leaves the row", |_, s: &State| {
+            Property::sometimes("a deletion finishes", |_, s: &State| s.row.is_none()),
+            Property::sometimes("a false success keeps the row", |_, s: &State| {
                 s.deleting && !s.destroy && s.lease && s.row.is_some() && !s.may_run
             }),
         ]
     }
 }
 
-/// R146 to R149: over every order of deletion, ends, looks, lies and crashes.
 #[test]
-fn finalizers_keep_their_order_in_every_order() {
+fn finalizers_run_in_order_in_any_interleaving() {
     let checker = Deleting.checker().spawn_bfs().join();
     checker.assert_properties();
     assert!(checker.unique_state_count() > 50, "{}", checker.unique_state_count());

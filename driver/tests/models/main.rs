@@ -1,4 +1,4 @@
-//! Models that are checked in every order of their steps, over the same functions that decide in the product.
+//! Model checking with `stateright`. The models call the same decision functions as the product.
 
 #[cfg(test)]
 mod fences;

@@ -1,6 +1,8 @@
-//! The saga under crashes: three nodes in two waves, a provider that says yes, no or nothing, looks that may fail, and
-//! a driver that dies between any two deeds. What is decided, named and derived is the core's (R102 to R107, R123 to
-//! R134); only the provider, the deaths and the order of deeds are the model's.
+//! Model of the saga under crashes, with three nodes in two waves.
+//!
+//! The provider may succeed, fail or not respond, inspections may fail, and the driver may crash
+//! between any two actions. Decisions and checkpoints come from the core. Only the provider, the
+//! crashes and the ordering are modelled.
 
 use reconciler_core::{
     checkpoint::{
@@ -14,20 +16,20 @@ use reconciler_core::{
 use stateright::{Checker, Model, Property};
 
 const NODES: usize = 3;
-/// The nodes of the first wave; the last one comes after both.
+/// The number of nodes in the first wave. The last node waits for both.
 const FIRST: usize = 2;
-/// Tries of a step, and of its inverse.
+/// The maximum tries of a step, and of its inverse.
 const TRIES: u8 = 3;
 
-/// What a node's effect is in the world.
+/// The real state of a node's resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Thing {
+enum Resource {
     Absent,
     Good,
     Broken,
 }
 
-/// An effect that was sent; what is not journaled of it dies with the driver.
+/// An effect in flight. A crash loses it, apart from its journaled step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Flight {
     back: bool,
@@ -36,52 +38,52 @@ struct Flight {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
-    // What the journal has.
+    // Stored in the journal.
     direction: bool,
     marks: [Option<StepMark>; NODES],
-    /// Which of the newest steps go back.
+    /// Whether the newest step of each node is an inverse.
     inverse: [bool; NODES],
     tries: [u8; NODES],
     done: [bool; NODES],
     over: Option<bool>,
-    // What the world has.
-    things: [Thing; NODES],
+    // Held by the provider.
+    resources: [Resource; NODES],
     doubled: bool,
-    // What only the driver has.
+    // Held only in the driver's memory.
     flights: [Option<Flight>; NODES],
-    // What the checker watches.
+    // Tracked for the checker.
     forward_after_back: bool,
-    troubles: u8,
+    faults: u8,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Deed {
+enum Action {
     Send(usize),
-    Happen(usize, Thing),
+    Happen(usize, Resource),
     Report(usize, Answer, bool),
-    Look(usize),
-    Blind(usize),
+    Inspect(usize),
+    InspectFails(usize),
     Close,
-    Die,
+    Crash,
 }
 
-/// A mistake that the model must find.
+/// A seeded bug that the checker must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bug {
     None,
     BlindRepeat,
     ForwardReplayed,
-    NoLookAtTheEnd,
+    SkipFinalInspection,
 }
 
 struct Saga {
     bug: Bug,
-    troubles: u8,
+    faults: u8,
 }
 
 impl State {
-    /// The way that the newest step of a node goes.
-    fn way(&self, n: usize) -> Direction {
+    /// The direction of a node's newest step.
+    fn step_direction(&self, n: usize) -> Direction {
         if self.inverse[n] { Direction::Rollback } else { Direction::Forward }
     }
 
@@ -95,24 +97,24 @@ impl State {
         derive_operation(steps, OperationMarks { restored: None })
     }
 
-    /// True where a doubt or a failed inverse stops everything.
+    /// True if an ambiguous effect or a failed inverse holds the operation.
     fn held(&self) -> bool {
-        // Recovery reads the steps, never the derived value alone (clarification 2).
+        // Recovery reads the steps, not only the checkpoint derived from them.
         let marks = || self.marks.iter().flatten();
         let holds = |mark: &StepMark| mark.row().lane == RecoveryLane::SafeHold;
         marks().any(holds) && marks().all(|mark| !resolvable(*mark))
     }
 
     fn settle(&mut self, n: usize, mark: StepMark) {
-        self.marks[n] = Some(mark.settled(self.marks[n], self.way(n)));
+        self.marks[n] = Some(mark.settled(self.marks[n], self.step_direction(n)));
     }
 
-    /// What a look shows of a step forward.
-    fn sight(&self, n: usize) -> EffectEvidence {
-        match self.things[n] {
-            Thing::Absent => EffectEvidence::NoEffect,
-            Thing::Good => EffectEvidence::Satisfied,
-            Thing::Broken => EffectEvidence::Unmet,
+    /// The result of inspecting a forward step.
+    fn evidence(&self, n: usize) -> EffectEvidence {
+        match self.resources[n] {
+            Resource::Absent => EffectEvidence::NoEffect,
+            Resource::Good => EffectEvidence::Satisfied,
+            Resource::Broken => EffectEvidence::Unmet,
         }
     }
 
@@ -124,7 +126,7 @@ impl State {
             }
             Decision::Retry => self.settle(n, StepMark::CancelledNoEffect),
             Decision::Interrupt => {
-                // What its controller took back is charged to nobody.
+                // A step that its controller withdrew does not count as a try.
                 self.tries[n] = self.tries[n].saturating_sub(1);
                 self.settle(n, StepMark::CancelledNoEffect);
             }
@@ -141,7 +143,7 @@ impl State {
     }
 }
 
-/// True for a mark that a look may still settle.
+/// True for a mark that an inspection may still resolve.
 fn resolvable(mark: StepMark) -> bool {
     matches!(
         mark,
@@ -156,16 +158,16 @@ fn resolvable(mark: StepMark) -> bool {
 impl Saga {
     /// True if the step of `n` may be sent now.
     fn may_send(&self, state: &State, n: usize) -> bool {
-        let doubted = state.marks.iter().flatten().any(|mark| resolvable(*mark));
+        let ambiguous = state.marks.iter().flatten().any(|mark| resolvable(*mark));
         let own = state.marks[n];
         let blind = self.bug == Bug::BlindRepeat && own.is_some_and(resolvable);
         if state.flights.iter().any(Option::is_some) && n >= FIRST || state.flights[n].is_some() {
             return false;
         }
         if state.direction {
-            // In reverse, and only what is there or may be.
+            // Roll back in reverse order, and only resources that may exist.
             let later = (n + 1..NODES).any(|later| state.done[later]);
-            let free = state.flights.iter().all(Option::is_none) && !doubted;
+            let free = state.flights.iter().all(Option::is_none) && !ambiguous;
             return state.done[n] && !later && free && state.tries[n] < TRIES;
         }
         let waits = n >= FIRST && !state.done[..FIRST].iter().all(|done| *done);
@@ -181,16 +183,16 @@ impl Saga {
         state.forward_after_back |= state.direction && forward;
         state.tries[n] += 1;
         state.inverse[n] = !forward;
-        state.marks[n] = Some(state.way(n).pending());
+        state.marks[n] = Some(state.step_direction(n).pending());
         state.flights[n] = Some(Flight { back: !forward, happened: false });
     }
 
-    /// The end of an inverse: nothing is believed before it is seen.
+    /// Finishes an inverse step. It succeeds only if an inspection confirms it.
     fn undone(state: &mut State, n: usize, seen: bool) {
         if !seen {
             return state.settle(n, StepMark::AmbiguousEffect);
         }
-        if state.things[n] == Thing::Absent {
+        if state.resources[n] == Resource::Absent {
             state.done[n] = false;
             state.tries[n] = 0;
             return state.settle(n, StepMark::Verified);
@@ -205,7 +207,7 @@ impl Saga {
 
 impl Model for Saga {
     type State = State;
-    type Action = Deed;
+    type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
         vec![State {
@@ -215,46 +217,46 @@ impl Model for Saga {
             tries: [0; NODES],
             done: [false; NODES],
             over: None,
-            things: [Thing::Absent; NODES],
+            resources: [Resource::Absent; NODES],
             doubled: false,
             flights: [None; NODES],
             forward_after_back: false,
-            troubles: self.troubles,
+            faults: self.faults,
         }]
     }
 
-    fn actions(&self, state: &State, deeds: &mut Vec<Deed>) {
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         if state.over.is_some() {
             return;
         }
-        let trouble = state.troubles > 0;
+        let fault = state.faults > 0;
         for n in 0..NODES {
             if self.may_send(state, n) {
-                deeds.push(Deed::Send(n));
+                actions.push(Action::Send(n));
             }
             match state.flights[n] {
                 Some(Flight { happened: false, back }) => {
-                    deeds.push(Deed::Happen(n, Thing::Good));
-                    if trouble && !back {
-                        deeds.push(Deed::Happen(n, Thing::Broken));
+                    actions.push(Action::Happen(n, Resource::Good));
+                    if fault && !back {
+                        actions.push(Action::Happen(n, Resource::Broken));
                     }
-                    if trouble {
+                    if fault {
                         for answer in Answer::ALL {
-                            deeds.push(Deed::Report(n, answer, true));
+                            actions.push(Action::Report(n, answer, true));
                         }
                     }
                 }
                 Some(Flight { happened: true, .. }) => {
-                    deeds.push(Deed::Report(n, Answer::Accepted, true));
-                    if trouble {
-                        deeds.push(Deed::Report(n, Answer::Failed { retry_safe: true }, true));
-                        deeds.push(Deed::Report(n, Answer::Accepted, false));
+                    actions.push(Action::Report(n, Answer::Accepted, true));
+                    if fault {
+                        actions.push(Action::Report(n, Answer::Failed { retry_safe: true }, true));
+                        actions.push(Action::Report(n, Answer::Accepted, false));
                     }
                 }
                 None if state.marks[n].is_some_and(resolvable) => {
-                    deeds.push(Deed::Look(n));
-                    if trouble {
-                        deeds.push(Deed::Blind(n));
+                    actions.push(Action::Inspect(n));
+                    if fault {
+                        actions.push(Action::InspectFails(n));
                     }
                 }
                 None => {}
@@ -265,71 +267,69 @@ impl Model for Saga {
         let forward = !state.direction && state.done.iter().all(|done| *done);
         let back = state.direction && state.done.iter().all(|done| !done);
         if idle && (forward || back) && !state.held() {
-            deeds.push(Deed::Close);
+            actions.push(Action::Close);
         }
-        if trouble {
-            deeds.push(Deed::Die);
+        if fault {
+            actions.push(Action::Crash);
         }
     }
 
-    fn next_state(&self, last: &State, deed: Deed) -> Option<State> {
+    fn next_state(&self, last: &State, action: Action) -> Option<State> {
         let mut state = last.clone();
-        match deed {
-            Deed::Send(n) => self.send(&mut state, n),
-            Deed::Happen(n, thing) => {
+        match action {
+            Action::Send(n) => self.send(&mut state, n),
+            Action::Happen(n, resource) => {
                 let flight = state.flights[n].as_mut()?;
                 flight.happened = true;
                 let back = flight.back;
-                state.troubles -= u8::from(thing == Thing::Broken);
+                state.faults -= u8::from(resource == Resource::Broken);
                 if back {
-                    state.things[n] = Thing::Absent;
+                    state.resources[n] = Resource::Absent;
                 } else {
-                    state.doubled |= state.things[n] != Thing::Absent;
-                    state.things[n] = thing;
+                    state.doubled |= state.resources[n] != Resource::Absent;
+                    state.resources[n] = resource;
                 }
             }
-            Deed::Report(n, answer, seen) => {
+            Action::Report(n, answer, seen) => {
                 let Flight { back, happened } = state.flights[n].take()?;
                 let smooth = happened && answer == Answer::Accepted && seen;
-                state.troubles -= u8::from(!smooth);
+                state.faults -= u8::from(!smooth);
                 if back {
                     Self::undone(&mut state, n, seen);
                 } else {
-                    let sight = if seen { state.sight(n) } else { EffectEvidence::Ambiguous };
-                    state.decided(n, decide(answer, sight, state.tries[n].into()));
+                    let evidence = if seen { state.evidence(n) } else { EffectEvidence::Ambiguous };
+                    state.decided(n, decide(answer, evidence, state.tries[n].into()));
                 }
             }
-            Deed::Look(n) if state.inverse[n] => Self::undone(&mut state, n, true),
-            // A step that was in doubt when its wave turned back is taken back if its effect is there.
-            Deed::Look(n) if state.direction => {
-                state.done[n] = state.things[n] != Thing::Absent;
+            Action::Inspect(n) if state.inverse[n] => Self::undone(&mut state, n, true),
+            // A step that was ambiguous when the rollback began is undone if it took effect.
+            Action::Inspect(n) if state.direction => {
+                state.done[n] = state.resources[n] != Resource::Absent;
                 state.settle(n, StepMark::Verified);
                 state.tries[n] = 0;
             }
-            Deed::Look(n) => {
+            Action::Inspect(n) => {
                 let safe = Answer::Failed { retry_safe: true };
-                let decision = decide(safe, state.sight(n), state.tries[n].into());
+                let decision = decide(safe, state.evidence(n), state.tries[n].into());
                 state.decided(n, decision);
             }
-            Deed::Blind(_) => state.troubles -= 1,
-            Deed::Close => state.over = Some(!state.direction),
-            Deed::Die => {
-                state.troubles -= 1;
+            Action::InspectFails(_) => state.faults -= 1,
+            Action::Close => state.over = Some(!state.direction),
+            Action::Crash => {
+                state.faults -= 1;
                 for n in 0..NODES {
                     if state.flights[n].take().is_some() {
                         state.settle(n, StepMark::AmbiguousAfterResume);
                     }
                 }
-                if self.bug == Bug::NoLookAtTheEnd && state.direction {
+                if self.bug == Bug::SkipFinalInspection && state.direction {
                     state.done = [false; NODES];
                 }
             }
         }
-        // The tries forward are no tries of the inverse.
+        // Forward tries do not count against the inverse.
         if state.direction && !last.direction {
-            for n in 0..NODES {
-                state.tries[n] = 0;
-            }
+            state.tries = [0; NODES];
         }
         Some(state)
     }
@@ -337,26 +337,27 @@ impl Model for Saga {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always("no effect is doubled", |_, state: &State| !state.doubled),
-            Property::always("what was turned back goes back", |_, state: &State| {
+            Property::always("a rollback never goes forward", |_, state: &State| {
                 !state.forward_after_back
             }),
             Property::always("an effect has its intent on disk", |_, state: &State| {
-                (0..NODES).all(|n| state.things[n] == Thing::Absent || state.marks[n].is_some())
+                (0..NODES)
+                    .all(|n| state.resources[n] == Resource::Absent || state.marks[n].is_some())
             }),
-            Property::always("no more tries than three", |_, state: &State| {
+            Property::always("at most three tries", |_, state: &State| {
                 state.tries.iter().all(|tries| *tries <= TRIES)
             }),
             Property::always("the second wave waits for the first", |_, state: &State| {
                 state.direction
                     || state.marks[FIRST].is_none()
-                    || state.things[..FIRST].iter().all(|thing| *thing == Thing::Good)
+                    || state.resources[..FIRST].iter().all(|r| *r == Resource::Good)
             }),
-            Property::always("an end is what it says", |_, state: &State| match state.over {
+            Property::always("the outcome is accurate", |_, state: &State| match state.over {
                 None => true,
-                Some(true) => state.things.iter().all(|thing| *thing == Thing::Good),
-                Some(false) => state.things.iter().all(|thing| *thing == Thing::Absent),
+                Some(true) => state.resources.iter().all(|r| *r == Resource::Good),
+                Some(false) => state.resources.iter().all(|r| *r == Resource::Absent),
             }),
-            Property::always("the operation stands where its way is", |_, state: &State| {
+            Property::always("the checkpoint matches the direction", |_, state: &State| {
                 let class = state.derived().row().class;
                 !class.is_rollback() || state.direction
             }),
@@ -364,37 +365,35 @@ impl Model for Saga {
                 state.over.is_some() || state.held()
             }),
             Property::sometimes("it succeeds", |_, state: &State| state.over == Some(true)),
-            Property::sometimes("it is taken back", |_, state: &State| state.over == Some(false)),
+            Property::sometimes("it is rolled back", |_, state: &State| state.over == Some(false)),
             Property::sometimes("it is held", |_, state: &State| state.held()),
-            Property::sometimes("another driver sees what was done", |_, state: &State| {
+            Property::sometimes("a new driver verifies an effect", |_, state: &State| {
                 state.marks.contains(&Some(StepMark::VerifiedAfterResume))
             }),
         ]
     }
 }
 
-fn checked(bug: Bug, troubles: u8) -> impl Checker<Saga> {
-    Saga { bug, troubles }.checker().threads(2).spawn_bfs().join()
+fn checked(bug: Bug, faults: u8) -> impl Checker<Saga> {
+    Saga { bug, faults }.checker().threads(2).spawn_bfs().join()
 }
 
-/// R102 to R107, R123, R128, R129: with any six troubles (deaths, lost and wrong answers, effects that do not do what
-/// they should, looks that tell nothing) every law holds in every state.
+/// A fault is a crash, a lost or wrong response, a broken resource or a failed inspection.
 #[test]
-fn every_law_holds_under_any_troubles() {
+fn invariants_hold_under_any_six_faults() {
     let checked = checked(Bug::None, 6);
     checked.assert_properties();
     assert!(checked.unique_state_count() > 10_000, "{}", checked.unique_state_count());
 }
 
-/// The model is worth something: each of three mistakes breaks the law that it is against.
 #[test]
-fn each_seeded_mistake_is_found() {
-    for (bug, law) in [
+fn each_seeded_bug_is_found() {
+    for (bug, property) in [
         (Bug::BlindRepeat, "no effect is doubled"),
-        (Bug::ForwardReplayed, "what was turned back goes back"),
-        (Bug::NoLookAtTheEnd, "an end is what it says"),
+        (Bug::ForwardReplayed, "a rollback never goes forward"),
+        (Bug::SkipFinalInspection, "the outcome is accurate"),
     ] {
         let found = checked(bug, 3).discoveries();
-        assert!(found.contains_key(law), "{bug:?} was not found: {:?}", found.keys());
+        assert!(found.contains_key(property), "{bug:?} was not found: {:?}", found.keys());
     }
 }

@@ -1,6 +1,7 @@
-//! The trigger queue: notices that come doubled, late or never change when something happens, never what (R63).
+//! Model of the trigger queue. Duplicate, late or lost wake-ups may change the timing, but never
+//! the result.
 //!
-//! The fleet is the real one: the state is folded and decided by the core, one pass at a time.
+//! The state is updated and reconciled by the real core, one pass at a time.
 
 use std::hash::{Hash, Hasher};
 
@@ -33,15 +34,15 @@ struct State {
     cluster: ClusterState,
     now: Timestamp,
     wanted: u32,
-    /// A notice is there; how many were lost on the way.
+    /// Whether a wake-up is pending, and how many were lost.
     woken: bool,
     lost: u8,
     flights: Vec<Flight>,
-    /// What came back and is not folded.
+    /// Reports that have arrived and are not applied yet.
     reports: Vec<EffectReport>,
     steps: u64,
-    /// Two effects of one slot at once.
-    crossed: bool,
+    /// True if a slot ever had two effects in flight.
+    overlapped: bool,
 }
 
 impl State {
@@ -54,8 +55,8 @@ impl State {
     fn key(&self) -> (String, u64, u32, bool, u8, bool, Vec<StepId>, Vec<StepId>) {
         let flights = self.flights.iter().map(|flight| flight.step).collect();
         let reports = self.reports.iter().map(|report| report.step).collect();
-        let Self { now, wanted, woken, lost, crossed, .. } = self;
-        (self.text(), now.as_millis(), *wanted, *woken, *lost, *crossed, flights, reports)
+        let Self { now, wanted, woken, lost, overlapped, .. } = self;
+        (self.text(), now.as_millis(), *wanted, *woken, *lost, *overlapped, flights, reports)
     }
 }
 
@@ -75,16 +76,16 @@ impl Hash for State {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Step {
-    /// An effect ends, and its notice comes.
+    /// An effect finishes and wakes the loop.
     Report(usize),
-    /// An effect ends, and its notice is lost: the report waits all the same.
+    /// An effect finishes and its wake-up is lost. The report is still queued.
     ReportUnnoticed(usize),
-    /// A notice for nothing.
-    Notice,
+    /// A spurious wake-up.
+    SpuriousWake,
     Pass,
-    /// The check that comes by itself; time moves to what is due.
+    /// The periodic check. Time advances to the next deadline.
     Check,
-    /// Another count is wanted.
+    /// The desired count changes.
     Edit,
 }
 
@@ -141,11 +142,11 @@ fn succeeded(flight: &Flight) -> EffectReport {
 
 impl State {
     fn fold(&mut self, fact: Fact) {
-        let _verdict_is_the_folds_own = self.cluster.fold(fact, self.now);
+        let _verdict = self.cluster.fold(fact, self.now);
         drop((self.cluster.take_dirty(), self.cluster.take_settled(), self.cluster.take_notes()));
     }
 
-    /// One pass, as the loop makes it.
+    /// One pass, as the event loop runs it.
     fn pass(&mut self) {
         self.woken = false;
         for report in std::mem::take(&mut self.reports) {
@@ -153,7 +154,7 @@ impl State {
         }
         let mut plan = reconcile(&self.cluster, &shape(self.wanted), self.now);
         for (slot, transition) in plan.take_transitions() {
-            // What was decided has a next step.
+            // A transition needs another pass.
             self.woken = true;
             self.fold(Fact::Decided { slot, transition });
         }
@@ -166,7 +167,7 @@ impl State {
             let deadline = self.now.after(Millis::from_secs(1_000));
             let pending = Pending { operation, step, command, key, fence, deadline };
             self.fold(Fact::Dispatched { slot: slot.clone(), attempt, pending });
-            self.crossed |= self.flights.iter().any(|flight| flight.slot == slot);
+            self.overlapped |= self.flights.iter().any(|flight| flight.slot == slot);
             self.flights.push(Flight { slot, attempt, step, action });
         }
     }
@@ -178,7 +179,7 @@ impl State {
         group_converged(seen.map(AsRef::as_ref), Some(group)) && self.flights.is_empty()
     }
 
-    /// Everything that follows by itself, without any notice: checks and reports alone.
+    /// The state that periodic checks and reports reach without any wake-up.
     fn settled(&self) -> Self {
         let mut state = self.clone();
         for _ in 0..24 {
@@ -190,9 +191,9 @@ impl State {
         state
     }
 
-    /// Time moves to what is due next; whatever waits is a reason for a pass.
+    /// Advances time to the next deadline and requests a pass.
     fn check(&mut self) {
-        // An effect takes less time than anything that is waited for here.
+        // In this model, effects finish before any timer does.
         if let Some(due) = self.cluster.next_due().filter(|_| self.flights.is_empty()) {
             self.now = self.now.max(due).min(self.now.after(Millis::from_secs(5)));
         }
@@ -215,7 +216,7 @@ impl Model for Triggers {
             flights: Vec::new(),
             reports: Vec::new(),
             steps: 0,
-            crossed: false,
+            overlapped: false,
         }]
     }
 
@@ -223,7 +224,7 @@ impl Model for Triggers {
         actions.extend(
             (0..state.flights.len()).flat_map(|n| [Step::Report(n), Step::ReportUnnoticed(n)]),
         );
-        actions.extend([Step::Notice, Step::Check, Step::Edit]);
+        actions.extend([Step::SpuriousWake, Step::Check, Step::Edit]);
         if state.woken {
             actions.push(Step::Pass);
         }
@@ -243,8 +244,8 @@ impl Model for Triggers {
                 state.lost += 1;
             }
             Step::ReportUnnoticed(_) => return None,
-            // However many come, they are one.
-            Step::Notice => state.woken = true,
+            // Wake-ups coalesce.
+            Step::SpuriousWake => state.woken = true,
             Step::Pass => state.pass(),
             Step::Check if state.woken => return None,
             Step::Check => state.check(),
@@ -256,23 +257,22 @@ impl Model for Triggers {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("a slot has one effect at a time", |_, s: &State| !s.crossed),
-            Property::always("whatever was noticed, the same comes of it", |_, s: &State| {
+            Property::always("a slot has one effect at a time", |_, s: &State| !s.overlapped),
+            Property::always("the run converges without wake-ups", |_, s: &State| {
                 s.settled().converged()
             }),
-            Property::sometimes("what is wanted is reached", |_, s: &State| {
+            Property::sometimes("the first count is reached", |_, s: &State| {
                 s.converged() && s.wanted == 1
             }),
-            Property::sometimes("so is what is wanted instead", |_, s: &State| {
+            Property::sometimes("the edited count is reached", |_, s: &State| {
                 s.converged() && s.wanted == 0
             }),
         ]
     }
 }
 
-/// R63, C10: over every order of notices, passes and reports, with notices lost, doubled and for nothing.
 #[test]
-fn notices_change_when_and_never_what() {
+fn wake_ups_affect_timing_but_not_the_result() {
     let checker = Triggers.checker().threads(2).spawn_bfs().join();
     checker.assert_properties();
     assert!(checker.unique_state_count() > 100, "{}", checker.unique_state_count());

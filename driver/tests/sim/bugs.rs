@@ -1,60 +1,61 @@
-//! The seeded bugs: the test of the simulator. A simulator that does not find what is known to be there says nothing.
+//! Tests the simulator itself: it must find every seeded bug.
 
 use driver::sim::{Bug, INVARIANTS, Scenario, generate, run, shrink};
 
-/// Every bug is to be found within so many seeds.
+/// Each bug must be found within this many seeds.
 const SEEDS: u64 = 64;
 
 fn with(bug: Bug, seed: u64) -> Scenario {
     Scenario { bug: Some(bug), ..generate(seed) }
 }
 
-/// The first story in which a bug is found.
+/// The first scenario that exposes `bug`.
 fn found(bug: Bug) -> Option<Scenario> {
-    (0..SEEDS).map(|seed| with(bug, seed)).find(|story| run(story).broken.is_some())
+    (0..SEEDS).map(|seed| with(bug, seed)).find(|scenario| run(scenario).broken.is_some())
 }
 
-/// That each of `bugs` is found.
-fn are_found(bugs: &[Bug]) {
+fn assert_found(bugs: &[Bug]) {
     let missed: Vec<_> = bugs.iter().filter(|bug| found(**bug).is_none()).collect();
     assert!(missed.is_empty(), "{missed:?}");
 }
 
 #[test]
-fn every_seeded_bug_of_the_first_half_is_found() {
-    are_found(&Bug::ALL[..Bug::ALL.len() / 2]);
+fn first_half_of_seeded_bugs_is_found() {
+    assert_found(&Bug::ALL[..Bug::ALL.len() / 2]);
 }
 
 #[test]
-fn every_seeded_bug_of_the_second_half_is_found() {
-    are_found(&Bug::ALL[Bug::ALL.len() / 2..Bug::ALL.len() - 1]);
+fn second_half_of_seeded_bugs_is_found() {
+    assert_found(&Bug::ALL[Bug::ALL.len() / 2..Bug::ALL.len() - 1]);
 }
 
-/// The last one shows only in that the run never comes to rest: that takes the whole tail.
+/// The last bug only prevents convergence, so its scenarios run to their time limit.
 #[test]
-fn the_last_seeded_bug_is_found() {
-    are_found(&Bug::ALL[Bug::ALL.len() - 1..]);
+fn last_seeded_bug_is_found() {
+    assert_found(&Bug::ALL[Bug::ALL.len() - 1..]);
 }
 
-/// What is found is told in a few lines that break the same law.
 #[test]
-fn a_finding_is_made_short() {
+fn shrunk_scenario_is_short_and_violates_the_same_invariant() {
     for bug in [Bug::BlindIsAbsent, Bug::PromiseBeforeSync] {
-        let story = found(bug).unwrap();
-        let short = shrink(&story);
-        let law = |story: &Scenario| run(story).broken.map(|broken| broken.law);
-        assert_eq!(law(&short), law(&story));
+        let scenario = found(bug).unwrap();
+        let short = shrink(&scenario);
+        let invariant = |scenario: &Scenario| run(scenario).broken.map(|broken| broken.law);
+        assert_eq!(invariant(&short), invariant(&scenario));
         assert!(short.inputs.len() <= 10, "{}", short.write());
-        assert_eq!(law(&Scenario::read(&short.write()).unwrap()), law(&story));
+        assert_eq!(invariant(&Scenario::read(&short.write()).unwrap()), invariant(&scenario));
     }
 }
 
-/// The registry is a table: each law has its own name, and says where it comes from.
 #[test]
-fn every_law_is_named_once_and_cites_its_source() {
-    let mut names: Vec<&str> = INVARIANTS.iter().map(|law| law.name).collect();
+fn invariants_have_unique_names_and_descriptions() {
+    let mut names: Vec<&str> = INVARIANTS.iter().map(|invariant| invariant.name).collect();
     names.sort_unstable();
     names.dedup();
     assert_eq!(names.len(), INVARIANTS.len());
-    assert!(INVARIANTS.iter().all(|law| !law.cites.is_empty() && !law.says.is_empty()));
+    assert!(
+        INVARIANTS
+            .iter()
+            .all(|invariant| !invariant.cites.is_empty() && !invariant.says.is_empty())
+    );
 }

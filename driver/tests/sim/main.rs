@@ -1,4 +1,4 @@
-//! The simulator: seeds that break no law, equal bytes for equal seeds, and seeded bugs that are found.
+//! Simulator tests: invariants hold, runs are deterministic, and seeded bugs are found.
 
 mod bugs;
 mod seeds;

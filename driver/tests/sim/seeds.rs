@@ -1,19 +1,19 @@
-//! The seeds: fixed ones, so that a change that breaks a law is noticed the same way everywhere, and fresh ones, so
-//! that each change looks somewhere else.
+//! Runs fixed seeds, so that regressions reproduce everywhere, and fresh seeds, so that each run
+//! explores new scenarios.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use driver::sim::{Scenario, generate, run, shrink};
 
-/// Plays seeds; the first that breaks a law is told as the shortest story that breaks it.
+/// Runs these seeds. Panics with a shrunk scenario at the first violation.
 #[track_caller]
-fn lawful(seeds: impl IntoIterator<Item = u64>) {
+fn assert_invariants(seeds: impl IntoIterator<Item = u64>) {
     for seed in seeds {
-        let story = generate(seed);
-        if let Some(broken) = run(&story).broken {
-            let short = shrink(&story);
+        let scenario = generate(seed);
+        if let Some(broken) = run(&scenario).broken {
+            let short = shrink(&scenario);
             panic!(
-                "seed {seed} breaks {} at {} ms: {}\n{}\nmade short from `cargo xtask sim --seed {seed}`",
+                "seed {seed} violates {} at {} ms: {}\n{}\nshrunk from `cargo xtask sim --seed {seed}`",
                 broken.law,
                 broken.at,
                 broken.why,
@@ -23,51 +23,50 @@ fn lawful(seeds: impl IntoIterator<Item = u64>) {
     }
 }
 
-/// R72, and every law of the registry: 256 fixed seeds, a quarter each so that they run side by side.
+/// The 256 fixed seeds are split into four tests so that they run in parallel.
 #[test]
-fn the_first_quarter_of_fixed_seeds_breaks_no_law() {
-    lawful(0..64);
+fn invariants_hold_for_seeds_0_to_63() {
+    assert_invariants(0..64);
 }
 
 #[test]
-fn the_second_quarter_of_fixed_seeds_breaks_no_law() {
-    lawful(64..128);
+fn invariants_hold_for_seeds_64_to_127() {
+    assert_invariants(64..128);
 }
 
 #[test]
-fn the_third_quarter_of_fixed_seeds_breaks_no_law() {
-    lawful(128..192);
+fn invariants_hold_for_seeds_128_to_191() {
+    assert_invariants(128..192);
 }
 
 #[test]
-fn the_last_quarter_of_fixed_seeds_breaks_no_law() {
-    lawful(192..256);
+fn invariants_hold_for_seeds_192_to_255() {
+    assert_invariants(192..256);
 }
 
 /// This seed stalls a driver while a step is ambiguous.
 #[test]
 fn deadlines_that_move_after_a_stall_are_journaled() {
-    lawful([1_798_233_462_004]);
+    assert_invariants([1_798_233_462_004]);
 }
 
-/// Seeds that nobody played before: from the seed of the properties where one is given, or else from the clock.
+/// Starts from `PROPTEST_RNG_SEED` if it is set, and otherwise from the current time.
 #[test]
-fn fresh_seeds_break_no_law() {
+fn invariants_hold_for_fresh_seeds() {
     let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() * 1_000;
     let given = std::env::var("PROPTEST_RNG_SEED");
     let first = given.map_or_else(|_none| now(), |seed| seed.parse().unwrap());
     println!("fresh seeds {first} to {}", first + 8);
-    lawful(first..first + 8);
+    assert_invariants(first..first + 8);
 }
 
-/// R74: the same seed gives the same bytes.
 #[test]
-fn equal_seeds_give_equal_bytes() {
+fn same_seed_gives_the_same_trace() {
     for seed in [3, 17, 40, 185] {
-        let story = generate(seed);
-        let (one, other) = (run(&story), run(&story));
+        let scenario = generate(seed);
+        let (one, other) = (run(&scenario), run(&scenario));
         assert_eq!(one, other, "seed {seed}");
-        let read = Scenario::read(&story.write()).unwrap();
+        let read = Scenario::read(&scenario.write()).unwrap();
         assert_eq!(run(&read).trace, one.trace, "seed {seed}, written and read");
     }
 }

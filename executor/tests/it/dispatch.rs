@@ -1,4 +1,4 @@
-//! What the dispatcher promises, on virtual time.
+//! The dispatcher's guarantees, tested on paused time.
 
 use std::{
     collections::BTreeMap,
@@ -33,36 +33,33 @@ fn failure(report: &EffectReport) -> (Certainty, FailureClass) {
 }
 
 fn failing(certainty: Certainty, class: FailureClass) -> Behaviour {
-    Behaviour::Fail(EffectFailure { certainty, class, message: Redacted::new("so it goes") })
+    Behaviour::Fail(EffectFailure { certainty, class, message: Redacted::new("scripted failure") })
 }
 
-/// R67: expiry is ambiguous, a look follows, and the late result is dropped though the work goes on.
 #[tokio::test(start_paused = true)]
-async fn an_expired_deadline_is_ambiguous_and_its_late_result_is_dropped() {
+async fn expired_deadline_is_ambiguous_and_the_late_result_is_dropped() {
     let fake = Fake::new(Behaviour::Take(Duration::from_mins(1)), None);
     let mut fx = Fixture::over(&fake, 4);
-    let begun = Instant::now();
+    let started = Instant::now();
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
     let report = fx.effect().await;
-    assert_eq!(begun.elapsed().as_secs(), 10);
+    assert_eq!(started.elapsed().as_secs(), 10);
     assert_eq!(failure(&report), (Certainty::Ambiguous, FailureClass::TimedOut));
     assert_eq!(report.look, Some(Inspection::Absent));
     assert!(fx.is_silent().await);
-    assert_eq!(fake.finished.load(Ordering::SeqCst), 1, "the work went on to its end");
+    assert_eq!(fake.finished.load(Ordering::SeqCst), 1, "the call ran to completion");
 }
 
-/// R67: one tick before the deadline is in time.
 #[tokio::test(start_paused = true)]
-async fn a_result_one_tick_before_the_deadline_counts() {
+async fn result_just_before_the_deadline_counts() {
     let fake = Fake::new(Behaviour::Take(Duration::from_millis(9_998)), None);
     let mut fx = Fixture::over(&fake, 4);
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
     assert!(fx.effect().await.result.is_ok());
 }
 
-/// R71: the longest timeout there is overflows nothing.
 #[tokio::test(start_paused = true)]
-async fn an_endless_timeout_is_no_panic() {
+async fn maximum_timeout_does_not_overflow() {
     let fake = Fake::new(Behaviour::Succeed, None);
     let mut fx = Fixture::over(&fake, 4);
     let mut intent = durable(1, &slot(0), create(&slot(0))).redeem();
@@ -71,23 +68,22 @@ async fn an_endless_timeout_is_no_panic() {
     assert!(fx.effect().await.result.is_ok());
 }
 
-/// D13: a panic in a provider is a definite error of that effect, and of no other.
 #[tokio::test(start_paused = true)]
-async fn a_panic_fails_one_effect_definitely() {
+async fn provider_panic_fails_only_its_effect() {
     let fake = Fake::new(Behaviour::Panic, None);
     let mut fx = Fixture::over(&fake, 1);
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
     let report = fx.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Crashed));
-    assert!(report.result.unwrap_err().message.as_str().contains("the script says so"));
+    assert!(report.result.unwrap_err().message.as_str().contains("scripted panic"));
     fake.behave(Behaviour::Succeed);
     fx.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
     assert!(fx.effect().await.result.is_ok());
 }
 
-/// R66: one step has one effect; its repeat replays the result, and its number serves nothing else.
+/// A repeat replays the result, and the step ID cannot be reused for another command.
 #[tokio::test(start_paused = true)]
-async fn a_step_dispatched_twice_has_one_effect() {
+async fn step_dispatched_twice_has_one_effect() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(1)), None);
     let mut fx = Fixture::over(&fake, 4);
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
@@ -103,9 +99,8 @@ async fn a_step_dispatched_twice_has_one_effect() {
     assert_eq!(fake.count(), 1);
 }
 
-/// R98: never more effects at once than the parallelism says, and all of them come to their end.
 #[tokio::test(start_paused = true)]
-async fn effects_under_way_never_exceed_the_parallelism() {
+async fn parallelism_limits_effects_in_flight() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(1)), None);
     let mut fx = Fixture::over(&fake, 3);
     for n in 0..20 {
@@ -115,19 +110,18 @@ async fn effects_under_way_never_exceed_the_parallelism() {
     for _ in 0..20 {
         assert!(fx.effect().await.result.is_ok());
     }
-    assert_eq!(fake.most_under_way.load(Ordering::SeqCst), 3);
+    assert_eq!(fake.max_in_flight.load(Ordering::SeqCst), 3);
     assert_eq!(fx.dispatcher.in_flight(), 0);
     let order = fake.order.lock().unwrap();
     assert!(order.is_sorted(), "first come, first served");
 }
 
-/// P4: a provider that hangs leaves a permit to every other one.
 #[tokio::test(start_paused = true)]
-async fn a_hanging_provider_does_not_delay_another() {
+async fn hanging_provider_does_not_delay_another() {
     let stuck = Fake::new(Behaviour::Take(Duration::from_hours(2)), None);
-    let well = Fake::new(Behaviour::Succeed, None);
+    let healthy = Fake::new(Behaviour::Succeed, None);
     let providers: BTreeMap<_, Arc<dyn Provider>> =
-        BTreeMap::from([(name("stuck"), stuck as Arc<dyn Provider>), (name("fake"), well as _)]);
+        BTreeMap::from([(name("stuck"), stuck as Arc<dyn Provider>), (name("fake"), healthy as _)]);
     let mut fx = Fixture::over_all(providers, 4);
     for n in 0..10 {
         let mut intent = durable(u64::from(n) + 1, &slot(n), create(&slot(n))).redeem();
@@ -136,15 +130,14 @@ async fn a_hanging_provider_does_not_delay_another() {
         fx.dispatcher.dispatch(Durable::seal(intent, OperationId::new(1), step, FENCE));
     }
     fx.dispatcher.dispatch(durable(11, &slot(11), create(&slot(11))));
-    let begun = Instant::now();
+    let started = Instant::now();
     let report = fx.effect().await;
     assert_eq!(report.step, StepId::new(11));
-    assert!(begun.elapsed() < Duration::from_secs(1));
+    assert!(started.elapsed() < Duration::from_secs(1));
 }
 
-/// D11: the fence is read anew before each effect; a changed one refuses it without any call.
 #[tokio::test(start_paused = true)]
-async fn a_changed_fence_refuses_the_effect() {
+async fn changed_fence_refuses_the_effect() {
     let fake = Fake::new(Behaviour::Succeed, None);
     let mut fx = Fixture::over(&fake, 4);
     fx.fence.store(FENCE.get() + 1, Ordering::SeqCst);
@@ -154,10 +147,10 @@ async fn a_changed_fence_refuses_the_effect() {
     assert_eq!(fake.count(), 0);
 }
 
-/// R98: whoever hears of an effect finds its place free, so that the next one does not wait for other news.
+/// Otherwise the next effect would have to wait for an unrelated wake-up.
 #[tokio::test(start_paused = true)]
-async fn a_place_is_free_when_its_report_is_heard() {
-    let (own, (free, mut places)) =
+async fn permit_is_free_when_the_report_arrives() {
+    let (own, (free, mut permits)) =
         (Arc::new(OnceLock::<Fixture>::new()), mpsc::unbounded_channel());
     let fx = Arc::clone(&own);
     let on_report =
@@ -167,12 +160,11 @@ async fn a_place_is_free_when_its_report_is_heard() {
         Fixture::with_callback(BTreeMap::from([(name("fake"), fake)]), 1, on_report)
     });
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
-    assert_eq!(places.recv().await, Some(1));
+    assert_eq!(permits.recv().await, Some(1));
 }
 
-/// P2: a proof for one step starts no other.
 #[tokio::test(start_paused = true)]
-async fn a_proof_of_another_step_is_refused() {
+async fn intent_sealed_for_another_step_is_refused() {
     let fake = Fake::new(Behaviour::Succeed, None);
     let mut fx = Fixture::over(&fake, 4);
     let intent = durable(1, &slot(0), create(&slot(0))).redeem();
@@ -183,28 +175,26 @@ async fn a_proof_of_another_step_is_refused() {
     assert_eq!(fake.count(), 0);
 }
 
-/// An unknown provider is an answer, not silence.
 #[tokio::test(start_paused = true)]
-async fn an_unknown_provider_is_a_definite_failure() {
+async fn unknown_provider_is_a_definite_failure() {
     let mut fx = Fixture::over_all(BTreeMap::new(), 4);
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
     let report = fx.effect().await;
     assert_eq!(failure(&report), (Certainty::Definite, FailureClass::Invalid));
 }
 
-/// C7: the burst goes out at once, the rest at the rate.
 #[tokio::test(start_paused = true)]
-async fn a_bucket_lets_a_burst_through_and_then_its_rate() {
+async fn rate_limit_allows_a_burst_and_then_the_steady_rate() {
     let fake = Fake::new(Behaviour::Succeed, Some(Rate { per_second: 5, burst: 10 }));
     let mut fx = Fixture::over(&fake, 32);
-    let begun = Instant::now();
+    let started = Instant::now();
     for n in 0..30 {
         fx.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
     }
     let mut times = Vec::new();
     for _ in 0..30 {
         fx.effect().await;
-        times.push(begun.elapsed());
+        times.push(started.elapsed());
     }
     let at_once = times.iter().filter(|time| **time < Duration::from_millis(100)).count();
     assert_eq!(at_once, 10);
@@ -213,38 +203,35 @@ async fn a_bucket_lets_a_burst_through_and_then_its_rate() {
     assert!((9_800..9_900).contains(&last), "49 more calls at 5 per second took {last} ms");
 }
 
-/// C7: hundreds of creations leave a destroy its share.
 #[tokio::test(start_paused = true)]
-async fn a_destroy_does_not_queue_behind_creations() {
+async fn destroy_does_not_queue_behind_creates() {
     let fake = Fake::new(Behaviour::Succeed, Some(Rate { per_second: 5, burst: 1 }));
     let mut fx = Fixture::over(&fake, 32);
     for n in 0..200 {
         fx.dispatcher.dispatch(durable(u64::from(n) + 1, &slot(n), create(&slot(n))));
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     fx.dispatcher.dispatch(durable(500, &slot(500), destroy()));
     while fx.effect().await.command != CommandKind::DestroyLease {}
-    assert!(begun.elapsed() <= Duration::from_secs(1), "took {:?}", begun.elapsed());
+    assert!(started.elapsed() <= Duration::from_secs(1), "took {:?}", started.elapsed());
 }
 
-/// C7: "not before 30 s" pauses the whole provider.
 #[tokio::test(start_paused = true)]
-async fn a_rate_limit_pauses_the_provider() {
+async fn rate_limited_response_pauses_the_provider() {
     let limited = FailureClass::RateLimited { retry_after: Millis::from_secs(30) };
     let fake = Fake::new(failing(Certainty::Definite, limited), None);
     let mut fx = Fixture::over(&fake, 4);
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
     assert_eq!(failure(&fx.effect().await), (Certainty::Definite, limited));
     fake.behave(Behaviour::Succeed);
-    let begun = Instant::now();
+    let started = Instant::now();
     fx.dispatcher.dispatch(durable(2, &slot(1), create(&slot(1))));
     assert!(fx.effect().await.result.is_ok());
-    assert_eq!(begun.elapsed().as_secs(), 30);
+    assert_eq!(started.elapsed().as_secs(), 30);
 }
 
-/// R65: after the end every intent is answered with a failure, never with silence.
 #[tokio::test(start_paused = true)]
-async fn a_closed_dispatcher_answers() {
+async fn dispatch_after_shutdown_reports_a_failure() {
     let fake = Fake::new(Behaviour::Succeed, None);
     let mut fx = Fixture::over(&fake, 4);
     assert_eq!(fx.dispatcher.shutdown(Duration::from_secs(1)).await, 0);
@@ -254,9 +241,8 @@ async fn a_closed_dispatcher_answers() {
     assert_eq!(fake.count(), 0);
 }
 
-/// R65: the end lets what runs come to its result, and says of what waits that it was not begun.
 #[tokio::test(start_paused = true)]
-async fn shutdown_finishes_what_runs_and_refuses_what_waits() {
+async fn shutdown_finishes_running_effects_and_withdraws_queued_ones() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(2)), None);
     let mut fx = Fixture::over(&fake, 1);
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
@@ -271,9 +257,8 @@ async fn shutdown_finishes_what_runs_and_refuses_what_waits() {
     assert_eq!(fake.count(), 1);
 }
 
-/// The end is bounded: what still runs then is counted.
 #[tokio::test(start_paused = true)]
-async fn shutdown_does_not_wait_beyond_its_bound() {
+async fn shutdown_times_out_and_counts_unfinished_effects() {
     let fake = Fake::new(Behaviour::Take(Duration::from_secs(9)), None);
     let fx = Fixture::over(&fake, 1);
     fx.dispatcher.dispatch(durable(1, &slot(0), create(&slot(0))));
@@ -283,9 +268,8 @@ async fn shutdown_does_not_wait_beyond_its_bound() {
     assert_eq!(fx.dispatcher.shutdown(Duration::from_secs(1)).await, 1);
 }
 
-/// D8, R69: destroying what is not there succeeds, and a look proves the absence.
 #[tokio::test(start_paused = true)]
-async fn destroying_the_absent_succeeds_with_a_look() {
+async fn destroying_an_absent_lease_succeeds_and_is_verified() {
     let fake = Fake::new(failing(Certainty::Definite, FailureClass::NotFound), None);
     let mut fx = Fixture::over(&fake, 4);
     fx.dispatcher.dispatch(durable(1, &slot(0), destroy()));
@@ -294,9 +278,8 @@ async fn destroying_the_absent_succeeds_with_a_look() {
     assert_eq!(report.look, Some(Inspection::Absent));
 }
 
-/// D7: doubt is followed by a look, certainty is not.
 #[tokio::test(start_paused = true)]
-async fn only_doubt_is_looked_after() {
+async fn only_ambiguous_failures_are_inspected() {
     for (certainty, look) in
         [(Certainty::Ambiguous, Some(Inspection::Absent)), (Certainty::Definite, None)]
     {
@@ -307,7 +290,6 @@ async fn only_doubt_is_looked_after() {
     }
 }
 
-/// A session's reports go out with the attempt and session that they belong to.
 #[tokio::test(start_paused = true)]
 async fn session_reports_carry_their_session() {
     let fake = Fake::new(Behaviour::Succeed, None);
@@ -321,7 +303,6 @@ async fn session_reports_carry_their_session() {
     assert_eq!(fx.effect().await.result, Ok(started));
 }
 
-/// C7: one listing per provider at a time, however often it is asked for.
 #[tokio::test(start_paused = true)]
 async fn listings_of_one_provider_coalesce() {
     let fake = Fake::new(Behaviour::Succeed, None);
@@ -330,7 +311,7 @@ async fn listings_of_one_provider_coalesce() {
         fx.dispatcher.observe_listing(&name("fake"));
     }
     let Report::Listed { visibility, .. } = fx.next().await else {
-        panic!("a listing was asked for");
+        panic!("expected a listing");
     };
     assert_eq!(visibility, Duration::from_secs(5));
     assert!(fx.is_silent().await);
@@ -339,9 +320,8 @@ async fn listings_of_one_provider_coalesce() {
     assert!(matches!(fx.next().await, Report::Listed { .. }));
 }
 
-/// A workload is watched once, and may be watched again when its watch is over.
 #[tokio::test(start_paused = true)]
-async fn a_workload_is_watched_once() {
+async fn workload_has_one_watch_at_a_time() {
     let fake = Fake::new(Behaviour::Succeed, None);
     let mut fx = Fixture::over(&fake, 4);
     let watch = |fx: &Fixture| {
@@ -356,12 +336,11 @@ async fn a_workload_is_watched_once() {
     assert!(matches!(fx.next().await, Report::Exited { .. }));
 }
 
-/// A look by id is answered by a look.
 #[tokio::test(start_paused = true)]
-async fn an_inspection_is_answered() {
+async fn inspection_is_reported() {
     let fake = Fake::new(Behaviour::Succeed, None);
     let mut fx = Fixture::over(&fake, 4);
     fx.dispatcher.inspect(slot(0), attempt(&slot(0)), &name("fake"), None);
-    let Report::Looked { look, .. } = fx.next().await else { panic!("a look was asked for") };
+    let Report::Looked { look, .. } = fx.next().await else { panic!("expected an inspection") };
     assert_eq!(look, Inspection::Absent);
 }

@@ -1,5 +1,5 @@
-//! Laws of the executor, proven from outside.
-#![expect(clippy::unwrap_used, reason = "what cannot fail in a test fails the test")]
+//! Integration tests of the executor's public API, in one binary so that they link once.
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod dispatch;
 #[cfg(feature = "docker")]

@@ -1,4 +1,4 @@
-//! Probes over the network and in the ground of a process: what passes, what is the node's fault, and what is nobody's.
+//! HTTP, TCP and exec probes: when they pass, fail, or have an unknown result.
 
 use std::{
     collections::BTreeMap,
@@ -27,8 +27,8 @@ use crate::support::{
     sandbox::{Node, Sandbox, argv, env, is_alive, pid_of, sleeper, until},
 };
 
-/// A listener on a port of its own that gives the answer for each path.
-async fn serves(answers: &'static [(&'static str, &'static str)]) -> u16 {
+/// Starts a server with a fixed response for each path, and returns its port.
+async fn serve(answers: &'static [(&'static str, &'static str)]) -> u16 {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
@@ -73,7 +73,7 @@ async fn hanging_probes_of_one_group_do_not_delay_another_group() {
     assert_eq!((slot, answer), (other, ProbeAnswer::Passed));
 }
 
-async fn asked(port: u16, check: ProbeCheck) -> ProbeAnswer {
+async fn run_probe(port: u16, check: ProbeCheck) -> ProbeAnswer {
     let fake = Fake::new(Behaviour::Succeed, None);
     let mut fx = Fixture::over(&fake, 4);
     let slot = fake::slot(0);
@@ -103,14 +103,13 @@ fn tcp(port: &str) -> ProbeCheck {
 }
 
 fn assert_fails_with(answer: &ProbeAnswer, words: &str) {
-    let ProbeAnswer::Failed(said) = answer else { panic!("it failed: {answer:?}") };
-    assert!(said.as_str().contains(words), "{said}");
+    let ProbeAnswer::Failed(message) = answer else { panic!("it failed: {answer:?}") };
+    assert!(message.as_str().contains(words), "{message}");
 }
 
-/// A status of 200 to 299 passes, another place on the same port is followed, and everything else is a failure.
 #[tokio::test]
-async fn a_request_passes_by_its_status() {
-    let port = serves(&[
+async fn http_probe_passes_on_2xx_and_follows_local_redirects() {
+    let port = serve(&[
         ("/ok", "HTTP/1.1 200 OK\r\n\r\nfine"),
         ("/empty", "HTTP/1.1 204 No Content\r\n\r\n"),
         ("/ill", "HTTP/1.1 503 Service Unavailable\r\n\r\n"),
@@ -123,7 +122,7 @@ async fn a_request_passes_by_its_status() {
     ])
     .await;
     for path in ["/ok", "/empty", "/moved"] {
-        assert_eq!(asked(port, http(path)).await, ProbeAnswer::Passed, "{path}");
+        assert_eq!(run_probe(port, http(path)).await, ProbeAnswer::Passed, "{path}");
     }
     let rows = [
         ("/ill", "status 503"),
@@ -134,35 +133,36 @@ async fn a_request_passes_by_its_status() {
         ("/late", "timed out after 2000 ms"),
     ];
     for (path, words) in rows {
-        assert_fails_with(&asked(port, http(path)).await, words);
+        assert_fails_with(&run_probe(port, http(path)).await, words);
     }
 }
 
-/// A connection passes; a port where nobody listens is the node's fault, one that the node does not have is nobody's.
+/// A refused connection is a failure. A port that the node does not have gives an unknown result.
 #[tokio::test]
-async fn a_connection_passes_once_it_stands() {
-    let port = serves(&[]).await;
-    assert_eq!(asked(port, tcp("http")).await, ProbeAnswer::Passed);
-    // It never listens, and keeps its port from other tests.
-    let deaf = TcpSocket::new_v4().unwrap();
-    deaf.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let closed = deaf.local_addr().unwrap().port();
-    assert_fails_with(&asked(closed, tcp("http")).await, "refused");
-    assert_fails_with(&asked(closed, http("/")).await, "refused");
-    let ProbeAnswer::Unknown(why) = asked(port, tcp("sql")).await else { panic!("nobody's fault") };
+async fn tcp_probe_passes_once_connected() {
+    let port = serve(&[]).await;
+    assert_eq!(run_probe(port, tcp("http")).await, ProbeAnswer::Passed);
+    // This socket never listens, and keeps other tests from taking the port.
+    let unlistened = TcpSocket::new_v4().unwrap();
+    unlistened.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let closed = unlistened.local_addr().unwrap().port();
+    assert_fails_with(&run_probe(closed, tcp("http")).await, "refused");
+    assert_fails_with(&run_probe(closed, http("/")).await, "refused");
+    let ProbeAnswer::Unknown(why) = run_probe(port, tcp("sql")).await else {
+        panic!("expected unknown")
+    };
     assert_eq!(why.as_str(), "the node has no port named `sql`");
 }
 
-/// A provider that asks by no command says so, and nobody failed.
 #[tokio::test]
-async fn a_command_that_nobody_can_run_is_no_failure() {
+async fn unsupported_exec_probe_is_unknown() {
     let check = ProbeCheck::Exec { argv: vec!["true".to_owned()] };
-    let ProbeAnswer::Unknown(why) = asked(1, check).await else { panic!("nobody's fault") };
+    let ProbeAnswer::Unknown(why) = run_probe(1, check).await else { panic!("expected unknown") };
     assert_eq!(why.as_str(), "this provider does not support command probes");
 }
 
-/// What is asked of a node by a command that has so many milliseconds.
-fn question(
+/// An exec probe with a timeout of `ms` milliseconds.
+fn exec_probe(
     node: &Node,
     leased: &Leased,
     workload: &ProviderMetadata,
@@ -179,9 +179,8 @@ fn question(
     }
 }
 
-/// A command runs as the node's own would, and passes by its status; what it starts goes with it.
 #[tokio::test]
-async fn a_command_asks_in_the_ground_of_its_process() {
+async fn exec_probe_runs_in_the_environment_of_its_node() {
     let sandbox = Sandbox::new();
     let boot = BootSpec {
         env: env(&[("GREETING", "hello {slot}")]),
@@ -190,8 +189,8 @@ async fn a_command_asks_in_the_ground_of_its_process() {
     };
     let node = sandbox.node(0, boot);
     let (leased, workload) = sandbox.up(&node).await;
-    let ask = |words: &[&str], ms| question(&node, &leased, &workload, words, ms);
-    let answer = async |words: &[&str], ms| sandbox.provider.probe(&ask(words, ms)).await;
+    let call = |words: &[&str], ms| exec_probe(&node, &leased, &workload, words, ms);
+    let answer = async |words: &[&str], ms| sandbox.provider.probe(&call(words, ms)).await;
     let same = "test \"$GREETING $LEVELHEAD_SLOT {port:http}\" = \"hello web-0 web-0 $PORT\"";
     assert_eq!(answer(&["sh", "-c", same], 5_000).await, ProbeAnswer::Passed);
     let failed = answer(&["sh", "-c", "echo no route >&2; exit 3"], 5_000).await;
@@ -199,36 +198,36 @@ async fn a_command_asks_in_the_ground_of_its_process() {
     assert_eq!(
         answer(&["true"], 5_000).await,
         ProbeAnswer::Passed,
-        "the last words were another's"
+        "earlier output does not carry over"
     );
     assert_fails_with(&answer(&["./missing"], 5_000).await, "was not found");
-    let begun = Instant::now();
+    let started = Instant::now();
     let hangs = "sleep 120 & echo $! > member; wait";
     assert_fails_with(&answer(&["sh", "-c", hangs], 3_000).await, "timed out");
-    assert!(begun.elapsed() < Duration::from_mins(1), "it was not waited for");
+    assert!(started.elapsed() < Duration::from_mins(1), "it was not waited for");
     let member: i32 = sandbox.read_output(&node, "member").await.trim().parse().unwrap();
     until("its child is gone", || !is_alive(member)).await;
     sandbox.destroy(&node, &leased).await.unwrap();
-    let gone = sandbox.provider.probe(&ask(&["true"], 5_000)).await;
-    assert!(matches!(gone, ProbeAnswer::Unknown(_)), "without a lease nobody is asked: {gone:?}");
+    let gone = sandbox.provider.probe(&call(&["true"], 5_000)).await;
+    assert!(matches!(gone, ProbeAnswer::Unknown(_)), "no probe runs without a lease: {gone:?}");
 }
 
-/// R51, R176: what a driver asked and died over is ended by the next one before it asks, with all that it started, and is
-/// meanwhile taken for no workload and no hook.
+/// The next driver kills them, with their children, before it probes. It does not mistake them for
+/// the workload.
 #[tokio::test]
-async fn the_probes_of_an_earlier_driver_are_ended() {
+async fn probes_of_an_earlier_driver_are_killed() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
-    let ask = |words: &[&str], ms| question(&node, &leased, &workload, words, ms);
+    let call = |words: &[&str], ms| exec_probe(&node, &leased, &workload, words, ms);
     let earlier = Arc::clone(&sandbox.provider);
-    let hangs = ask(&["sh", "-c", "sleep 120 & echo $! > member; wait"], 100_000);
-    let asked = tokio::spawn(async move { earlier.probe(&hangs).await });
+    let hangs = call(&["sh", "-c", "sleep 120 & echo $! > member; wait"], 100_000);
+    let pending = tokio::spawn(async move { earlier.probe(&hangs).await });
     let member: i32 = sandbox.read_output(&node, "member").await.trim().parse().unwrap();
     sandbox.restart();
-    assert_eq!(sandbox.provider.probe(&ask(&["true"], 5_000)).await, ProbeAnswer::Passed);
-    assert!(!is_alive(member), "what it started is gone");
-    assert_fails_with(&asked.await.unwrap(), "signal 9");
-    assert!(is_alive(pid_of(&workload)), "the workload is none of them");
+    assert_eq!(sandbox.provider.probe(&call(&["true"], 5_000)).await, ProbeAnswer::Passed);
+    assert!(!is_alive(member), "the probe's child is gone");
+    assert_fails_with(&pending.await.unwrap(), "signal 9");
+    assert!(is_alive(pid_of(&workload)), "the workload keeps running");
     sandbox.destroy(&node, &leased).await.unwrap();
 }

@@ -11,7 +11,8 @@ pub(crate) fn missing(tool: &str) {
     because(&format!("needs {tool}"));
 }
 
-/// Skips the test for a reason that installing something would not fix, such as a missing privilege.
+/// Skips the test for a reason that installing something would not fix, such as a missing
+/// privilege.
 pub(crate) fn because(reason: &str) {
     let thread = thread::current();
     let test = thread.name().unwrap_or("unnamed test");

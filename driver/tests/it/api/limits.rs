@@ -1,4 +1,5 @@
-//! Laws of the API's bounds: what is too large, too many or no sense at all is refused, and the driver goes on.
+//! Limits of the API: oversized, excessive and malformed requests are refused, and the driver keeps
+//! running.
 
 use std::{
     io::{Read as _, Write as _},
@@ -13,16 +14,15 @@ use crate::support::{
     world::TIMEOUT,
 };
 
-/// What is too large is refused by its own status.
 #[test]
-fn what_is_too_large_is_refused() {
+fn oversized_and_misrouted_requests_are_refused() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
     let socket = env.paths().socket();
     let long = format!("{{\"edit\":\"{}\"}}", "a".repeat(9 << 20));
-    let answer = post(&socket, "/v1/plan", &long);
-    assert_eq!((answer.status, answer.json()["kind"].clone()), (413, "invalid".into()));
+    let response = post(&socket, "/v1/plan", &long);
+    assert_eq!((response.status, response.json()["kind"].clone()), (413, "invalid".into()));
     let header = format!("x: {}\r\n", "b".repeat(1 << 10));
     for headers in [header.repeat(100), "y: 1\r\n".repeat(100)] {
         let text = format!("GET /v1/health HTTP/1.1\r\nhost: x\r\n{headers}\r\n");
@@ -43,31 +43,29 @@ fn what_is_too_large_is_refused() {
     env.world.assert_invariants();
 }
 
-/// Who asks for too much at once is told so, and when to come again; the driver's own work goes on.
 #[test]
-fn more_than_the_rate_is_refused_for_a_moment() {
+fn rate_limit_returns_429_with_retry_after() {
     let env = TestEnv::new(3);
     let run = env.up(&[("web", 1)]);
     run.client();
     let socket = env.paths().socket();
     let busy = (0..2_000).find_map(|_| {
-        let answer = post(&socket, "/v1/plan", "{");
-        (answer.status != 400).then_some(answer)
+        let response = post(&socket, "/v1/plan", "{");
+        (response.status != 400).then_some(response)
     });
-    let busy = busy.expect("nothing bounds what is asked");
+    let busy = busy.expect("no request was rate-limited");
     assert_eq!((busy.status, busy.json()["kind"].clone()), (429, "busy".into()));
     assert!(busy.head.contains("retry-after: 1"), "{}", busy.head);
     run.edit(&counts(&[("web", 3)]));
     run.converged();
-    eventually("it answers again", || get(&socket, "/v1/health").status == 200);
+    eventually("the API responds again", || get(&socket, "/v1/health").status == 200);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// P4: who holds every place and says nothing shuts nobody out: what rests gives way, the longest first, and what is
-/// answered stays.
+/// Idle clients cannot lock others out, because the longest-idle connection is closed first.
 #[test]
-fn connections_that_rest_give_way() {
+fn idle_connections_are_closed_at_the_limit() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
@@ -78,46 +76,47 @@ fn connections_that_rest_give_way() {
     }
     assert!(run.plan(&Edit::None).unwrap().empty);
     let mut first = idle.swap_remove(0);
-    assert_eq!(first.read(&mut [0; 16]).unwrap(), 0, "the first was closed");
+    assert_eq!(first.read(&mut [0; 16]).unwrap(), 0, "the oldest connection was closed");
     run.stop();
     env.world.assert_invariants();
 }
 
-/// Connections beyond the bound are turned away, and counted, where all of those before are at work.
 #[test]
-fn connections_beyond_the_bound_are_turned_away() {
+fn connection_limit_returns_503_when_all_are_busy() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
     let socket = env.paths().socket();
     run.converged();
     let pass = get(&socket, "/v1/snapshot").json()["pass"].clone();
-    let asks = format!("GET /v1/snapshot?after={pass} HTTP/1.1\r\nhost: x\r\n\r\n");
-    let at_work = || {
+    let request = format!("GET /v1/snapshot?after={pass} HTTP/1.1\r\nhost: x\r\n\r\n");
+    let busy_connection = || {
         let mut stream = connect(&socket);
-        stream.write_all(asks.as_bytes()).map(|()| stream)
+        stream.write_all(request.as_bytes()).map(|()| stream)
     };
-    let mut waiting: Vec<_> = (0..512).map(|_| at_work()).collect();
-    // One whose question was not read yet rests, and gives way: another one takes its place.
-    let mut answers = (0..512).map(|_| {
-        waiting.push(at_work());
+    let mut waiting: Vec<_> = (0..512).map(|_| busy_connection()).collect();
+    // A connection whose request has not been read yet counts as idle and may be closed, so add
+    // another one each time.
+    let mut responses = (0..512).map(|_| {
+        waiting.push(busy_connection());
         get(&socket, "/v1/health")
     });
-    let full = answers.find(|answer| answer.status != 200).expect("no place is left");
+    let full =
+        responses.find(|response| response.status != 200).expect("the connection limit is reached");
     assert_eq!((full.status, full.json()["kind"].clone()), (503, "busy".into()));
     let length = format!("content-length: {}\r\n", full.body.len());
     assert!(full.head.contains(&length), "{full:?}");
     assert!(run.plan(&Edit::None).unwrap().empty);
     drop(waiting);
-    eventually("there is room again", || get(&socket, "/v1/health").status == 200);
-    let away = get(&socket, "/metrics").body;
-    let line = away.lines().find(|line| line.starts_with("levelhead_api_turned_away_total"));
+    eventually("connections are accepted again", || get(&socket, "/v1/health").status == 200);
+    let metrics = get(&socket, "/metrics").body;
+    let line = metrics.lines().find(|line| line.starts_with("levelhead_api_turned_away_total"));
     assert_ne!(line, Some("levelhead_api_turned_away_total 0"));
     run.stop();
     env.world.assert_invariants();
 }
 
-/// A small generator, so that a failure can be told by its seed.
+/// A seeded xorshift generator, so that failures are reproducible.
 struct Rng(u64);
 
 impl Rng {
@@ -129,9 +128,8 @@ impl Rng {
     }
 }
 
-/// Whatever bytes come, no answer is a success that changes something, and the driver is as it was.
 #[test]
-fn no_rubbish_moves_the_driver() {
+fn corrupted_requests_change_nothing() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 2)]);
     run.client();
@@ -161,12 +159,12 @@ fn no_rubbish_moves_the_driver() {
             }
         }
         let mut stream = connect(&socket);
-        // The driver may have closed already, and does not have to answer.
+        // The driver may already have closed the connection.
         drop(stream.write_all(&bytes));
         drop(stream);
-        assert!(Instant::now() < deadline, "round {round} of the dice takes too long");
+        assert!(Instant::now() < deadline, "timed out in round {round}");
     }
-    eventually("it answers", || get(&socket, "/v1/health").status == 200);
+    eventually("the API responds", || get(&socket, "/v1/health").status == 200);
     let after = run.view();
     assert_eq!((after.generation, after.ready, after.pass), (before.generation, 2, before.pass));
     run.stop();

@@ -1,4 +1,4 @@
-//! Laws of what the API shows beside the run: events by cursor, operations, readiness, and metrics.
+//! The API's events, operations, readiness and metrics endpoints.
 
 use std::{collections::BTreeMap, time::Instant};
 
@@ -12,9 +12,8 @@ use crate::support::{
     world::{Fault, ListingMode, TIMEOUT},
 };
 
-/// Pages by cursor are the whole history once, in order; the cursor of the last waits for what comes.
 #[test]
-fn events_by_cursor_are_each_event_once() {
+fn paging_returns_each_event_once_and_then_waits() {
     let env = TestEnv::new(6);
     let run = env.up(&[("web", 3)]);
     run.client();
@@ -44,22 +43,21 @@ fn events_by_cursor_are_each_event_once() {
     assert_eq!(newest.events, all[all.len() - 2..]);
     assert_eq!(newest.cursor, cursor);
 
-    let begun = Instant::now();
+    let started = Instant::now();
     let waiter = std::thread::spawn({
         let (socket, cursor) = (socket.clone(), cursor.clone());
         move || get(&socket, &format!("/v1/events?wait=true&after={cursor}"))
     });
     run.edit(&counts(&[("web", 4)]));
     let woken: EventsView = serde_json::from_value(waiter.join().unwrap().json()).unwrap();
-    assert!(!woken.events.is_empty() && begun.elapsed() < TIMEOUT, "{woken:?}");
+    assert!(!woken.events.is_empty() && started.elapsed() < TIMEOUT, "{woken:?}");
     assert_eq!(woken.events[0].seq, all.last().unwrap().seq + 1);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// A cursor of another run is refused, and one that is ahead of the journal is told of a gap.
 #[test]
-fn a_cursor_that_fits_nothing_is_told_so() {
+fn invalid_cursor_is_refused_and_future_cursor_reports_a_gap() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
@@ -74,7 +72,6 @@ fn a_cursor_that_fits_nothing_is_told_so() {
     run.stop();
 }
 
-/// What was confirmed is an operation, and each of its effects a step of it.
 #[test]
 fn operations_show_their_steps() {
     let env = TestEnv::new(3);
@@ -100,9 +97,8 @@ fn operations_show_their_steps() {
     env.world.assert_invariants();
 }
 
-/// A bound of nothing, or beyond a page, is refused, and nothing is cut silently.
 #[test]
-fn a_number_of_events_is_one_to_a_page() {
+fn limit_outside_the_page_size_is_refused() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
@@ -119,9 +115,8 @@ fn a_number_of_events_is_one_to_a_page() {
     run.stop();
 }
 
-/// A driver is ready once it has looked at every provider, and not before.
 #[test]
-fn readiness_waits_for_the_first_look() {
+fn readiness_waits_for_the_first_listing() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
@@ -141,16 +136,16 @@ fn readiness_waits_for_the_first_look() {
     env.world.with(|state| state.listing = ListingMode::Failing);
     let run = env.drive(StartMode::Driving);
     run.client();
-    // A listing that failed was a look: the driver works, and says of the provider what it knows.
+    // A failed listing counts too: the driver is ready, and reports the provider as down.
     eventually("it is ready", || get(&socket, "/v1/ready").status == 200);
-    eventually("the provider is said to be away", || {
+    eventually("the provider is reported as down", || {
         get(&socket, "/metrics").body.contains("levelhead_provider_up{provider=\"fake\"} 0")
     });
     run.stop();
 }
 
-/// The families of a text in Prometheus' form, read as strictly as the form is defined: each has a help and a type
-/// once and before its samples, which stand together and are not there twice.
+/// Parses the Prometheus text format strictly. Each family has one HELP and one TYPE line before
+/// its samples, which are contiguous and unique.
 fn families(text: &str) -> BTreeMap<String, (String, BTreeMap<String, f64>)> {
     let mut families: BTreeMap<String, (String, BTreeMap<String, f64>)> = BTreeMap::new();
     let (mut helped, mut current) = (None::<String>, String::new());
@@ -191,9 +186,8 @@ fn families(text: &str) -> BTreeMap<String, (String, BTreeMap<String, f64>)> {
     families
 }
 
-/// The metrics can be read by what reads such texts, name their units, and count what happened; no series names a node.
 #[test]
-fn metrics_keep_to_the_form_and_count_what_happened() {
+fn metrics_are_well_formed_and_accurate() {
     let env = TestEnv::new(6);
     env.world.script(
         CommandKind::CreateLease,
@@ -218,7 +212,7 @@ fn metrics_keep_to_the_form_and_count_what_happened() {
     assert_eq!(sample(effects, &starts), Some(4.0));
     let syncs = of("levelhead_journal_syncs_total").unwrap();
     let commits = of("levelhead_journal_commits_total").unwrap();
-    assert!(0.0 < syncs && syncs <= 2.0 * commits, "{syncs} syncs of {commits} commits (SD4)");
+    assert!(0.0 < syncs && syncs <= 2.0 * commits, "{syncs} syncs of {commits} commits");
     let name = "levelhead_pass_duration_seconds";
     let all = sample(name, &format!("{name}_count"));
     assert_eq!(sample(name, &format!("{name}_bucket{{le=\"+Inf\"}}")), all);
@@ -228,7 +222,7 @@ fn metrics_keep_to_the_form_and_count_what_happened() {
     for bound in ["0.000100", "0.025000", "2.500000"] {
         assert!(sample(name, &format!("{name}_bucket{{le=\"{bound}\"}}")).is_some(), "{bound}");
     }
-    assert!(buckets[1..].is_sorted(), "each holds what is in those before it: {buckets:?}");
+    assert!(buckets[1..].is_sorted(), "buckets are cumulative: {buckets:?}");
     assert!(all.unwrap() >= 4.0 && buckets.iter().all(|n| *n <= all.unwrap()), "{buckets:?}");
     assert_eq!(
         sample("levelhead_run_state", "levelhead_run_state{state=\"converged\"}"),
@@ -242,9 +236,9 @@ fn metrics_keep_to_the_form_and_count_what_happened() {
     let later = get(&socket, "/metrics").body;
     let more = later.lines().filter(|line| !line.starts_with('#')).count();
     assert_eq!(series, more, "series grow with groups, not with nodes");
-    let asked = "levelhead_api_requests_total";
+    let requests = "levelhead_api_requests_total";
     assert_eq!(post(&socket, "/v1/plan", "{").status, 400);
-    let count = |text: &str| families(text)[asked].1[&format!("{asked}{{code=\"4xx\"}}")];
+    let count = |text: &str| families(text)[requests].1[&format!("{requests}{{code=\"4xx\"}}")];
     assert!(count(&get(&socket, "/metrics").body) > count(&later));
     run.stop();
     env.world.assert_invariants();

@@ -1,4 +1,4 @@
-//! The schema in `docs/api.md` is what is served: every field has a row that says what it is, and every row a field.
+//! Checks that the schema tables in `docs/api.md` match the responses that the API serves.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,8 +25,8 @@ use crate::support::{
     world::Fault,
 };
 
-/// Which type stands in a field of another.
-const WITHIN: [(&str, &str, &str); 35] = [
+/// Nested types, as (outer type, field, inner type).
+const NESTED: [(&str, &str, &str); 35] = [
     ("RunView", "driver", "DriverView"),
     ("RunView", "file", "FileView"),
     ("RunView", "groups", "GroupView"),
@@ -64,7 +64,7 @@ const WITHIN: [(&str, &str, &str); 35] = [
     ("PlanGroupView", "impact", "ImpactView"),
 ];
 
-/// The rows of the tables: by type and field, which kinds of value it may be.
+/// The allowed JSON types, by type name and field.
 type Rows = BTreeMap<(String, String), BTreeSet<String>>;
 
 fn documented() -> Rows {
@@ -90,22 +90,22 @@ fn documented() -> Rows {
     rows
 }
 
-/// What was served so far.
+/// The fields seen in responses so far.
 #[derive(Default)]
 struct Served(Rows);
 
 impl Served {
-    fn note(&mut self, name: &str, value: &Value) {
+    fn record(&mut self, name: &str, value: &Value) {
         match value {
-            Value::Array(items) => items.iter().for_each(|item| self.note(name, item)),
+            Value::Array(items) => items.iter().for_each(|item| self.record(name, item)),
             Value::Object(fields) => {
                 for (field, value) in fields {
                     let kind = kind(value).to_owned();
                     let key = (name.to_owned(), field.clone());
                     self.0.entry(key).or_default().insert(kind);
-                    let within = WITHIN.iter().find(|(of, at, _)| of == &name && at == field);
+                    let within = NESTED.iter().find(|(of, at, _)| of == &name && at == field);
                     if let Some((.., inner)) = within {
-                        self.note(inner, value);
+                        self.record(inner, value);
                     }
                 }
             }
@@ -125,9 +125,9 @@ fn kind(value: &Value) -> &'static str {
     }
 }
 
-/// The view of a run with everything in it that is seldom there; its types are the driver's, so that a field that is
-/// added to one of them cannot be forgotten here.
-fn rich(view: &RunView) -> RunView {
+/// Fills in the optional parts of a view. It uses the driver's own types, so that a new field fails
+/// to compile here until it is added.
+fn populated(view: &RunView) -> RunView {
     let group = view.groups[0].clone();
     let node = view.nodes[0].clone();
     let update = UpdateView {
@@ -195,7 +195,7 @@ fn orphan(node: &NodeView) -> OrphanView {
     }
 }
 
-/// What lies between two views, with nothing left out.
+/// The delta between two views, with every optional field present.
 fn full_delta(old: RunView, new: &RunView) -> RunDelta {
     let Difference::Changed(delta) = diff(old, new) else { panic!("they differ") };
     RunDelta {
@@ -209,20 +209,20 @@ fn full_delta(old: RunView, new: &RunView) -> RunDelta {
     }
 }
 
-/// Notes what no run of a moment has in it.
-fn seldom(served: &mut Served, view: RunView) {
-    let rich = rich(&view);
-    served.note("RunView", &serde_json::to_value(&rich).unwrap());
-    let delta = full_delta(view, &rich);
-    served.note("RunDelta", &serde_json::to_value(delta).unwrap());
+/// Records the types and fields that a short run does not produce.
+fn record_rare_fields(served: &mut Served, view: RunView) {
+    let populated = populated(&view);
+    served.record("RunView", &serde_json::to_value(&populated).unwrap());
+    let delta = full_delta(view, &populated);
+    served.record("RunDelta", &serde_json::to_value(delta).unwrap());
     let blocker = BlockerView { what: "a hold".to_owned(), way_out: None };
-    served.note("BlockerView", &serde_json::to_value(blocker).unwrap());
+    served.record("BlockerView", &serde_json::to_value(blocker).unwrap());
     let demand = DemandView {
         confirm: "name".to_owned(),
         name: "web".to_owned(),
         reasons: vec!["it is asked for".to_owned()],
     };
-    served.note("PlanView", &json!({ "demand": demand, "images": { "web": "sha256:ab" } }));
+    served.record("PlanView", &json!({ "demand": demand, "images": { "web": "sha256:ab" } }));
     let impact = ImpactView {
         reason: "requested-rolling".to_owned(),
         replaced: 1,
@@ -232,35 +232,37 @@ fn seldom(served: &mut Served, view: RunView) {
         summary: "one after another".to_owned(),
     };
     let group = PlanGroupView {
-        group: rich.groups[0].group.clone(),
+        group: populated.groups[0].group.clone(),
         from: 1,
         to: 2,
         changes: Vec::new(),
         unchanged: 1,
         impact: Some(impact),
     };
-    served.note("PlanGroupView", &serde_json::to_value(group).unwrap());
+    served.record("PlanGroupView", &serde_json::to_value(group).unwrap());
     let output = OutputView {
         slot: "web-0".parse().unwrap(),
         attempt: AttemptOrdinal::new(1),
         lines: vec!["a line".to_owned()],
     };
-    served.note("OutputView", &serde_json::to_value(output).unwrap());
+    served.record("OutputView", &serde_json::to_value(output).unwrap());
 }
 
-/// Where the rows and what is served are not the same.
+/// Lists the mismatches between the documented and the served fields.
 fn differences(rows: &Rows, served: &Rows) -> Vec<String> {
     let mut wrong = Vec::new();
     assert!(rows.len() > 150, "the tables were not found");
     let node = |field: &str| rows.contains_key(&("NodeView".to_owned(), field.to_owned()));
     for ((name, field), kinds) in served {
-        // An explanation has the fields of its node, and a fact one of three.
-        let of_another = (name == "ExplainView" && node(field))
+        // An explanation also has the fields of its node, and a fact has one of three value fields.
+        let inherited = (name == "ExplainView" && node(field))
             || (name == "FactView" && ["text", "count", "at"].contains(&field.as_str()));
         match rows.get(&(name.clone(), field.clone())) {
-            Some(said) if kinds.is_subset(said) => {}
-            None if of_another => {}
-            said => wrong.push(format!("{name}.{field} is {kinds:?}, and its row says {said:?}")),
+            Some(documented_kinds) if kinds.is_subset(documented_kinds) => {}
+            None if inherited => {}
+            documented_kinds => wrong.push(format!(
+                "{name}.{field} is {kinds:?}, and its row says {documented_kinds:?}"
+            )),
         }
     }
     let unserved = rows.keys().filter(|row| !served.contains_key(*row));
@@ -268,9 +270,8 @@ fn differences(rows: &Rows, served: &Rows) -> Vec<String> {
     wrong
 }
 
-/// Every field that is served has a row with what it is, and every row is of a field that is served.
 #[test]
-fn the_documented_schema_is_the_served_one() {
+fn documented_schema_matches_the_served_one() {
     let mut env = TestEnv::new(9);
     env.policy.restart.attempts = 1;
     let fails = Fault::Fail(FailureClass::TimedOut);
@@ -281,7 +282,7 @@ fn the_documented_schema_is_the_served_one() {
     run.client();
     let socket = env.paths().socket();
     let mut served = Served::default();
-    let mut called = |name: &str, path: &str| served.note(name, &get(&socket, path).json());
+    let mut called = |name: &str, path: &str| served.record(name, &get(&socket, path).json());
     called("HealthView", "/v1/health");
     called("ReadyView", "/v1/ready");
     called("RunView", "/v1/snapshot");
@@ -293,7 +294,7 @@ fn the_documented_schema_is_the_served_one() {
     called("OperationView", "/v1/operations/1");
     called("ExplainView", "/v1/explain?subject=web");
     let mut posted = |name: &str, path: &str, body: &Value| {
-        served.note(name, &post(&socket, path, &body.to_string()).json());
+        served.record(name, &post(&socket, path, &body.to_string()).json());
     };
     let more = counts(&[("api", 3)]);
     posted("PlanView", "/v1/plan", &json!({ "edit": more }));
@@ -303,7 +304,7 @@ fn the_documented_schema_is_the_served_one() {
     let view = run.view();
     run.stop();
 
-    seldom(&mut served, view);
+    record_rare_fields(&mut served, view);
     let wrong = differences(&documented(), &served.0);
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

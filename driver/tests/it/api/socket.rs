@@ -1,4 +1,5 @@
-//! Laws of the control socket: the same answers as in the process, for its owner alone, whatever else comes.
+//! The control socket: it gives the same responses as in-process calls, only its owner can use it,
+//! and it survives bad input.
 
 use std::{
     fs,
@@ -32,9 +33,8 @@ fn refused<T: std::fmt::Debug>(result: Result<T, CallError>) -> Refusal {
     }
 }
 
-/// Clarification 10: snapshot, plan and apply go over the socket as they are, refusals too.
 #[test]
-fn the_socket_answers_as_the_driver_does() {
+fn socket_gives_the_same_responses_as_the_handle() {
     let env = TestEnv::new(3);
     let run = env.up(&[("web", 2)]);
     let client = run.client();
@@ -58,9 +58,8 @@ fn the_socket_answers_as_the_driver_does() {
     env.world.assert_invariants();
 }
 
-/// P6: the way out of a hold goes over the socket as well.
 #[test]
-fn a_hold_is_released_over_the_socket() {
+fn hold_is_released_over_the_socket() {
     let mut env = TestEnv::new(1);
     env.policy.restart.attempts = 2;
     env.world.script(CommandKind::CreateLease, None, 100, Fault::Fail(FailureClass::TimedOut));
@@ -79,14 +78,13 @@ fn a_hold_is_released_over_the_socket() {
     env.world.assert_invariants();
 }
 
-/// P7: explanations go over the socket as they are; a subject that is none of ours is refused.
 #[test]
-fn explanations_go_over_the_socket() {
+fn explain_works_over_the_socket() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 2)]);
     let client = run.client();
-    // Between the two the driver may show the same anew, a moment later.
-    eventually("both say the same", || {
+    // The driver may publish a newer view between the two calls.
+    eventually("both explanations match", || {
         run.block(client.explain("web")).unwrap() == run.handle.explain("web").unwrap()
     });
     let explained = run.block(client.explain("web")).unwrap();
@@ -99,21 +97,20 @@ fn explanations_go_over_the_socket() {
     env.world.assert_invariants();
 }
 
-/// Sends bytes, and reads what comes back until the driver closes.
+/// Sends `bytes` and reads until the driver closes the connection.
 fn exchange(env: &TestEnv, bytes: &[u8]) -> String {
     let mut stream = UnixStream::connect(env.paths().socket()).unwrap();
     stream.set_read_timeout(Some(crate::support::world::TIMEOUT)).unwrap();
-    // A driver that has refused already may have closed.
+    // The driver may already have refused the request and closed the connection.
     drop(stream.write_all(bytes));
-    let mut answer = Vec::new();
-    // A driver that has had enough breaks the connection off; what it said before counts.
-    drop(stream.read_to_end(&mut answer));
-    String::from_utf8_lossy(&answer).into_owned()
+    let mut response = Vec::new();
+    // The driver may reset the connection. Keep the bytes received before that.
+    drop(stream.read_to_end(&mut response));
+    String::from_utf8_lossy(&response).into_owned()
 }
 
-/// Rubbish is refused as such, and the driver goes on.
 #[test]
-fn rubbish_on_the_socket_is_refused() {
+fn malformed_requests_are_refused() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     let client = run.client();
@@ -136,9 +133,9 @@ fn rubbish_on_the_socket_is_refused() {
         "GET /v1/snapshot?after=x HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n".to_owned(),
         "GET /v1/plan HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n".to_owned(),
     ] {
-        let answer = exchange(&env, text.as_bytes());
+        let response = exchange(&env, text.as_bytes());
         let shown: String = text.chars().take(60).collect();
-        assert!(answer.starts_with("HTTP/1.1 4"), "{shown:?}: {answer:?}");
+        assert!(response.starts_with("HTTP/1.1 4"), "{shown:?}: {response:?}");
     }
     let endless = format!("GET /{} HTTP/1.1\r\nhost: x\r\n\r\n", "a".repeat(1 << 20));
     assert!(!exchange(&env, endless.as_bytes()).contains("200 OK"));
@@ -149,16 +146,15 @@ fn rubbish_on_the_socket_is_refused() {
     env.world.assert_invariants();
 }
 
-/// P4: those who connect and say nothing delay neither a pass nor an answer.
 #[test]
 fn silent_connections_delay_nothing() {
     let env = TestEnv::new(3);
     let run = env.up(&[("web", 1)]);
     let client = run.client();
     let silent: Vec<_> = (0..100)
-        .map(|place| {
+        .map(|index| {
             let mut stream = UnixStream::connect(env.paths().socket()).unwrap();
-            if place % 2 == 0 {
+            if index % 2 == 0 {
                 stream.write_all(b"POST /v1/plan HTTP/1.1\r\ncontent-length: 9\r\n").unwrap();
             }
             stream

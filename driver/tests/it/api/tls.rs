@@ -1,4 +1,4 @@
-//! Laws of the API over the network: nobody without a token or a certificate, and no way without TLS.
+//! The API over the network, which requires TLS and either a token or a client certificate.
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ use reconciler_core::time::Timestamp;
 
 use crate::support::test_env::{Run, TestEnv, counts, source};
 
-/// Certificates of one authority, as files beside the run.
+/// A certificate authority that writes its files next to the state directory.
 struct TestCa<'a> {
     env: &'a TestEnv,
     authority: CertifiedIssuer<'static, KeyPair>,
@@ -41,7 +41,7 @@ impl<'a> TestCa<'a> {
         path
     }
 
-    /// A certificate for `host` and its key.
+    /// Issues a certificate for `host`. Returns the paths of the certificate and its key.
     fn issue(&self, name: &str, host: &str) -> (PathBuf, PathBuf) {
         let key = KeyPair::generate().unwrap();
         let params = CertificateParams::new(vec![host.to_owned()]).unwrap();
@@ -55,7 +55,7 @@ fn any_port() -> SocketAddr {
     "127.0.0.1:0".parse().unwrap()
 }
 
-/// A driver that listens, and where.
+/// Starts a driver with a TLS listener, and returns its address.
 fn listening(env: &TestEnv, files: &ListenFiles) -> (Run, SocketAddr) {
     let listen = Listen::bind(any_port(), files, &env.paths()).unwrap();
     let address = listen.address().unwrap();
@@ -80,10 +80,10 @@ fn refused<T: std::fmt::Debug>(result: Result<T, CallError>) -> Refusal {
     }
 }
 
-/// A token lets in, and one that is read-only changes nothing; the journal says whose it was; its hash alone is kept;
-/// and one that was taken back is of no use from then on.
+/// A read-only token changes nothing, events name the token that was used, only its hash is stored,
+/// and revoking it takes effect at once.
 #[test]
-fn a_token_lets_in_and_says_what_its_bearer_may_do() {
+fn token_authenticates_and_limits_access() {
     let env = TestEnv::new(5);
     let authority = TestCa::new(&env, "ca.pem");
     let (cert, key) = authority.issue("server", "localhost");
@@ -96,8 +96,8 @@ fn a_token_lets_in_and_says_what_its_bearer_may_do() {
         let (ca, token) = (env.path("ca.pem"), token.map(str::to_owned));
         client(address, &Credentials { ca, token, cert: None })
     };
-    for nobody in [with(None), with(Some("secret-of-nobody")), with(Some(""))] {
-        let refusal = refused(run.block(nobody.snapshot(None)));
+    for anonymous in [with(None), with(Some("secret-of-nobody")), with(Some(""))] {
+        let refusal = refused(run.block(anonymous.snapshot(None)));
         assert_eq!(refusal.kind, RefusalKind::Forbidden, "{refusal:?}");
     }
     let (full, reader) = (with(Some("secret-of-ada")), with(Some("secret-of-grafana")));
@@ -114,24 +114,25 @@ fn a_token_lets_in_and_says_what_its_bearer_may_do() {
 
     run.block(full.apply(edit, plan.hash, source())).unwrap();
     run.converged();
-    let said = run.view().events.iter().any(|event| event.text.contains("token ada: an operator"));
-    assert!(said, "{:#?}", run.view().events);
+    let logged =
+        run.view().events.iter().any(|event| event.text.contains("token ada: an operator"));
+    assert!(logged, "{:#?}", run.view().events);
     let mut watcher = driver::DriverClient::Attached(full.clone()).watch();
     let Seen::View(view) = run.block(watcher.next()).unwrap() else { panic!("no gap") };
     assert_eq!((view.state, view.ready), (RunState::Converged, 3));
 
     tokens.revoke("ada").unwrap();
     assert_eq!(refused(run.block(full.snapshot(None))).kind, RefusalKind::Forbidden);
-    let kept = fs::read_to_string(env.paths().dir().join("tokens.json")).unwrap();
-    assert!(!kept.contains("secret-of"), "{kept}");
+    let stored = fs::read_to_string(env.paths().dir().join("tokens.json")).unwrap();
+    assert!(!stored.contains("secret-of"), "{stored}");
     let mode = fs::metadata(env.paths().dir().join("tokens.json")).unwrap().permissions();
     assert_eq!(mode.mode() & 0o777, 0o600);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// A certificate of the named authority lets in without a token; one of another does not; and a client does not speak
-/// to a driver whose certificate it cannot check.
+/// A client certificate from the configured CA needs no token, and one from another CA is rejected.
+/// The client rejects a server that it cannot verify.
 #[test]
 fn certificates_are_checked_on_both_sides() {
     let env = TestEnv::new(3);
@@ -141,25 +142,25 @@ fn certificates_are_checked_on_both_sides() {
     let ca = env.path("ca.pem");
     let files = ListenFiles { cert, key, client_ca: Some(ca.clone()) };
     let (run, address) = listening(&env, &files);
-    let shown =
+    let connect =
         |ca: &PathBuf, cert| client(address, &Credentials { ca: ca.clone(), token: None, cert });
-    let known = shown(&ca, Some(authority.issue("known", "client")));
+    let known = connect(&ca, Some(authority.issue("known", "client")));
     assert_eq!(run.block(known.snapshot(None)).unwrap().ready, 2);
-    let without = shown(&ca, None);
+    let without = connect(&ca, None);
     assert_eq!(refused(run.block(without.snapshot(None))).kind, RefusalKind::Forbidden);
-    let stranger = shown(&ca, Some(others.issue("stranger", "client")));
+    let stranger = connect(&ca, Some(others.issue("stranger", "client")));
     assert!(!matches!(run.block(stranger.snapshot(None)), Ok(_) | Err(CallError::Refused(_))));
-    let wary = shown(&env.path("others.pem"), None);
-    let unchecked = run.block(wary.snapshot(None)).unwrap_err();
+    let distrusting = connect(&env.path("others.pem"), None);
+    let unchecked = run.block(distrusting.snapshot(None)).unwrap_err();
     let CallError::Untrusted { why, .. } = &unchecked else { panic!("{unchecked:?}") };
     assert!(why.contains("not signed by any CA"), "{why}");
     run.stop();
     env.world.assert_invariants();
 }
 
-/// Who is there and shows the wrong certificate is told apart from who is not there, by what is wrong with it.
+/// The error names the problem, so that it is not mistaken for an unreachable server.
 #[test]
-fn a_certificate_that_does_not_fit_is_told() {
+fn unusable_server_certificate_is_explained() {
     for (name, cert_of, why) in [
         ("authority", "ca", "presented a CA certificate"),
         ("elsewhere", "other.example", "not valid for name"),
@@ -183,9 +184,8 @@ fn a_certificate_that_does_not_fit_is_told() {
     }
 }
 
-/// Who does not speak TLS is told nothing, and delays nothing.
 #[test]
-fn plain_text_over_the_network_is_told_nothing() {
+fn plaintext_client_gets_no_response() {
     let env = TestEnv::new(3);
     let authority = TestCa::new(&env, "ca.pem");
     let (cert, key) = authority.issue("server", "localhost");
@@ -205,9 +205,8 @@ fn plain_text_over_the_network_is_told_nothing() {
     env.world.assert_invariants();
 }
 
-/// What would let nobody in, or would give the key away, is refused before anything begins.
 #[test]
-fn a_listener_that_makes_no_sense_is_refused() {
+fn unsafe_or_unusable_listener_is_refused() {
     let env = TestEnv::new(1);
     let authority = TestCa::new(&env, "ca.pem");
     let (cert, key) = authority.issue("server", "localhost");
@@ -224,7 +223,7 @@ fn a_listener_that_makes_no_sense_is_refused() {
 }
 
 #[test]
-fn a_renewed_certificate_is_served_without_a_restart() {
+fn renewed_certificate_is_served_without_a_restart() {
     let env = TestEnv::new(2);
     let (cert, key) = TestCa::new(&env, "old-ca.pem").issue("server", "localhost");
     // A group may read the key, as with Debian's `ssl-cert` group.

@@ -1,4 +1,5 @@
-//! Laws of `GET /v1/watch`: the changes lead from snapshot to snapshot, a gap is said, and nobody is delayed.
+//! `GET /v1/watch`: deltas reproduce the snapshots, gaps are reported, and slow watchers delay
+//! nothing.
 
 use std::{io::Write as _, os::unix::net::UnixStream, sync::Arc, time::Instant};
 
@@ -16,7 +17,7 @@ use crate::support::{
     world::TIMEOUT,
 };
 
-/// What a plain client makes of the lines.
+/// A minimal watch client that rebuilds the view from the stream.
 struct Watcher {
     lines: Lines,
     cursor: String,
@@ -31,7 +32,7 @@ impl Watcher {
         Self { lines, cursor: String::new(), view: None, gaps: 0, snapshots: 0 }
     }
 
-    /// Takes one line; false once the watch is over.
+    /// Processes one line. Returns false once the watch has ended.
     fn step(&mut self) -> bool {
         let Some(line) = self.lines.next() else { return false };
         match serde_json::from_value(line).unwrap() {
@@ -61,7 +62,7 @@ impl Watcher {
     }
 }
 
-/// What is the same in two views of one state, whenever they were made.
+/// The view without its timestamp, for comparisons.
 fn timeless(view: &RunView) -> RunView {
     RunView { at: Timestamp::default(), ..view.clone() }
 }
@@ -72,9 +73,8 @@ fn settled(run: &Run, ready: u32) -> impl Fn(&RunView) -> bool {
     move |view| view.ready == ready && view.state == RunState::Converged && view.pass >= pass
 }
 
-/// A watch shows what a snapshot shows: whatever changed, the lines lead there.
 #[test]
-fn the_lines_of_a_watch_lead_to_what_a_snapshot_shows() {
+fn deltas_reproduce_the_snapshot() {
     let env = TestEnv::new(8);
     let run = env.up(&[("api", 1), ("web", 2)]);
     let mut watcher = Watcher::new(&env, "");
@@ -92,9 +92,8 @@ fn the_lines_of_a_watch_lead_to_what_a_snapshot_shows() {
     env.world.assert_invariants();
 }
 
-/// A watch goes on from its cursor without a snapshot; one that nobody knows is told of a gap, and begins anew.
 #[test]
-fn a_cursor_resumes_and_a_gap_is_said() {
+fn known_cursor_resumes_and_unknown_cursor_reports_a_gap() {
     let env = TestEnv::new(4);
     let run = env.up(&[("web", 1)]);
     let mut first = Watcher::new(&env, "");
@@ -123,9 +122,8 @@ fn a_cursor_resumes_and_a_gap_is_said() {
     env.world.assert_invariants();
 }
 
-/// P4: watchers that take nothing delay neither a pass, nor an answer, nor the end.
 #[test]
-fn watchers_that_take_nothing_delay_nothing() {
+fn stalled_watchers_delay_nothing() {
     let env = TestEnv::new(6);
     let run = env.up(&[("web", 1)]);
     run.client();
@@ -145,9 +143,8 @@ fn watchers_that_take_nothing_delay_nothing() {
     env.world.assert_invariants();
 }
 
-/// The end of a driver is said, and the watch is over.
 #[test]
-fn the_end_of_a_driver_is_the_last_line() {
+fn shutdown_ends_the_watch_with_an_end_line() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     run.client();
@@ -162,16 +159,15 @@ fn the_end_of_a_driver_is_the_last_line() {
     env.world.assert_invariants();
 }
 
-/// The driver's own client sees the same as who is in its process, and goes on with the next driver.
 #[test]
-fn an_onlooker_sees_the_run_wherever_it_is() {
+fn watcher_works_embedded_and_attached_and_survives_a_restart() {
     let env = TestEnv::new(4);
     let run = env.up(&[("web", 2)]);
-    let mut near = DriverClient::Embedded(run.handle.clone()).watch();
-    let mut far = DriverClient::Attached(run.client()).watch();
+    let mut embedded = DriverClient::Embedded(run.handle.clone()).watch();
+    let mut attached = DriverClient::Attached(run.client()).watch();
     run.edit(&counts(&[("web", 4)]));
     run.converged();
-    for watcher in [&mut near, &mut far] {
+    for watcher in [&mut embedded, &mut attached] {
         let view = run.block(async {
             loop {
                 match watcher.next().await.unwrap() {
@@ -191,7 +187,7 @@ fn an_onlooker_sees_the_run_wherever_it_is() {
     let mut saw = Vec::new();
     run.block(async {
         loop {
-            match far.next().await {
+            match attached.next().await {
                 Ok(Seen::View(view)) if view.driver == run.view().driver => break,
                 Ok(Seen::Alive) => {}
                 Ok(seen) => saw.push(matches!(seen, Seen::Gap(_))),
@@ -199,12 +195,12 @@ fn an_onlooker_sees_the_run_wherever_it_is() {
             }
         }
     });
-    assert!(saw.contains(&true), "that the driver is another one is said");
+    assert!(saw.contains(&true), "a change of driver is reported as a gap");
     run.stop();
     env.world.assert_invariants();
 }
 
-/// A view of `n` slots.
+/// A view with `n` slots.
 fn wide(n: u32) -> RunView {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
@@ -216,9 +212,8 @@ fn wide(n: u32) -> RunView {
     RunView { nodes, ..view }
 }
 
-/// Speed gate of the console: one changed node of ten thousand is less than 1 KB on the wire.
 #[test]
-fn one_changed_node_of_ten_thousand_is_a_kilobyte_at_most() {
+fn delta_for_one_node_of_ten_thousand_is_under_a_kilobyte() {
     let old = wide(10_000);
     let mut new = old.clone();
     new.pass = new.pass.next();
@@ -237,14 +232,14 @@ fn one_changed_node_of_ten_thousand_is_a_kilobyte_at_most() {
     let line = WatchLine::Delta { cursor: "1f-18c2a.12345".to_owned(), delta: delta.clone() };
     let text = serde_json::to_string(&line).unwrap();
     assert!(text.len() < 1_024, "{} bytes: {text}", text.len());
-    let mut made = old;
-    delta.apply(&mut made);
-    assert_eq!(made, new);
+    let mut rebuilt = old;
+    delta.apply(&mut rebuilt);
+    assert_eq!(rebuilt, new);
 }
 
-/// A node that moved and came back between two views is sent: its ribbon is not what a reader would make of it.
+/// The client could not derive this node's ribbon from the earlier view.
 #[test]
-fn a_node_that_moved_and_came_back_is_sent() {
+fn node_that_changed_and_changed_back_is_sent() {
     let old = wide(3);
     let mut new = old.clone();
     for _ in 0..2 {
@@ -261,14 +256,13 @@ fn a_node_that_moved_and_came_back_is_sent() {
     }
     let Difference::Changed(delta) = diff(old.clone(), &new) else { panic!("it changed") };
     assert_eq!(delta.nodes, new.nodes[1..2]);
-    let mut made = old;
-    delta.apply(&mut made);
-    assert_eq!(made, new);
+    let mut rebuilt = old;
+    delta.apply(&mut rebuilt);
+    assert_eq!(rebuilt, new);
 }
 
-/// The law of changes, for any two views of one driver: applied to the earlier, the difference gives the later.
 #[test]
-fn a_difference_leads_from_any_view_to_any_later_one() {
+fn applying_a_diff_to_any_view_gives_the_later_view() {
     let env = TestEnv::new(9);
     let run = env.up(&[("web", 2)]);
     let mut seen: Vec<Arc<RunView>> = vec![Arc::new(run.view())];
@@ -279,7 +273,7 @@ fn a_difference_leads_from_any_view_to_any_later_one() {
         (Edit::Start { subjects: vec!["web-1".to_owned()] }, 7, CommandKind::StartBootstrap),
         (env.declare(&[("api", 3)]), 3, CommandKind::DestroyLease),
     ] {
-        // Each edit is seen before its end, however late this thread looks.
+        // Block an effect, so that an intermediate view is seen however late this thread runs.
         env.world.block(held);
         run.edit(&edit);
         let mut published = run.handle.published();
@@ -298,19 +292,19 @@ fn a_difference_leads_from_any_view_to_any_later_one() {
         });
     }
     run.stop();
-    for (place, old) in seen.iter().enumerate() {
-        for new in &seen[place..] {
+    for (index, old) in seen.iter().enumerate() {
+        for new in &seen[index..] {
             match diff(RunView::clone(old), new) {
                 Difference::Changed(delta) => {
                     let text = serde_json::to_string(&delta).unwrap();
                     let read: driver::view::RunDelta = serde_json::from_str(&text).unwrap();
                     assert_eq!(read, *delta);
-                    let mut made = RunView::clone(old);
-                    delta.apply(&mut made);
-                    assert_eq!(made, **new);
+                    let mut rebuilt = RunView::clone(old);
+                    delta.apply(&mut rebuilt);
+                    assert_eq!(rebuilt, **new);
                 }
                 Difference::Still => assert_eq!(timeless(old), timeless(new)),
-                Difference::Unrelated => panic!("of one driver"),
+                Difference::Unrelated => panic!("both views come from one driver"),
             }
         }
     }

@@ -1,4 +1,4 @@
-//! How the file itself is read.
+//! Reading the file from disk.
 
 use std::os::unix::{ffi::OsStrExt, fs::symlink};
 
@@ -16,7 +16,7 @@ fn size(bytes: u64) -> usize {
 }
 
 #[test]
-fn a_regular_file_is_read_and_bound_by_its_digest() {
+fn regular_file_is_read_with_its_digest() {
     let dir = directory();
     let path = dir.path().join("cluster.toml");
     std::fs::write(&path, "abc").unwrap();
@@ -47,7 +47,7 @@ fn links_are_followed_and_loops_directories_and_pipes_are_refused() {
 }
 
 #[test]
-fn an_absent_file_names_the_command_that_writes_one() {
+fn missing_file_suggests_init() {
     let error = load(&directory().path().join("none.toml"), &registry()).unwrap_err();
     let shown = error.render(false);
     assert!(shown.contains("No such file") && shown.contains("levelhead init"), "{shown}");
@@ -55,7 +55,7 @@ fn an_absent_file_names_the_command_that_writes_one() {
 }
 
 #[test]
-fn a_file_of_more_than_the_limit_is_refused() {
+fn oversized_file_is_refused() {
     let dir = directory();
     let path = dir.path().join("large.toml");
     std::fs::write(&path, vec![b'#'; size(FILE_BYTES_MAX)]).unwrap();
@@ -65,7 +65,7 @@ fn a_file_of_more_than_the_limit_is_refused() {
 }
 
 #[test]
-fn the_first_byte_that_is_not_utf_8_is_named() {
+fn first_invalid_utf8_byte_is_located() {
     let dir = directory();
     let path = dir.path().join("latin.toml");
     std::fs::write(&path, b"a = 1\nb = \"\xc3\xa9\xe9\"\n").unwrap();
@@ -77,7 +77,7 @@ fn the_first_byte_that_is_not_utf_8_is_named() {
 }
 
 #[test]
-fn a_hostile_path_cannot_reach_the_terminal() {
+fn escape_sequences_in_the_path_are_not_printed() {
     let path = std::path::Path::new(std::ffi::OsStr::from_bytes(b"/none/\x1b[31mred\xff"));
     let shown = load(path, &registry()).unwrap_err().render(false);
     assert!(!shown.contains('\u{1b}'), "{shown:?}");

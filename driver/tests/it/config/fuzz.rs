@@ -1,18 +1,18 @@
-//! No text, however damaged, makes the reader panic, and every problem lies inside the file.
+//! Corrupted input never makes the parser panic, and every reported position is inside the file.
 
 use super::support::{HEAD, WEB, checked};
 
 const EXAMPLE: &str = include_str!("../../../../examples/local.toml");
 
-/// A small generator (xorshift), so that a failure names the seed that repeats it.
+/// A seeded xorshift generator, so that failures are reproducible.
 struct Rng(u64);
 
 impl Rng {
-    fn below(&mut self, below: usize) -> usize {
+    fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        usize::try_from(self.0 % u64::try_from(below.max(1)).unwrap_or(1)).unwrap_or_default()
+        usize::try_from(self.0 % u64::try_from(bound.max(1)).unwrap_or(1)).unwrap_or_default()
     }
 }
 
@@ -65,7 +65,7 @@ fn damaged(rng: &mut Rng, text: &str) -> String {
 }
 
 #[test]
-fn damaged_texts_are_refused_with_places_and_never_panic() {
+fn corrupted_files_are_refused_with_positions_and_never_panic() {
     let minimal = format!("{HEAD}{WEB}");
     for seed in 1..=600_u64 {
         let mut rng = Rng(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
@@ -77,8 +77,8 @@ fn damaged_texts_are_refused_with_places_and_never_panic() {
             assert!((1..=lines).contains(&problem.line), "seed {seed}: {problem:?}");
             assert!(problem.column >= 1 && problem.hint.is_some(), "seed {seed}: {problem:?}");
         }
-        let places: Vec<_> = error.to_views().iter().map(|p| (p.line, p.column)).collect();
-        assert!(places.is_sorted(), "seed {seed}: {places:?}");
+        let positions: Vec<_> = error.to_views().iter().map(|p| (p.line, p.column)).collect();
+        assert!(positions.is_sorted(), "seed {seed}: {positions:?}");
         let shown = error.render(false);
         assert!(!shown.contains(['\u{1b}', '\u{202e}']), "seed {seed}: {shown:?}");
         assert_eq!(shown, checked(&text).map_or_else(|e| e.render(false), |_| String::new()));
@@ -86,7 +86,7 @@ fn damaged_texts_are_refused_with_places_and_never_panic() {
 }
 
 #[test]
-fn deep_nesting_and_thousands_of_errors_are_borne() {
+fn deep_nesting_and_thousands_of_errors_are_handled() {
     let deep = format!("{HEAD}{WEB}env = {}1{}\n", "{ a = ".repeat(5_000), " }".repeat(5_000));
     assert!(checked(&deep).is_err());
     let dotted = format!("{HEAD}[provider.x{}]\n", ".a".repeat(5_000));

@@ -1,15 +1,15 @@
-//! Gates, kinds and power in the file: what is taken, and what is refused at its place (R79, R89).
+//! The `after`, `kind` and `power` keys of a group.
 
 use reconciler_core::desired::{GateCondition, GroupKind};
 
 use super::support::{HEAD, checked, problems};
 
-/// A group that is boot alone; its first line is that of its header.
+/// A minimal group. `more` starts on the third line.
 fn group(name: &str, more: &str) -> String {
     format!("[group.{name}]\ncount = 1\n{more}\n[group.{name}.boot]\ncommand = [\"x\"]\n")
 }
 
-/// The one problem of a file of these groups: message, line, column, hint.
+/// The only problem in a file with these groups, as (message, line, column, hint).
 fn refused(groups: &[String]) -> (String, usize, usize, String) {
     let found = problems(&format!("{HEAD}{}", groups.concat()));
     let [problem] = found.as_slice() else {
@@ -20,7 +20,7 @@ fn refused(groups: &[String]) -> (String, usize, usize, String) {
 }
 
 #[test]
-fn gates_kind_and_power_are_read() {
+fn after_kind_and_power_are_read() {
     let web = group("web", "after = { db = \"ready\", setup = \"completed\" }\npower = \"off\"");
     let text = [HEAD.to_owned(), group("db", ""), group("setup", "kind = \"job\""), web].concat();
     let loaded = checked(&text).unwrap();
@@ -30,11 +30,11 @@ fn gates_kind_and_power_are_read() {
     let after: Vec<_> = of("web").policy.after.iter().map(|(on, c)| (on.as_str(), *c)).collect();
     assert_eq!(after, [("db", GateCondition::Ready), ("setup", GateCondition::Completed)]);
     assert!(of("web").power.is_all_off() && of("db").power.is_plain());
-    assert_eq!(of("web").revision, of("web").spec.revision(), "none of it is what a node is (C13)");
+    assert_eq!(of("web").revision, of("web").spec.revision(), "these keys keep the revision");
 }
 
 #[test]
-fn a_group_cannot_wait_for_what_is_not_there() {
+fn dependency_on_an_unknown_group_is_refused() {
     let web = group("web", "after = { dbb = \"ready\" }");
     let (message, line, column, hint) = refused(&[group("db", ""), web]);
     assert_eq!(message, "group `web` depends on unknown group `dbb`");
@@ -44,23 +44,23 @@ fn a_group_cannot_wait_for_what_is_not_there() {
 }
 
 #[test]
-fn a_group_cannot_wait_for_itself() {
+fn dependency_on_itself_is_refused() {
     let (message, line, column, _) = refused(&[group("web", "after = { web = \"started\" }")]);
     assert_eq!((message.as_str(), line, column), ("group `web` depends on itself", 6, 11));
 }
 
 #[test]
-fn a_ring_is_named_with_every_group_of_it() {
+fn dependency_cycle_is_reported_with_all_its_groups() {
     let on = |name: &str| format!("after = {{ {name} = \"started\" }}");
-    let ring = [group("a", &on("b")), group("b", &on("c")), group("c", &on("a"))];
-    let (message, line, column, hint) = refused(&[&ring[..], &[group("d", &on("a"))]].concat());
+    let cycle = [group("a", &on("b")), group("b", &on("c")), group("c", &on("a"))];
+    let (message, line, column, hint) = refused(&[&cycle[..], &[group("d", &on("a"))]].concat());
     assert_eq!(message, "dependency cycle: a -> b -> c -> a");
     assert_eq!((line, column), (6, 11));
     assert!(hint.contains("remove one `after` entry"), "{hint}");
 }
 
 #[test]
-fn only_jobs_are_ever_completed() {
+fn only_jobs_can_be_awaited_as_completed() {
     let web = group("web", "after = { db = \"completed\" }");
     let (message, line, column, hint) = refused(&[group("db", ""), web]);
     assert_eq!(message, "`db` is not a job, so it never completes");
@@ -69,7 +69,7 @@ fn only_jobs_are_ever_completed() {
 }
 
 #[test]
-fn words_that_are_not_known_are_refused() {
+fn unknown_keys_and_values_are_refused() {
     let rows = [
         ("after = { db = \"redy\" }", "unknown dependency condition `redy`", 16, "\"ready\"?"),
         ("after = { db = 1 }", "expected a string, found an integer", 16, "\"1\""),

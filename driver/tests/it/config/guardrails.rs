@@ -1,4 +1,4 @@
-//! The guardrails of the file: what they mean, and what is refused where.
+//! The `[[guardrail]]` tables.
 
 use reconciler_core::{
     desired::{Demand, GuardedAction, Guardrail},
@@ -35,17 +35,16 @@ fn every_key_of_a_guardrail_is_read() {
     assert_eq!((two.group.as_ref(), two.confirm), (None, Some(Demand::Yes)));
 }
 
-/// A guardrail says how a node is treated, and replaces none.
 #[test]
-fn no_guardrail_makes_another_revision() {
+fn guardrails_keep_the_revision() {
     let revision = |text: &str| checked(text).unwrap().shape.groups().next().unwrap().revision;
     let plain = revision(&format!("{HEAD}{WEB}"));
     assert_eq!(revision(&text("max_destroy = 1\nreason = \"few\"\n")), plain);
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_at_its_place() {
-    // The guardrail begins in line 9.
+fn invalid_guardrail_is_refused_at_its_position() {
+    // The guardrail starts on line 9.
     for (lines, line, column, word) in [
         ("deny = [\"destroy\"]\n", 9, 1, "`reason` is missing"),
         ("reason = \"x\"\n", 9, 1, "has no rule"),
@@ -59,10 +58,10 @@ fn what_makes_no_sense_is_refused_at_its_place() {
         ("reason = \"x\"\nmax_destroys = 1\n", 11, 1, "unknown key `max_destroys`"),
     ] {
         let found = problems(&text(lines));
-        let told = found.iter().any(|problem| {
+        let reported = found.iter().any(|problem| {
             (problem.line, problem.column) == (line, column) && problem.message.contains(word)
         });
-        assert!(told, "{lines}: {found:?}");
+        assert!(reported, "{lines}: {found:?}");
     }
     let many = "max_destroy = 1\nreason = \"x\"\n[[guardrail]]\n".repeat(100);
     let found = problems(&text(&format!("{many}max_destroy = 1\nreason = \"x\"\n")));

@@ -1,21 +1,21 @@
-//! What people write by mistake is answered with the form that is right.
+//! Hints show the correct form for common mistakes.
 
 use super::support::{HEAD, WEB, problems};
 
-/// A bad line of a group, and what its hint must say.
-fn hinted(rows: &[(&str, &str)]) {
+/// Each row has an invalid line of a group, and a text that its hint must contain.
+fn assert_hints(rows: &[(&str, &str)]) {
     for (line, hint) in rows {
         let found = problems(&format!("{HEAD}[group.db]\n{WEB}{line}"));
-        let told = found.iter().filter_map(|problem| problem.hint.as_deref());
-        let told: Vec<&str> = told.collect();
-        assert!(told.iter().any(|told| told.contains(hint)), "{line}: {found:#?}");
+        let hints = found.iter().filter_map(|problem| problem.hint.as_deref());
+        let hints: Vec<&str> = hints.collect();
+        assert!(hints.iter().any(|text| text.contains(hint)), "{line}: {found:#?}");
     }
 }
 
 #[test]
-fn a_wrong_form_is_answered_with_the_right_one() {
+fn hint_shows_the_correct_form() {
     let update = "[group.web.policy.update]\n";
-    hinted(&[
+    assert_hints(&[
         (&format!("{update}max_surge = \"150%\"\n"), "from \"0%\" to \"100%\""),
         (&format!("{update}max_unavailable = \"99999999999%\"\n"), "from \"0%\" to \"100%\""),
     ]);
@@ -28,7 +28,7 @@ fn a_wrong_form_is_answered_with_the_right_one() {
         let text =
             format!("{HEAD}[group.web]\n{line}count = 1\n[group.web.boot]\ncommand = [\"a\"]\n");
         let found = problems(&text);
-        let told = found.iter().filter_map(|problem| problem.hint.as_deref());
-        assert!(told.into_iter().any(|told| told.contains(hint)), "{line}: {found:#?}");
+        let hints = found.iter().filter_map(|problem| problem.hint.as_deref());
+        assert!(hints.into_iter().any(|text| text.contains(hint)), "{line}: {found:#?}");
     }
 }

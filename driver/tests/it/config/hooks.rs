@@ -1,4 +1,4 @@
-//! The hooks of the file: what they mean, and what is refused where (C13, D16).
+//! The `hooks` table of a group's policy.
 
 use reconciler_core::{
     desired::{HookPoint, Hooks},
@@ -31,16 +31,15 @@ fn every_hook_is_read_and_none_is_the_default() {
     assert_eq!(points, HookPoint::ALL);
     let pre_start = hooks.pre_start.expect("a hook");
     assert_eq!(pre_start.argv, ["./a", "{port:http}", "{slot}"]);
-    assert_eq!(pre_start.timeout, limits::HOOK_TIMEOUT, "what is left out is the default");
+    assert_eq!(pre_start.timeout, limits::HOOK_TIMEOUT, "the timeout has a default");
     assert_eq!(hooks.post_start.expect("a hook").timeout, limits::HOOK_TIMEOUT_MAX);
     assert_eq!(hooks.pre_stop.expect("a hook").timeout, Millis::new(250));
 }
 
-/// Hooks are treatment: neither having one nor another one makes another revision (C13).
 #[test]
-fn no_hook_replaces_a_node() {
+fn hooks_keep_the_revision() {
     let revision = |text: &str| {
-        let loaded = checked(text).expect("a sound file");
+        let loaded = checked(text).expect("a valid file");
         loaded.shape.groups().next().expect("a group").revision
     };
     let plain = revision(&format!("{HEAD}{WEB}"));
@@ -50,7 +49,7 @@ fn no_hook_replaces_a_node() {
 }
 
 #[test]
-fn a_hook_that_cannot_run_is_refused_at_its_place() {
+fn invalid_hook_is_refused_at_its_position() {
     let rows = [
         ("pre_boot = { command = [\"a\"] }\n", "pre_boot", 10, 1),
         ("pre_stop = {}\n", "`command` is missing", 10, 12),
@@ -74,21 +73,20 @@ fn a_hook_that_cannot_run_is_refused_at_its_place() {
     }
 }
 
-/// A port that only a hook asks for is none: a node's ports are part of what it is.
+/// Ports are part of the revision and hooks are not, so a hook cannot add a port.
 #[test]
-fn a_hook_gets_the_ports_that_its_node_has() {
+fn hook_can_use_only_the_ports_of_its_node() {
     let hook = "[group.a.policy.hooks]\npre_start = { command = [\"x\", \"{port}\"] }\n";
     let group = |boot: &str| format!("{HEAD}[group.a]\ncount = 1\n[group.a.boot]\n{boot}{hook}");
-    for sound in ["command = [\"true\", \"{port}\"]\n", "command = [\"true\"]\nports = [\"p\"]\n"] {
-        assert!(checked(&group(sound)).is_ok(), "{sound}");
+    for valid in ["command = [\"true\", \"{port}\"]\n", "command = [\"true\"]\nports = [\"p\"]\n"] {
+        assert!(checked(&group(valid)).is_ok(), "{valid}");
     }
     let found = problems(&group("command = [\"true\"]\n"));
     assert!(found.len() == 1 && found[0].message.contains("has no port"), "{found:?}");
 }
 
-/// D16: a provider that runs no hooks is a capability gap, and a program is asked to say that it does.
 #[test]
-fn a_provider_that_runs_no_hooks_is_a_gap() {
+fn provider_without_hooks_is_a_capability_gap() {
     let exec = "[provider.mine]\nkind = \"exec\"\nprogram = \"./p\"\n[group.a]\ncount = 1\nprovider = \"mine\"\n\
                 [group.a.boot]\ncommand = [\"true\"]\n[group.a.policy.hooks]\npre_stop = { command = [\"x\"] }\n";
     let found = problems(&format!("{HEAD}{exec}"));

@@ -1,11 +1,11 @@
-//! What is refused, where, and in which words.
+//! Invalid files, with the message and position of each problem.
 
 use super::support::{HEAD, WEB, problems};
 
-/// A bad text, a part of the message that it must give, and the line and column of it.
+/// An invalid text, part of the expected message, and the expected line and column.
 type Bad<T> = (T, &'static str, usize, usize);
 
-/// Each text, once it is made whole, must give exactly the one problem of its row.
+/// Asserts that each text, completed by `whole`, gives exactly the problem in its row.
 fn each<T: AsRef<str>>(rows: &[Bad<T>], whole: impl Fn(&str) -> String) {
     for (text, message, line, column) in rows {
         let text = text.as_ref();
@@ -20,17 +20,17 @@ fn each<T: AsRef<str>>(rows: &[Bad<T>], whole: impl Fn(&str) -> String) {
     }
 }
 
-/// Every row is put behind the head, so its first line is line 4.
+/// Each row follows `HEAD`, so it starts on line 4.
 fn each_alone<T: AsRef<str>>(rows: &[Bad<T>]) {
     each(rows, |text| format!("{HEAD}{text}"));
 }
 
-/// Every row is put behind the head and a sound group, so its first line is line 9.
-fn each_behind_web<T: AsRef<str>>(rows: &[Bad<T>]) {
+/// Each row follows `HEAD` and `WEB`, so it starts on line 9.
+fn each_after_web<T: AsRef<str>>(rows: &[Bad<T>]) {
     each(rows, |text| format!("{HEAD}{WEB}{text}"));
 }
 
-/// Every row is the whole head; a sound group follows it.
+/// Each row replaces `HEAD`, and a valid group follows it.
 fn each_head<T: AsRef<str>>(rows: &[Bad<T>]) {
     each(rows, |text| format!("{text}{WEB}"));
 }
@@ -38,7 +38,7 @@ fn each_head<T: AsRef<str>>(rows: &[Bad<T>]) {
 const UUID: &str = "0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c";
 
 #[test]
-fn the_head_names_a_known_version_a_run_and_its_identity() {
+fn version_run_and_uuid_are_validated() {
     each_head(&[
         (
             "run = \"a\"\nuuid = \"0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c\"\n",
@@ -78,7 +78,7 @@ fn the_head_names_a_known_version_a_run_and_its_identity() {
 }
 
 #[test]
-fn the_run_has_its_own_few_settings() {
+fn run_settings_are_validated() {
     each_head(
         &[
             ("confirm = \"perhaps\"\n", "unknown value `perhaps` for `confirm`", 1, 11),
@@ -112,10 +112,10 @@ fn counts_are_whole_numbers_within_the_limit() {
 }
 
 #[test]
-fn names_follow_their_rule_and_are_unique() {
+fn names_must_be_valid_and_unique() {
     let body = "count = 1\nboot = { command = [\"true\"] }\n";
     let group = |name: &str| format!("[group.{name}]\n{body}");
-    each_behind_web(&[
+    each_after_web(&[
         (group("Web"), "`Web` is not a valid group name", 9, 8),
         (group("\"a b\""), "`a b` is not a valid group name", 9, 8),
         (group("\"\""), "is not a valid group name: it must not be empty", 9, 8),
@@ -123,13 +123,13 @@ fn names_follow_their_rule_and_are_unique() {
         (group("web-0"), "group `web-0` has the same name as a node of group `web`", 9, 8),
         ("[group.web.boot]\nsettle = \"1s\"\n".to_owned(), "`boot` is defined twice", 9, 12),
     ]);
-    // Two names that only look alike are two groups.
+    // `web-00` is not the name of a node of `web`.
     assert_eq!(problems(&format!("{HEAD}{WEB}{}", group("web-00"))), []);
 }
 
 #[test]
 fn keys_and_types_are_strict_everywhere() {
-    each_behind_web(&[
+    each_after_web(&[
         ("prots = []\n", "unknown key `prots`", 9, 1),
         ("[group.web.policy]\nstabel = \"1s\"\n", "unknown key `stabel`", 10, 1),
         ("[group.web.policy]\nattempts = 1\n", "unknown key `attempts`", 10, 1),
@@ -196,9 +196,8 @@ fn commands_are_lists_and_their_placeholders_are_known() {
     ]);
 }
 
-/// P8: a credential in the file is refused, and neither shown nor repeated.
 #[test]
-fn a_credential_in_the_environment_is_refused_and_never_shown() {
+fn credential_in_env_is_refused_and_never_shown() {
     let text = format!("{HEAD}{WEB}env = {{ API_TOKEN = \"hunter2\", N = 1 }}\n");
     let error = super::support::checked(&text).expect_err("a credential is refused");
     assert_eq!(error.diagnostics().len(), 2);
@@ -212,8 +211,8 @@ fn a_credential_in_the_environment_is_refused_and_never_shown() {
 }
 
 #[test]
-fn contradictions_are_refused_at_the_setting_that_makes_them() {
-    each_behind_web(&[
+fn contradictions_are_reported_at_the_offending_setting() {
+    each_after_web(&[
         ("[group.web.policy.restart]\ncap = \"500ms\"\n", "shorter than the initial delay", 10, 7),
         (
             "[group.web.policy.restart]\ninitial = \"2m\"\n",
@@ -246,7 +245,7 @@ fn contradictions_are_refused_at_the_setting_that_makes_them() {
 }
 
 #[test]
-fn providers_are_known_sound_and_able() {
+fn providers_must_be_known_valid_and_capable() {
     let group = "[group.a]\ncount = 1\nboot = { command = [\"true\"] }\n";
     let with = |rest: &str| format!("{group}{rest}\n");
     each_alone(&[
@@ -302,7 +301,7 @@ fn providers_are_known_sound_and_able() {
 }
 
 #[test]
-fn shapes_are_written_with_units() {
+fn resources_need_valid_units() {
     let shape = |shape: &str| {
         let text = format!(
             "[provider.c]\nkind = \"exec\"\nprogram = [\"p\"]\n[group.a]\ncount = 1\nprovider = \"c\"\n\
@@ -322,28 +321,27 @@ fn shapes_are_written_with_units() {
     ]);
 }
 
-/// Every error of a file is named in one pass, in order of position, syntax and meaning together.
+/// Syntax and validation errors are reported in one run, ordered by position.
 #[test]
 fn all_errors_of_a_file_are_reported_together() {
     let text = "version = 1\nrun = \"Local\"\nuuid = \"x\"\nparallelism = 99\n\
                 [group.web]\ncount = -1\nprovider = \"nowhere\"\n\
                 [group.web.boot]\ncommand = []\nsettle = 5\n\
                 [group.db]\ncuont = 2\nboot = { command = [\"{who}\"] }\n";
-    let places: Vec<_> = problems(text).iter().map(|p| (p.line, p.column)).collect();
+    let positions: Vec<_> = problems(text).iter().map(|p| (p.line, p.column)).collect();
     let expected =
         [(2, 7), (3, 8), (4, 15), (6, 9), (7, 12), (9, 11), (10, 10), (11, 1), (12, 1), (13, 21)];
-    assert_eq!(places, expected);
+    assert_eq!(positions, expected);
 
     let broken =
         format!("{HEAD}parallelism = 99\nconfirm = maybe\n{WEB}settle = \"1s\nworkdir = \"\"\n");
     let found = problems(&broken);
-    let places: Vec<_> = found.iter().map(|p| (p.line, p.column)).collect();
-    assert_eq!(places, [(4, 15), (5, 11), (11, 13), (12, 11)], "{found:#?}");
+    let positions: Vec<_> = found.iter().map(|p| (p.line, p.column)).collect();
+    assert_eq!(positions, [(4, 15), (5, 11), (11, 13), (12, 11)], "{found:#?}");
 }
 
-/// A broken header does not make the rest of the file look wrong.
 #[test]
-fn what_only_follows_from_broken_syntax_goes_unsaid() {
+fn broken_header_causes_no_follow_up_errors() {
     let found =
         problems(&format!("{HEAD}{WEB}[group.db\ncount = 1\n[group.db.boot]\ncommand = [\"a\"]\n"));
     assert_eq!(found.len(), 1, "{found:#?}");

@@ -1,4 +1,4 @@
-//! The desired-state file: what is refused and how it is said, what is accepted, and how the file is read.
+//! Reading and validating the configuration file.
 
 mod files;
 mod fuzz;

@@ -1,4 +1,4 @@
-//! The keys of `boot` that say how a workload is started and stopped.
+//! The keys of `boot` that control how a workload is started and stopped.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ fn spelling_out_the_defaults_keeps_the_revision() {
 }
 
 #[test]
-fn a_bad_setting_is_refused_at_its_line() {
+fn invalid_setting_is_refused_at_its_line() {
     let rows = [
         "stop_signal = \"INTERRUPT\"",
         "stop_signal = \"STOP\"",

@@ -1,4 +1,4 @@
-//! The probes of the file: what they mean, and what is refused where (R176, C13, D16).
+//! The `probes` table of a group's policy.
 
 use reconciler_core::{
     desired::{JoinMode, Probe, ProbeCheck, Probes},
@@ -19,7 +19,7 @@ fn read(lines: &str) -> Probes {
 }
 
 #[test]
-fn every_probe_is_read_and_what_is_left_out_is_the_default() {
+fn every_probe_is_read_with_defaults_for_omitted_keys() {
     assert!(read("").is_empty());
     let probes = read(
         "startup = { exec = [\"./up\", \"{port:http}\"], interval = \"100ms\", failures = 100 }\n\
@@ -35,20 +35,19 @@ fn every_probe_is_read_and_what_is_left_out_is_the_default() {
         (&exec, Millis::new(100), 100)
     );
     let tcp = Probe::new(ProbeCheck::Tcp { port: "http".to_owned() });
-    assert_eq!(probes.liveness.as_deref(), Some(&tcp), "the times are those of the specification");
+    assert_eq!(probes.liveness.as_deref(), Some(&tcp), "the timings have defaults");
     assert_eq!(tcp.interval, Millis::from_secs(10));
     let readiness = probes.readiness.expect("a probe");
     let http = ProbeCheck::Http { port: "http".to_owned(), path: "/ready?deep=1".to_owned() };
-    assert_eq!((&readiness.check, readiness.successes), (&http, 2), "its only port is meant");
+    assert_eq!((&readiness.check, readiness.successes), (&http, 2), "the only port is the default");
     assert_eq!(readiness.initial_delay, limits::PROBE_PERIOD_MAX);
     assert_eq!((probes.budget.restarts, probes.budget.window), (0, Millis::from_secs(600)));
 }
 
-/// Probes are treatment: neither having one nor another one makes another revision (C13).
 #[test]
-fn no_probe_replaces_a_node() {
+fn probes_keep_the_revision() {
     let revision = |text: &str| {
-        let loaded = checked(text).expect("a sound file");
+        let loaded = checked(text).expect("a valid file");
         loaded.shape.groups().next().expect("a group").revision
     };
     let plain = revision(&format!("{HEAD}{WEB}"));
@@ -57,21 +56,20 @@ fn no_probe_replaces_a_node() {
     }
 }
 
-/// One problem is found, there, and with a hint.
-fn refused(lines: &str, message: &str, place: (usize, usize)) {
+/// Asserts that there is exactly one problem, at this position and with a hint.
+fn refused(lines: &str, message: &str, position: (usize, usize)) {
     let found = problems(&text(lines));
     let [problem] = found.as_slice() else {
         panic!("{} problems instead of one for {lines}: {found:#?}", found.len());
     };
     assert!(problem.message.contains(message), "{lines}: {}", problem.message);
-    assert_eq!((problem.line, problem.column), place, "{lines}: {problem:?}");
+    assert_eq!((problem.line, problem.column), position, "{lines}: {problem:?}");
     assert!(problem.hint.is_some(), "{lines} gives no hint");
 }
 
-/// R132, R172, R176: times of a probe that contradict each other, or the group that waits for it, are refused where
-/// they stand; what only just fits is not.
+/// Timings that only just fit are accepted.
 #[test]
-fn times_that_contradict_each_other_are_refused() {
+fn contradictory_timings_are_refused() {
     let update =
         |deadline: &str| format!("[group.web.policy.update]\nprogress_deadline = \"{deadline}\"\n");
     let timeouts =
@@ -79,7 +77,7 @@ fn times_that_contradict_each_other_are_refused() {
     let late = "cannot pass within the `bootstrap` timeout";
     let slow = "cannot pass within the update's `progress_deadline`";
     let rows = [
-        // An answer that may take longer than the time to the next question.
+        // The timeout is longer than the interval.
         (
             "liveness = { tcp = \"http\", timeout = \"11s\" }\n".to_owned(),
             "longer than its `interval`",
@@ -90,7 +88,8 @@ fn times_that_contradict_each_other_are_refused() {
             "longer than its `interval`",
             (10, 39),
         ),
-        // A startup that outlasts the bootstrap: by its delay, by its interval, by how often it is to pass.
+        // The startup probe outlasts the bootstrap timeout, through its delay, interval or
+        // successes.
         (
             format!("startup = {{ tcp = \"http\", initial_delay = \"50s\" }}\n{}", timeouts("1m")),
             late,
@@ -102,40 +101,40 @@ fn times_that_contradict_each_other_are_refused() {
             late,
             (10, 11),
         ),
-        // Probes that cannot pass while an update still waits for them.
+        // The probe cannot pass before the update's deadline.
         (
             format!("readiness = {{ tcp = \"http\", interval = \"1m\" }}\n{}", update("1m")),
             slow,
             (10, 40),
         ),
         ("liveness = { tcp = \"http\", initial_delay = \"5m\" }\n".to_owned(), slow, (10, 44)),
-        // A budget that forgets between two questions.
+        // The restart window is shorter than the interval.
         (
             "liveness = { tcp = \"http\" }\nliveness_window = \"9s\"\n".to_owned(),
             "shorter than the probe's `interval`",
             (11, 19),
         ),
     ];
-    for (lines, message, place) in rows {
-        refused(&lines, message, place);
+    for (lines, message, position) in rows {
+        refused(&lines, message, position);
     }
-    let sound = [
+    let valid = [
         "liveness = { tcp = \"http\", timeout = \"10s\" }\nliveness_window = \"10s\"\n".to_owned(),
-        // The time of an answer that the file does not speak of is cut short by nobody.
+        // The default timeout may exceed the interval.
         "readiness = { tcp = \"http\", interval = \"100ms\" }\n".to_owned(),
         format!("startup = {{ tcp = \"http\", successes = 8 }}\n{}", timeouts("71s")),
         format!("readiness = {{ tcp = \"http\", interval = \"1m\" }}\n{}", update("61s")),
-        // Without a replacement there is nothing to forget.
+        // Without restarts the window does not matter.
         "liveness = { tcp = \"http\" }\nliveness_restarts = 0\nliveness_window = \"9s\"\n"
             .to_owned(),
     ];
-    for lines in sound {
+    for lines in valid {
         let _probes = read(&lines);
     }
 }
 
 #[test]
-fn a_probe_that_cannot_be_asked_is_refused_at_its_place() {
+fn invalid_probe_is_refused_at_its_position() {
     let rows = [
         ("alive = { tcp = \"http\" }\n", "alive", 10, 1),
         ("startup = {}\n", "the probe has no check", 10, 11),
@@ -186,13 +185,12 @@ fn a_probe_that_cannot_be_asked_is_refused_at_its_place() {
     assert!(problems(&text(&long))[0].message.contains("2048 bytes"));
 }
 
-/// A node with several ports is asked at the one that is named, one without any at none.
 #[test]
-fn the_port_is_named_where_there_is_not_one() {
+fn port_is_required_unless_the_node_has_exactly_one() {
     let probe = "[group.a.policy.probes]\nreadiness = { http = \"/\" }\n";
     let group = |boot: &str| format!("{HEAD}[group.a]\ncount = 1\n[group.a.boot]\n{boot}{probe}");
-    let implicit =
-        checked(&group("command = [\"true\", \"{port}\"]\n")).expect("it has one of its own");
+    let implicit = checked(&group("command = [\"true\", \"{port}\"]\n"))
+        .expect("the node has an implicit port");
     let check = &implicit.shape.groups().next().expect("a group").policy.probes.readiness;
     let check = check.as_ref().map(|probe| probe.check.clone());
     assert_eq!(check, Some(ProbeCheck::Http { port: "main".to_owned(), path: "/".to_owned() }));
@@ -206,10 +204,9 @@ fn the_port_is_named_where_there_is_not_one() {
     }
 }
 
-/// D16: a provider that asks by no command is a capability gap; it is asked over the network all the same, and its agents
-/// ask by commands.
+/// Network probes still work, and so do exec probes that an agent runs.
 #[test]
-fn a_provider_that_asks_by_no_command_is_a_gap() {
+fn provider_without_exec_probes_is_a_capability_gap() {
     let exec = |probe: &str| {
         format!(
             "{HEAD}[provider.mine]\nkind = \"exec\"\nprogram = \"./p\"\n[group.a]\ncount = 1\nprovider = \"mine\"\n\
@@ -225,14 +222,13 @@ fn a_provider_that_asks_by_no_command_is_a_gap() {
     assert!(checked(&by_agent).is_ok(), "{:?}", problems(&by_agent));
 }
 
-/// Who joins by its probes must have one that says when.
 #[test]
 fn joining_by_probe_needs_a_probe() {
     let join = "[group.web.join]\nmode = \"probe\"\n";
     let with = |probes: &str| format!("{HEAD}{WEB}{join}[group.web.policy.probes]\n{probes}");
     for probe in ["startup", "readiness"] {
         let loaded =
-            checked(&with(&format!("{probe} = {{ tcp = \"http\" }}\n"))).expect("a sound file");
+            checked(&with(&format!("{probe} = {{ tcp = \"http\" }}\n"))).expect("a valid file");
         let join = loaded.shape.groups().next().expect("a group").spec.join;
         assert_eq!(join, JoinMode::Probe);
     }

@@ -1,4 +1,4 @@
-//! How problems are shown: two whole renderings, and what an excerpt may not contain.
+//! Rendering of problems: two complete examples, and text that excerpts must not contain.
 
 use driver::config::SHOWN_MAX;
 
@@ -9,7 +9,7 @@ fn rendered(text: &str) -> String {
 }
 
 #[test]
-fn problems_of_meaning_are_shown_with_excerpt_label_and_help() {
+fn validation_errors_have_excerpt_label_and_help() {
     let text = format!(
         "{HEAD}[group.web]\ncuont = 3\n[group.web.boot]\ncommand = \"serve now\"\n\
          env = {{ API_TOKEN = \"hunter2\" }}\n[group.web.policy.restart]\ncap = \"1s\"\ninitial = \"5s\"\n"
@@ -62,7 +62,7 @@ error: the maximum restart delay is shorter than the initial delay
 }
 
 #[test]
-fn problems_of_syntax_show_both_places_of_a_duplicate() {
+fn duplicate_shows_both_positions() {
     let text = format!("{HEAD}{WEB}[group.web]\ncount = 2\nrole = \"a\nx = = 3\n");
     let expected = r#"error: group `web` is declared twice
  --> cluster.toml:9:8
@@ -104,7 +104,7 @@ error: invalid TOML: unexpected key or value, expected newline, `#`
 }
 
 #[test]
-fn an_empty_file_lacks_everything_in_the_order_of_the_format() {
+fn empty_file_lists_missing_keys_in_order() {
     let shown = rendered("");
     let titles: Vec<_> = shown.lines().filter(|line| line.starts_with("error: ")).collect();
     let expected =
@@ -113,16 +113,15 @@ fn an_empty_file_lacks_everything_in_the_order_of_the_format() {
 }
 
 #[test]
-fn no_more_than_the_first_problems_are_shown_and_the_rest_is_counted() {
+fn problems_beyond_the_limit_are_only_counted() {
     let many: Vec<_> = (0..SHOWN_MAX + 10).map(|n| format!("k{n} = 1")).collect();
     let shown = rendered(&format!("{HEAD}{}\n{WEB}", many.join("\n")));
     assert_eq!(shown.matches("error: ").count(), SHOWN_MAX);
     assert!(shown.ends_with("and 10 more"), "{shown}");
 }
 
-/// P8, also while the syntax is broken: a credential beside the error stays hidden.
 #[test]
-fn excerpts_hide_credentials_of_broken_lines_and_of_long_texts() {
+fn excerpts_hide_credentials_even_with_broken_syntax() {
     for text in [
         "API_TOKEN = \"hunter2",
         "env = { API_TOKEN = 'hunter2' X = 1 }",
@@ -136,21 +135,21 @@ fn excerpts_hide_credentials_of_broken_lines_and_of_long_texts() {
 }
 
 #[test]
-fn control_and_direction_characters_of_the_file_stay_out_of_the_terminal() {
+fn control_and_bidi_characters_are_not_printed() {
     let text = format!("{HEAD}{WEB}\"a\\u001b[31m\u{202e}\" = \"\u{202e}x\"\nrole = \u{1b}[2J\n");
     let shown = rendered(&text);
     assert!(!shown.contains(['\u{1b}', '\u{202e}']), "{shown:?}");
 }
 
 #[test]
-fn styles_are_added_only_when_asked_for() {
+fn styles_are_added_only_on_request() {
     let error = checked("").expect_err("an empty file is refused");
     assert!(error.render(true).contains('\u{1b}') && !error.render(false).contains('\u{1b}'));
     assert_eq!(error.to_string(), "cluster.toml has 4 problems");
 }
 
 #[test]
-fn problems_are_plain_values_for_programs() {
+fn problems_serialize_to_json() {
     let error = checked(&format!("{HEAD}parallelism = 99\n{WEB}")).expect_err("99 is too many");
     let expected = serde_json::json!([{
         "file": "cluster.toml",

@@ -1,4 +1,4 @@
-//! Secrets of the file: references are taken, and whatever else stands there is refused without being shown (P8).
+//! Secrets: references are accepted, and literal credentials are refused without being shown.
 
 use super::support::{HEAD, checked, problems};
 
@@ -7,17 +7,16 @@ fn web(boot: &str) -> String {
 }
 
 #[test]
-fn a_secret_is_taken_as_a_reference() {
+fn secret_references_are_accepted() {
     let text = web(r#"secret_env = { API_TOKEN = "env:API_TOKEN", DB = "file:keys/db" }"#);
-    let loaded = checked(&text).expect("it is sound");
+    let loaded = checked(&text).expect("a valid file");
     let spec = &loaded.shape.groups().next().expect("a group").spec;
     let found: Vec<_> = spec.boot.secret_env.iter().map(|(k, v)| format!("{k} {v}")).collect();
     assert_eq!(found, ["API_TOKEN env:API_TOKEN", "DB file:keys/db"]);
 }
 
-/// R89: each with its place, and none with the value.
 #[test]
-fn what_is_no_reference_is_refused_at_its_place_and_never_shown() {
+fn invalid_reference_is_refused_and_never_shown() {
     let rows = [
         (r#"secret_env = { DB = "hunter2-hunter2" }"#, "expected a secret reference", 20),
         (r#"secret_env = { DB = "env:hunter2 x" }"#, "`env:` must be followed by a valid", 20),
@@ -38,15 +37,14 @@ fn what_is_no_reference_is_refused_at_its_place_and_never_shown() {
 }
 
 #[test]
-fn a_variable_is_secret_or_it_is_not() {
+fn variable_cannot_be_in_both_env_and_secret_env() {
     let found = problems(&web("env = { DB = \"a\" }\nsecret_env = { DB = \"env:DB\" }"));
     assert_eq!(found.len(), 1, "{found:?}");
     assert!(found[0].message.contains("`DB` is set in both `env` and `secret_env`"), "{found:?}");
 }
 
-/// D16: a provider that hands no secrets on is a gap, found before anything else.
 #[test]
-fn a_provider_that_hands_no_secrets_on_is_a_gap() {
+fn provider_without_secrets_is_a_capability_gap() {
     let text = web(r#"secret_env = { DB = "env:DB" }"#)
         .replace("count = 1", "count = 1\nprovider = \"mine\"");
     let text = format!("{text}[provider.mine]\nkind = \"exec\"\nprogram = \"p\"\n");
@@ -56,9 +54,9 @@ fn a_provider_that_hands_no_secrets_on_is_a_gap() {
     assert!(found[0].hint.as_deref().is_some_and(|hint| hint.contains("`secrets` to true")));
 }
 
-/// P8: wherever a command or a value stands, and also where the syntax around it is broken.
+/// This holds in commands and variables, and also when the surrounding syntax is broken.
 #[test]
-fn a_credential_that_is_written_out_is_refused_and_never_shown() {
+fn literal_credential_is_refused_and_never_shown() {
     let commands = [
         r#""--password=hunter2""#,
         r#""--token", "hunter2""#,
@@ -83,7 +81,7 @@ fn a_credential_that_is_written_out_is_refused_and_never_shown() {
 }
 
 #[test]
-fn what_only_speaks_of_a_credential_is_taken() {
+fn arguments_that_only_mention_credentials_are_accepted() {
     for words in [
         r#""--token-file", "token.txt", "--auth", "none", "--key", "tls.key""#,
         r#""--no-password", "db", "--password", "--verbose", "--password", "", "db""#,
@@ -95,10 +93,9 @@ fn what_only_speaks_of_a_credential_is_taken() {
     }
 }
 
-/// P8: a variable that only says how or where something is, is no credential, whatever its name reminds of.
 #[test]
-fn settings_about_credentials_are_taken() {
-    for (name, value, is_taken) in [
+fn variables_that_only_configure_credentials_are_accepted() {
+    for (name, value, is_accepted) in [
         ("TOKENIZERS_PARALLELISM", "false", true),
         ("ALLOW_EMPTY_PASSWORD", "yes", true),
         ("MAX_TOKENS", "100", true),
@@ -110,6 +107,6 @@ fn settings_about_credentials_are_taken() {
         ("API_TOKEN_PROD", "hunter2", false),
     ] {
         let found = problems(&web(&format!("env = {{ {name} = \"{value}\" }}")));
-        assert_eq!(found.is_empty(), is_taken, "{name}: {found:?}");
+        assert_eq!(found.is_empty(), is_accepted, "{name}: {found:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Providers and texts for the tests of the desired-state file.
+//! Providers and text fragments for the configuration tests.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,11 +8,11 @@ use executor::plugin::{
     ProviderOptions,
 };
 
-/// A kind of provider that only validates.
+/// A provider factory that only validates options.
 struct Factory {
     kind: &'static str,
     required: Option<&'static str>,
-    able: bool,
+    supports_images: bool,
 }
 
 impl ProviderFactory for Factory {
@@ -28,8 +28,8 @@ impl ProviderFactory for Factory {
             visibility: Duration::ZERO,
             listing_period: Duration::from_mins(1),
             rate: None,
-            images: self.able,
-            resources: self.able,
+            images: self.supports_images,
+            resources: self.supports_images,
             hooks: self.kind == "process",
             probes: self.kind == "process",
             agents: true,
@@ -60,36 +60,36 @@ impl ProviderFactory for Factory {
     fn build(
         &self,
         _options: &ProviderOptions,
-        _place: &ProviderEnv,
+        _env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
         Err(BuildError::Options("made for validation only".to_owned()))
     }
 }
 
-/// `process`, which can neither run images nor promise resources but runs hooks, and `exec`, which needs a program
-/// and is the other way round.
+/// Two kinds: `process` supports hooks but no images or resources, and `exec` requires `program`
+/// and supports the opposite.
 pub(crate) fn registry() -> ProviderRegistry {
     let process: Arc<dyn ProviderFactory> =
-        Arc::new(Factory { kind: "process", required: None, able: false });
+        Arc::new(Factory { kind: "process", required: None, supports_images: false });
     let exec: Arc<dyn ProviderFactory> =
-        Arc::new(Factory { kind: "exec", required: Some("program"), able: true });
+        Arc::new(Factory { kind: "exec", required: Some("program"), supports_images: true });
     ProviderRegistry::new([process, exec])
 }
 
-/// What every file needs; its lines are 1 to 3.
+/// The required top-level keys, on lines 1 to 3.
 pub(crate) const HEAD: &str =
     "version = 1\nrun = \"local\"\nuuid = \"0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c\"\n";
 
-/// A sound group; its lines are 4 to 8 behind the head.
+/// A valid group. After `HEAD` it is on lines 4 to 8.
 pub(crate) const WEB: &str =
     "[group.web]\ncount = 1\n[group.web.boot]\ncommand = [\"true\"]\nports = [\"http\"]\n";
 
-/// Checks a text.
+/// Validates `text` as a configuration file.
 pub(crate) fn checked(text: &str) -> Result<Loaded, ConfigError> {
     check(&Source::new("cluster.toml", text), &registry())
 }
 
-/// The problems of a text that must be refused.
+/// The problems in `text`, or none if it is valid.
 pub(crate) fn problems(text: &str) -> Vec<ProblemView> {
     checked(text).map_or_else(|error| error.to_views(), |_| Vec::new())
 }

@@ -1,4 +1,4 @@
-//! The update policy of the file: what it means, and what is refused where (R170, C10).
+//! The `update` table of a group's policy.
 
 use reconciler_core::{
     desired::{Amount, OnFailure, UpdateMode, UpdatePolicy},
@@ -15,16 +15,16 @@ fn read(lines: &str) -> UpdatePolicy {
 }
 
 #[test]
-fn one_at_a_time_is_what_nothing_said_means() {
+fn default_replaces_one_node_at_a_time() {
     assert_eq!(read(""), UpdatePolicy::default());
-    let loaded = checked(&format!("{HEAD}{WEB}")).expect("a sound file");
+    let loaded = checked(&format!("{HEAD}{WEB}")).expect("a valid file");
     let group = loaded.shape.groups().next().expect("a group").clone();
     let update = &group.policy.update;
     assert_eq!((update.mode, update.surge(5), update.unavailable(5)), (UpdateMode::Rolling, 0, 1));
 }
 
 #[test]
-fn who_may_add_one_need_not_take_one_away() {
+fn surge_makes_max_unavailable_default_to_zero() {
     let update = read("max_surge = 1\n");
     assert_eq!((update.surge(3), update.unavailable(3)), (1, 0));
     let both = read("max_surge = \"25%\"\nmax_unavailable = \"50 %\"\n");
@@ -43,11 +43,10 @@ fn every_key_is_read() {
     assert_eq!(update.on_failure, OnFailure::Hold);
 }
 
-/// How an update goes is treatment: no key of it makes another revision (C13).
 #[test]
-fn no_key_of_it_replaces_a_node() {
+fn update_policy_keeps_the_revision() {
     let revision = |text: &str| {
-        let loaded = checked(text).expect("a sound file");
+        let loaded = checked(text).expect("a valid file");
         loaded.shape.groups().next().expect("a group").revision
     };
     let plain = format!("{HEAD}{WEB}");
@@ -56,7 +55,7 @@ fn no_key_of_it_replaces_a_node() {
 }
 
 #[test]
-fn a_budget_that_can_never_end_is_refused_at_its_place() {
+fn invalid_update_policy_is_refused_at_its_position() {
     let rows = [
         ("max_unavailable = 0\n", "are both zero", 10, 19),
         ("max_surge = 0\nmax_unavailable = \"0%\"\n", "are both zero", 11, 19),

@@ -1,4 +1,4 @@
-//! What is accepted, and what becomes of it; the starter file, write-back and comparison.
+//! Valid files, the starter file, writing counts back, and comparing shapes.
 
 use std::collections::BTreeMap;
 
@@ -24,20 +24,20 @@ fn starter_text() -> String {
 }
 
 #[test]
-fn the_starter_file_is_valid_and_declares_five_nodes() {
+fn starter_file_is_valid_and_declares_five_nodes() {
     let loaded = checked(&starter_text()).unwrap_or_else(|e| panic!("{}", e.render(false)));
     let counts: Vec<_> = loaded.shape.groups().map(|g| (g.group.to_string(), g.count)).collect();
     assert_eq!(counts, [("web".to_owned(), 3), ("worker".to_owned(), 2)]);
     assert_eq!(loaded.shape.run.as_str(), "local");
     assert_eq!((loaded.confirm, loaded.parallelism), (Confirm::Auto, 16));
     assert_eq!(loaded.digest.len(), 64);
-    // What the starter writes out is what is assumed anyway, so that removing a line changes nothing.
+    // The starter file spells out only defaults, so removing one of those lines changes nothing.
     let web = loaded.shape.group(&group("web")).expect("web is declared");
     assert_eq!(*web.policy, Policy::default());
 }
 
 #[test]
-fn the_starter_file_stays_valid_when_its_examples_are_taken_up() {
+fn starter_file_stays_valid_with_its_examples_uncommented() {
     let text = starter_text()
         .replace("# [group", "[group")
         .replace("# readiness", "readiness")
@@ -65,7 +65,7 @@ fn resources_reach_the_shape() {
 }
 
 #[test]
-fn the_example_is_the_starter_file() {
+fn example_matches_the_starter_file() {
     assert_eq!(EXAMPLE, starter_text());
 }
 
@@ -85,7 +85,7 @@ fn every_setting_reaches_the_shape() {
     assert_eq!((web.spec.role.as_str(), web.spec.provider.as_str()), ("web", "process"));
     let boot = &web.spec.boot;
     assert_eq!(boot.workdir.as_deref(), Some("/srv"));
-    // The placeholder stays as it is written: the revision must not depend on the machine.
+    // The placeholder is not expanded, because the revision must not depend on the machine.
     assert_eq!(boot.env.get("A").map(String::as_str), Some("{port:http}"));
     assert_eq!(boot.verify[0].timeout, Millis::from_secs(30));
     let policy = &web.policy;
@@ -100,12 +100,11 @@ fn every_setting_reaches_the_shape() {
     assert_eq!(timeouts.destroy, Millis::from_secs(5));
 }
 
-/// C13: how a node is treated never replaces it.
 #[test]
-fn a_change_of_policy_keeps_the_revision() {
-    let plain = checked(&format!("{HEAD}{WEB}")).expect("a sound file");
-    let other = checked(&format!("{HEAD}{WEB}settle = \"9s\"\n")).expect("a sound file");
-    let changed = checked(&format!("{HEAD}{WEB}env = {{ A = \"b\" }}\n")).expect("a sound file");
+fn policy_change_keeps_the_revision() {
+    let plain = checked(&format!("{HEAD}{WEB}")).expect("a valid file");
+    let other = checked(&format!("{HEAD}{WEB}settle = \"9s\"\n")).expect("a valid file");
+    let changed = checked(&format!("{HEAD}{WEB}env = {{ A = \"b\" }}\n")).expect("a valid file");
     let revision = |loaded: &driver::config::Loaded| {
         loaded.shape.group(&group("web")).map(|group| group.revision)
     };
@@ -115,21 +114,21 @@ fn a_change_of_policy_keeps_the_revision() {
 }
 
 #[test]
-fn braces_that_are_no_placeholders_are_the_workload_s_own() {
+fn braces_that_are_not_placeholders_are_accepted() {
     let text = format!(
         "{HEAD}{WEB}env = {{ JSON = '{{\"a\": {{}}}}', SHELL_LIKE = \"${{HOME}} {{ }}\" }}\n"
     );
     assert!(checked(&text).is_ok());
 }
 
-/// D14: write-back keeps every comment and the layout; with CRLF line ends as well.
+/// Comments and layout are preserved, also with CRLF line endings.
 #[test]
-fn write_back_changes_the_counts_and_nothing_else() {
+fn write_back_changes_only_the_counts() {
     let counts = BTreeMap::from([(group("web"), 10), (group("worker"), 0)]);
     for text in [starter_text(), starter_text().replace('\n', "\r\n")] {
         let expected =
             text.replacen("count = 3", "count = 10", 1).replacen("count = 2", "count = 0", 1);
-        let written = with_counts(&text, &counts).expect("both groups stand in the file");
+        let written = with_counts(&text, &counts).expect("both groups are in the file");
         assert_eq!(written, expected);
         let again = checked(&written).expect("it stays valid");
         assert_eq!(again.shape.group(&group("web")).map(|g| g.count), Some(10));
@@ -137,12 +136,12 @@ fn write_back_changes_the_counts_and_nothing_else() {
     }
     let inline = "group = { a = { count = 0x1 }, b = { count = 2 } } # both\n";
     let counts = BTreeMap::from([(group("a"), 1), (group("b"), 7)]);
-    let written = with_counts(inline, &counts).expect("both stand there");
+    let written = with_counts(inline, &counts).expect("both groups are in the file");
     assert_eq!(written, "group = { a = { count = 0x1 }, b = { count = 7 } } # both\n");
 }
 
 #[test]
-fn write_back_refuses_what_has_no_place() {
+fn write_back_refuses_counts_it_cannot_write() {
     let one = |name: &str, count| BTreeMap::from([(group(name), count)]);
     let text = "[group.a]\ncount = \"1\"\n[group.b]\ncount = 1\n";
     assert!(matches!(with_counts(text, &one("c", 1)), Err(WriteBackError::NoGroup(_))));
@@ -152,12 +151,12 @@ fn write_back_refuses_what_has_no_place() {
 }
 
 #[test]
-fn the_file_and_the_live_shape_are_compared_by_count() {
-    let file = checked(&starter_text()).expect("a sound file").shape;
+fn file_and_live_shape_are_compared_by_count() {
+    let file = checked(&starter_text()).expect("a valid file").shape;
     assert_eq!(differs(&file.counts(), &file.counts()), []);
     let live = file.with_counts(&BTreeMap::from([(group("web"), 5)])).expect("within the limit");
     assert_eq!(differs(&file.counts(), &live.counts()), [(group("web"), 3, 5)]);
-    let fewer = checked(&format!("{HEAD}{WEB}")).expect("a sound file").shape;
+    let fewer = checked(&format!("{HEAD}{WEB}")).expect("a valid file").shape;
     assert_eq!(
         differs(&fewer.counts(), &file.counts()),
         [(group("web"), 1, 3), (group("worker"), 0, 2)]

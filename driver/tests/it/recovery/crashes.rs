@@ -1,13 +1,13 @@
-//! Laws of death: a driver that is killed in the middle of any effect, before or after it happened, is followed
-//! by one that ends where the first was going, with nothing made twice and nothing left over (P2, R64, C2).
+//! Kills the driver before and after each effect. The next driver must finish the work, with
+//! nothing duplicated or leaked.
 
 use driver::{StartMode, view::Edit};
 
 use crate::support::test_env::TestEnv;
 
-/// Effects of two nodes on their way up: create, lookup, start, complete.
+/// Effects needed to start two nodes: create, lookup, start and complete for each.
 const UP: usize = 2 * 4;
-/// And on their way down: cancel, destroy.
+/// Effects needed to remove them: cancel and destroy for each.
 const DOWN: usize = 2 * 2;
 
 fn up(done: bool) {
@@ -16,7 +16,7 @@ fn up(done: bool) {
         env.world.kill_at(nth, done);
         let run = env.drive(StartMode::Driving);
         run.edit(&env.declare(&[("web", 2)]));
-        env.world.until("it dies", |state| state.dead);
+        env.world.until("the driver crashes", |state| state.dead);
         run.kill();
         env.world.revive();
 
@@ -38,7 +38,7 @@ fn down(done: bool) {
         let run = env.up(&[("web", 2)]);
         env.world.kill_at(nth, done);
         run.edit(&Edit::Down);
-        env.world.until("it dies", |state| state.dead);
+        env.world.until("the driver crashes", |state| state.dead);
         run.kill();
         env.world.revive();
 
@@ -52,28 +52,27 @@ fn down(done: bool) {
 }
 
 #[test]
-fn death_before_any_effect_on_the_way_up_costs_nothing() {
+fn scale_up_finishes_after_a_crash_before_any_effect() {
     up(false);
 }
 
 #[test]
-fn death_after_any_effect_on_the_way_up_doubles_nothing() {
+fn scale_up_finishes_after_a_crash_after_any_effect() {
     up(true);
 }
 
 #[test]
-fn death_before_any_effect_on_the_way_down_leaves_nothing() {
+fn teardown_finishes_after_a_crash_before_any_effect() {
     down(false);
 }
 
 #[test]
-fn death_after_any_effect_on_the_way_down_leaves_nothing() {
+fn teardown_finishes_after_a_crash_after_any_effect() {
     down(true);
 }
 
-/// R93, R187: what was acknowledged is carried out, though the driver dies with the answer.
 #[test]
-fn a_confirmation_outlives_its_driver() {
+fn acknowledged_edit_survives_a_crash() {
     let env = TestEnv::new(3);
     let mut run = env.drive(StartMode::Driving);
     for count in [3, 1, 2] {

@@ -1,5 +1,5 @@
-//! Laws of recovery in the real loop: what is open can be gone on with, taken back, or closed, each on its exact hash;
-//! what was turned back never goes forward again, whenever a driver dies (R105, R123, R136, R139).
+//! Resuming, rolling back and releasing open operations. Each needs its exact hash, and a rollback
+//! never goes forward again, even after a crash.
 
 use checkpoint::model::operation::{OpenOperation, OperationStatus, Outcome};
 use driver::{
@@ -30,7 +30,7 @@ fn newest(env: &TestEnv) -> OpenOperation {
     reader.operation(id).unwrap().unwrap()
 }
 
-/// Waits until the newest operation is closed, and gives it.
+/// Waits until the newest operation is closed, and returns it.
 fn closed(run: &Run, env: &TestEnv) -> OpenOperation {
     crate::support::test_env::eventually("it is closed", || newest(env).row.closed_at.is_some());
     if run.view().changed_by.as_deref() == Some("driver") {
@@ -45,10 +45,10 @@ fn starts(env: &TestEnv) -> usize {
     env.world.with(|state| state.count(CommandKind::StartBootstrap))
 }
 
-/// R93, R105, R128, R131: a failed update is one operation that goes back: written with its way back before its first
-/// effect, its inverses under the plan of the way back, and over when what served before was looked at.
+/// The operation stores its rollback target, runs the inverse steps under a separate plan, and
+/// closes once the restored nodes have been checked.
 #[test]
-fn a_failed_update_is_one_operation_that_goes_back() {
+fn failed_update_rolls_back_within_the_same_operation() {
     let env = update_env();
     let run = env.up(&[("web", 2)]);
     let before = newest(&env).row.id;
@@ -56,7 +56,7 @@ fn a_failed_update_is_one_operation_that_goes_back() {
     env.world.script(CommandKind::StartBootstrap, Some("web-1"), 50, fails);
     run.edit(&with_command(&env, "broken"));
     let done = closed(&run, &env);
-    assert_eq!(done.row.id, before.next(), "no second operation takes its place");
+    assert_eq!(done.row.id, before.next(), "no second operation is opened");
     assert_eq!(done.row.status, OperationStatus::Closed(Outcome::Compensated));
     assert_eq!(done.row.checkpoint, Ok(OperationCheckpoint::Compensated));
     assert_eq!((done.row.direction, done.row.restored), (Direction::Rollback, Some(true)));
@@ -77,32 +77,32 @@ fn a_failed_update_is_one_operation_that_goes_back() {
     env.world.assert_invariants();
 }
 
-/// Steps of the way back of an update whose first node was replaced: its successor up again, and both others down.
-const BACK: usize = 5;
+/// Effects of the rollback at which the driver is killed.
+const ROLLBACK_EFFECTS: usize = 5;
 
-/// R123, R124: whatever a driver dies at on the way back, the next one goes on back: nothing of the revision that was
-/// left is started again, and no inverse runs twice.
-fn dies_on_the_way_back(done: bool) {
-    for nth in 1..=BACK {
+/// Checks that the next driver continues the rollback. It must not start the abandoned revision
+/// again, or run an inverse step twice.
+fn crash_during_rollback(done: bool) {
+    for nth in 1..=ROLLBACK_EFFECTS {
         let env = update_env();
         let run = env.up(&[("web", 2)]);
         env.world.script(CommandKind::StartBootstrap, Some("web-1"), 1, Fault::Block);
         run.edit(&with_command(&env, "other"));
-        run.until("the first is another", |view| {
+        run.until("the first node is replaced", |view| {
             view.nodes[0].attempt == 2 && view.nodes[0].second.is_none()
         });
-        env.world.until("the second waits", |state| {
+        env.world.until("the second start is blocked", |state| {
             state.calls_for(CommandKind::StartBootstrap, "web-1").len() == 2
         });
         let operation = newest(&env).row.id;
         run.kill();
         env.world.revive();
-        // What became of the start is looked for before anything else.
+        // The new driver first inspects the outcome of the interrupted start.
         let run = env.drive(StartMode::Waiting);
         let rollback = recover(RecoveryVerb::Rollback, operation);
         env.world.kill_at(nth, done);
         run.edit(&rollback);
-        env.world.until("it dies", |state| state.dead);
+        env.world.until("the driver crashes", |state| state.dead);
         run.kill();
         env.world.revive();
         let before = starts(&env);
@@ -112,7 +112,7 @@ fn dies_on_the_way_back(done: bool) {
         assert_eq!(over.row.id, operation, "at {nth}");
         assert_eq!(over.row.status, OperationStatus::Closed(Outcome::Compensated), "at {nth}");
         assert_eq!(run.view().groups[0].command, ["serve"], "at {nth}");
-        assert!(starts(&env) <= before + 1, "at {nth}: one node of what served is made again");
+        assert!(starts(&env) <= before + 1, "at {nth}: at most one old node is recreated");
         env.world.with(|state| {
             assert_eq!(state.running(), ["web-0", "web-1"], "at {nth}");
             assert_eq!(state.leases.len(), 2, "at {nth}");
@@ -123,18 +123,17 @@ fn dies_on_the_way_back(done: bool) {
 }
 
 #[test]
-fn death_before_any_effect_of_the_way_back_goes_on_back() {
-    dies_on_the_way_back(false);
+fn rollback_continues_after_a_crash_before_any_effect() {
+    crash_during_rollback(false);
 }
 
 #[test]
-fn death_after_any_effect_of_the_way_back_doubles_nothing() {
-    dies_on_the_way_back(true);
+fn rollback_continues_after_a_crash_after_any_effect() {
+    crash_during_rollback(true);
 }
 
-/// R136, R139: only the hash of exactly this operation, this verb and this state is taken, and it is taken once.
 #[test]
-fn a_recovery_takes_its_exact_hash_only() {
+fn recovery_accepts_only_its_exact_hash_once() {
     let env = update_env();
     let run = env.up(&[("web", 1)]);
     env.world.script(CommandKind::StartBootstrap, None, 1, Fault::Block);
@@ -160,7 +159,7 @@ fn a_recovery_takes_its_exact_hash_only() {
     let hash = run.plan(&verbs[1]).unwrap().hash;
     run.apply(&verbs[1], hash).unwrap();
     let again = run.apply(&verbs[1], hash).unwrap_err();
-    // It is refused as used, and as not open once it went all the way back.
+    // The hash is refused as used, or as not open if the rollback has already finished.
     assert!(matches!(again.kind, RefusalKind::Stale | RefusalKind::Invalid), "{again:?}");
     let over = closed(&run, &env);
     assert_eq!(over.row.status, OperationStatus::Closed(Outcome::Compensated));
@@ -169,9 +168,8 @@ fn a_recovery_takes_its_exact_hash_only() {
     env.world.assert_invariants();
 }
 
-/// R107: what was interrupted is gone on with under the same operation, and what was done is not done again.
 #[test]
-fn what_is_resumed_goes_on_where_it_was() {
+fn resumed_operation_repeats_no_finished_step() {
     let env = update_env();
     let run = env.drive(StartMode::Driving);
     env.world.script(CommandKind::StartBootstrap, Some("web-1"), 1, Fault::Block);
@@ -196,10 +194,8 @@ fn what_is_resumed_goes_on_where_it_was() {
     env.world.assert_invariants();
 }
 
-/// D3: a newer declaration takes the place of operations of the groups that it changes; another one goes on as itself,
-/// with what it is taken back to.
 #[test]
-fn a_change_of_another_group_leaves_an_operation_and_its_way_back() {
+fn edit_of_another_group_keeps_an_operation_and_its_rollback_target() {
     let env = update_env();
     let run = env.up(&[("db", 2), ("web", 1)]);
     env.world.script(CommandKind::DestroyLease, Some("db-1"), 1, Fault::Block);
@@ -214,9 +210,8 @@ fn a_change_of_another_group_leaves_an_operation_and_its_way_back() {
     run.kill();
 }
 
-/// A release closes the operation where it stands; the driver goes on towards the shape under a new one.
 #[test]
-fn what_is_released_is_planned_anew() {
+fn released_operation_is_replaced_by_a_new_one() {
     let env = update_env();
     let run = env.drive(StartMode::Driving);
     env.world.script(CommandKind::StartBootstrap, None, 1, Fault::Block);
@@ -230,7 +225,7 @@ fn what_is_released_is_planned_anew() {
     run.edit(&recover(RecoveryVerb::Release, open.id));
     let over = env.journal().operation(open.id).unwrap().unwrap().row;
     assert_eq!(over.status, OperationStatus::Closed(Outcome::Interrupted));
-    assert_eq!(starts(&env), 1, "a driver that waits goes on waiting");
+    assert_eq!(starts(&env), 1, "a waiting driver sends nothing");
     run.stop();
     let run = env.drive(StartMode::Driving);
     run.converged();
@@ -239,26 +234,25 @@ fn what_is_released_is_planned_anew() {
     env.world.assert_invariants();
 }
 
-/// C10, R134: what was taken back and does not serve is held, says so in the journal, and goes on when it is resumed.
 #[test]
-fn a_way_back_that_fails_is_held_and_resumed() {
+fn failed_rollback_is_held_and_can_be_resumed() {
     let env = update_env();
     let run = env.up(&[("web", 2)]);
     env.world.script(CommandKind::CreateLease, Some("web-1"), 1, Fault::Block);
     run.edit(&with_command(&env, "other"));
-    run.until("the first is another", |view| {
+    run.until("the first node is replaced", |view| {
         view.nodes[0].attempt == 2 && view.nodes[0].second.is_none()
     });
-    // From here on nothing starts: neither the second of the new revision nor the first of the old one.
+    // From here on every start fails, for the new revision and for the old one.
     let fails = Fault::Fail(FailureClass::Invalid);
     env.world.script(CommandKind::StartBootstrap, None, 500, fails);
     env.world.open();
-    run.until("the way back is held", |view| {
+    run.until("the rollback is held", |view| {
         let code = HoldCode::RestoredHealthFailed;
         view.holds.iter().any(|hold| hold.subject == "web" && hold.code == code)
     });
     let operation = newest(&env).row.id;
-    crate::support::test_env::eventually("the journal says so", || {
+    crate::support::test_env::eventually("the hold is journaled", || {
         newest(&env).row.checkpoint == Ok(OperationCheckpoint::RestoredHealthHold)
     });
     env.world.clear_faults();
@@ -271,10 +265,9 @@ fn a_way_back_that_fails_is_held_and_resumed() {
     env.world.assert_invariants();
 }
 
-/// R120: an operation that nobody can go by holds its group before any provider is asked for it; others go on, and a
-/// release closes it where it stands.
+/// The hold begins before any provider call for that group. A release closes the operation.
 #[test]
-fn an_unreadable_operation_holds_its_group_alone() {
+fn unreadable_operation_holds_only_its_group() {
     let long = "x".repeat(300);
     let damages = [
         "UPDATE operation SET checkpoint = 'half-done' WHERE node_group = 'web'".to_owned(),
@@ -305,11 +298,11 @@ fn an_unreadable_operation_holds_its_group_alone() {
         let view = run.view();
         let hold = view.holds.iter().find(|hold| hold.subject == "web").expect(&damage);
         assert_eq!(hold.code, HoldCode::PlanningIncomplete, "{damage}");
-        let asked = env.world.with(|state| {
+        let sent = env.world.with(|state| {
             state.calls[calls..].iter().filter(|call| call.slot.to_string() == "web-0").count()
         });
-        assert_eq!(asked, 0, "{damage}");
-        // A newer declaration does not take the place of what nobody can read, here or at the next driver.
+        assert_eq!(sent, 0, "{damage}");
+        // A newer shape does not supersede an unreadable operation, even after a restart.
         run.edit(&env.declare(&[("db", 1), ("web", 2)]));
         run.stop();
         let run = env.drive(StartMode::Driving);
@@ -329,22 +322,21 @@ fn an_unreadable_operation_holds_its_group_alone() {
     }
 }
 
-/// R95: a group that is being taken back is not declared anew meanwhile, and the refusal names the holder.
 #[test]
-fn a_group_that_goes_back_is_not_declared_anew() {
+fn group_cannot_be_edited_during_its_rollback() {
     let env = update_env();
     let run = env.up(&[("web", 2)]);
     env.world.script(CommandKind::DestroyLease, Some("web-0"), 1, Fault::Block);
     let fails = Fault::Fail(FailureClass::Invalid);
     env.world.script(CommandKind::StartBootstrap, Some("web-0"), 1, fails);
     run.edit(&with_command(&env, "broken"));
-    run.until("it goes back", |view| view.changed_by.as_deref() == Some("driver"));
+    run.until("the rollback starts", |view| view.changed_by.as_deref() == Some("driver"));
     let operation = newest(&env).row.id;
     let refused = run.plan(&counts(&[("web", 1)])).unwrap_err();
     assert_eq!(refused.kind, RefusalKind::Forbidden);
     assert!(refused.message.contains(&format!("by operation {operation}")), "{refused:?}");
     run.edit(&Edit::Down);
     env.world.clear_faults();
-    run.until("a group that goes is not kept", |view| view.nodes.is_empty());
+    run.until("the group is removed", |view| view.nodes.is_empty());
     run.stop();
 }

@@ -1,4 +1,4 @@
-//! Laws of one driver and its end: a run has one, and one that is told to stop leaves a run that goes on.
+//! Graceful shutdown, and the rule that a run has only one driver.
 
 use checkpoint::store::OpenError;
 use driver::{
@@ -12,10 +12,8 @@ use crate::support::{
     world::Fault,
 };
 
-/// R189: a stop in the middle of an effect leaves a run that the next driver brings to its end; what was on its
-/// way is looked for, not repeated.
 #[test]
-fn a_stop_in_the_middle_leaves_a_run_that_goes_on() {
+fn next_driver_finishes_after_a_shutdown_during_an_effect() {
     let env = TestEnv::new(3);
     env.world.script(CommandKind::CreateLease, Some("web-0"), 1, Fault::Block);
     let run = env.drive(StartMode::Driving);
@@ -32,9 +30,8 @@ fn a_stop_in_the_middle_leaves_a_run_that_goes_on() {
     env.world.assert_invariants();
 }
 
-/// R189, R61: a stop is nobody's failure: whenever it comes, it charges no attempt.
 #[test]
-fn a_stop_charges_no_attempt() {
+fn shutdown_is_not_counted_as_a_failure() {
     let mut env = TestEnv::new(8);
     env.parallelism = 2;
     env.provider_names = vec!["fake", "spare"];
@@ -53,9 +50,8 @@ fn a_stop_charges_no_attempt() {
     env.world.assert_invariants();
 }
 
-/// R189: a run has one driver; a second is refused and does not disturb the first.
 #[test]
-fn a_run_has_one_driver() {
+fn second_driver_is_refused() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 1)]);
     let fence = run.view().driver.unwrap().fence;
@@ -79,9 +75,8 @@ fn a_run_has_one_driver() {
     env.world.assert_invariants();
 }
 
-/// Clarification 10: a driver that is gone is unavailable, whatever it is asked; what runs goes on running.
 #[test]
-fn a_driver_that_stopped_is_unavailable() {
+fn stopped_driver_is_unavailable_and_nodes_keep_running() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 2)]);
     let (handle, socket) = (run.handle.clone(), env.paths().socket());

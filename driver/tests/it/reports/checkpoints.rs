@@ -1,4 +1,5 @@
-//! A running driver journals each checkpoint of a forward operation. `rollback_checkpoints` has the others.
+//! A running driver journals each checkpoint of a forward operation. `rollback_checkpoints` has the
+//! others.
 
 use driver::{StartMode, StopReason, view::Edit};
 use reconciler_core::{

@@ -1,4 +1,4 @@
-//! Tests that a running driver reports what really happened.
+//! A running driver reports what really happened.
 
 mod checkpoints;
 mod rollback;

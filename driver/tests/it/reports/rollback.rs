@@ -38,7 +38,7 @@ fn every_probe_runs_on_every_restored_node() {
 }
 
 #[test]
-fn a_failed_probe_holds_the_group_and_keeps_the_restored_nodes() {
+fn failed_probe_holds_the_group_and_keeps_the_restored_nodes() {
     for kind in [ProbeKind::Startup, ProbeKind::Readiness] {
         let env = with_probes(HOUR_MS);
         let run = env.up(&[("web", 2)]);
@@ -52,7 +52,7 @@ fn a_failed_probe_holds_the_group_and_keeps_the_restored_nodes() {
 }
 
 #[test]
-fn a_held_rollback_repairs_its_nodes_and_finishes_once_they_pass() {
+fn held_rollback_repairs_its_nodes_and_finishes_once_they_pass() {
     let env = with_probes(100);
     let run = env.up(&[("web", 2)]);
     env.world.with(|state| state.failing.insert(ProbeKind::Startup));

@@ -16,7 +16,8 @@ use crate::support::{
     world::{Fault, ListingMode},
 };
 
-/// A driver that rolls an update back. The provider answers the destroy of the failed node with `act`.
+/// A driver that rolls an update back. The provider answers the destroy of the failed node with
+/// `act`.
 fn rolling_back(times: usize, act: Fault) -> (TestEnv, Run) {
     let env = update_env();
     let run = env.up(&[("web", 2)]);

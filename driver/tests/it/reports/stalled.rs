@@ -20,7 +20,8 @@ fn slow_retry_env() -> TestEnv {
     env
 }
 
-/// A driver whose only node is held, because its start timed out and `hide` keeps inspections from settling that.
+/// A driver whose only node is held, because its start timed out and `hide` keeps inspections from
+/// settling that.
 fn ambiguous_start(hide: fn(&mut WorldState, bool)) -> (TestEnv, Run) {
     let env = slow_retry_env();
     env.world.block(CommandKind::LookupEndpoint);
@@ -39,7 +40,7 @@ const HIDES: [fn(&mut WorldState, bool); 2] =
     [|state, hides| state.inspect_fails = hides, |state, hides| state.hides_workloads = hides];
 
 #[test]
-fn an_ambiguous_effect_is_held_until_an_inspection_settles_it() {
+fn ambiguous_effect_is_held_until_an_inspection_settles_it() {
     for hide in HIDES {
         let (env, run) = ambiguous_start(hide);
         env.world.with(|state| hide(state, false));
@@ -51,7 +52,7 @@ fn an_ambiguous_effect_is_held_until_an_inspection_settles_it() {
 }
 
 #[test]
-fn the_lease_of_an_ambiguous_effect_is_still_destroyed() {
+fn lease_of_an_ambiguous_effect_is_still_destroyed() {
     for hide in HIDES {
         let (env, run) = ambiguous_start(hide);
         run.edit(&Edit::Down);
@@ -66,7 +67,7 @@ fn the_lease_of_an_ambiguous_effect_is_still_destroyed() {
 }
 
 #[test]
-fn a_destroy_that_keeps_failing_is_held_and_still_retried() {
+fn destroy_that_keeps_failing_is_held_and_still_retried() {
     let unavailable = Fault::Fail(FailureClass::Unavailable);
     let lost = Fault::LoseResponse { done: false };
     for (act, inspect_fails) in

@@ -17,7 +17,7 @@ fn marks(env: &TestEnv, kind: CommandKind) -> Vec<StepMark> {
 }
 
 #[test]
-fn a_success_without_effect_is_not_verified() {
+fn success_without_effect_is_not_verified() {
     use CommandKind::{CancelBootstrap, CreateLease, DestroyLease, StartBootstrap};
     for kind in [CreateLease, StartBootstrap, CancelBootstrap, DestroyLease] {
         let env = TestEnv::new(1);
@@ -34,7 +34,7 @@ fn a_success_without_effect_is_not_verified() {
 }
 
 #[test]
-fn an_unconfirmed_lease_is_kept_and_verified_later() {
+fn unconfirmed_lease_is_kept_and_verified_later() {
     let env = TestEnv::new(1);
     env.world.with(|state| state.inspect_fails = true);
     let run = env.drive(StartMode::Driving);
@@ -48,7 +48,7 @@ fn an_unconfirmed_lease_is_kept_and_verified_later() {
 }
 
 #[test]
-fn a_workload_that_ends_unnoticed_while_it_settles_is_never_ready() {
+fn workload_that_ends_unnoticed_while_it_settles_is_never_ready() {
     let mut env = TestEnv::new(1);
     (env.policy.settle, env.policy.restart.attempts) = (Millis::new(1), 1);
     env.listing_period = std::time::Duration::from_hours(1);
@@ -68,7 +68,7 @@ fn a_workload_that_ends_unnoticed_while_it_settles_is_never_ready() {
 }
 
 #[test]
-fn a_provider_that_never_reports_workloads_still_converges() {
+fn provider_that_never_reports_workloads_still_converges() {
     let env = TestEnv::new(1);
     env.world.with(|state| state.hides_workloads = true);
     let run = env.up(&[("web", 1)]);

@@ -1,4 +1,4 @@
-//! Laws of letting agents in: whoever shows a token first is known to every later driver before it is welcomed.
+//! Agent admission: the first agent to present a token is journaled before it is welcomed.
 
 use std::{
     collections::BTreeMap,
@@ -30,23 +30,23 @@ use crate::support::{
     world::TIMEOUT,
 };
 
-/// How long is listened for what must not be said.
+/// How long to wait for a message that must not arrive.
 const QUIET: Duration = Duration::from_millis(150);
 
-/// One that shows a token, by its own value.
+/// A minimal agent client.
 struct Agent(BufReader<StreamOwned<ClientConnection, TcpStream>>);
 
 impl Agent {
-    /// Comes to the door with the token of the attempt that runs, as `instance`.
-    fn comes(env: &TestEnv, instance: &str) -> Self {
+    /// Connects as `instance`, with the token of the running attempt.
+    fn connect(env: &TestEnv, instance: &str) -> Self {
         let attempt = env.world.with(|state| state.leases.values().next().unwrap().attempt.uuid);
-        let told = told(env, attempt);
+        let agent_env = agent_env(env, attempt);
         let der = |text: &str| -> Vec<u8> {
             let digits = text.as_bytes().chunks(2).map(|pair| std::str::from_utf8(pair).unwrap());
             digits.map(|pair| u8::from_str_radix(pair, 16).unwrap()).collect()
         };
         let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from(der(&told[CERT_VAR]))).unwrap();
+        roots.add(CertificateDer::from(der(&agent_env[CERT_VAR]))).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
@@ -54,15 +54,15 @@ impl Agent {
             .with_root_certificates(roots)
             .with_no_client_auth();
         let name = DRIVER_NAME.try_into().unwrap();
-        let talk = ClientConnection::new(Arc::new(config), name).unwrap();
-        let stream = TcpStream::connect(&told[DRIVER_VAR]).unwrap();
-        let mut stream = StreamOwned::new(talk, stream);
+        let connection = ClientConnection::new(Arc::new(config), name).unwrap();
+        let stream = TcpStream::connect(&agent_env[DRIVER_VAR]).unwrap();
+        let mut stream = StreamOwned::new(connection, stream);
         let hello = Hello {
             version: VERSION,
             run: uuid(),
             slot: "web-0".parse().unwrap(),
-            attempt: told[ATTEMPT_VAR].parse().unwrap(),
-            token: told[TOKEN_VAR].clone(),
+            attempt: agent_env[ATTEMPT_VAR].parse().unwrap(),
+            token: agent_env[TOKEN_VAR].clone(),
             instance: instance.to_owned(),
             session: None,
         };
@@ -71,8 +71,8 @@ impl Agent {
         Self(BufReader::new(stream))
     }
 
-    /// What it is told within `time`.
-    fn hears(&mut self, time: Duration) -> Option<ToAgent> {
+    /// The next message, if one arrives within `time`.
+    fn receive(&mut self, time: Duration) -> Option<ToAgent> {
         self.0.get_ref().sock.set_read_timeout(Some(time)).unwrap();
         let mut line = String::new();
         match self.0.read_line(&mut line) {
@@ -87,9 +87,9 @@ impl Agent {
         }
     }
 
-    /// True if it is let in.
+    /// Returns true if the driver welcomes this agent, and false if it refuses it permanently.
     fn is_welcome(&mut self) -> bool {
-        match self.hears(TIMEOUT) {
+        match self.receive(TIMEOUT) {
             Some(ToAgent::Welcome(welcome)) => welcome.session == SessionId::new(1),
             Some(ToAgent::Refused { again: false, .. }) => false,
             other => panic!("{other:?}"),
@@ -97,16 +97,16 @@ impl Agent {
     }
 }
 
-/// What a node is told for its agent.
-fn told(env: &TestEnv, attempt: Uuid) -> BTreeMap<&'static str, String> {
+/// The environment variables that a node gets for its agent.
+fn agent_env(env: &TestEnv, attempt: Uuid) -> BTreeMap<&'static str, String> {
     let secrets = env.agents.as_ref().unwrap();
-    eventually("the door is open", || secrets.grants().is_some());
+    eventually("the agent listener is open", || secrets.grants().is_some());
     let grants: Arc<Grants> = secrets.grants().unwrap();
     let slot = "web-0".parse().unwrap();
     grants.env(&slot, attempt, Fence::new(1), (&BootSpec::default(), &BTreeMap::new()))
 }
 
-/// A run of one node that waits for its agent.
+/// Declares one node and waits until it is waiting for its agent.
 fn waiting(env: &TestEnv, run: &Run) {
     run.edit(&env.declare(&[("web", 1)]));
     run.until("it waits for its agent", |view| {
@@ -114,60 +114,59 @@ fn waiting(env: &TestEnv, run: &Run) {
     });
 }
 
-/// A run whose journal writes nothing any more, and the first agent of its node: folded, and not written down.
-fn entering() -> (TestEnv, WriteGate, Run, Agent) {
+/// A run with a blocked journal, and a first agent whose join is in memory but not on disk.
+fn join_pending() -> (TestEnv, WriteGate, Run, Agent) {
     let mut env = TestEnv::new(1);
     env.join_by_agents();
     let gate = WriteGate::default();
     let run = env.drive_custom(|options| gate.driver(options));
     waiting(&env, &run);
     gate.close();
-    let first = Agent::comes(&env, "first");
+    let first = Agent::connect(&env, "first");
     has_joined(&run);
     (env, gate, run, first)
 }
 
 fn has_joined(run: &Run) {
-    run.until("its agent is folded", |view| {
+    run.until("the agent has joined", |view| {
         view.events.iter().any(|event| event.text == "the agent joined")
     });
 }
 
-/// P2: nobody is welcomed whose seal is not on disk; where the driver dies before that, the next one lets one in.
+/// If the driver dies before the join is on disk, the token is still unused for the next driver.
 #[test]
-fn a_welcome_waits_for_the_journal() {
-    let (mut env, _valve, run, mut first) = entering();
-    // One that shows the same token meanwhile waits as well.
-    let mut second = Agent::comes(&env, "second");
-    assert_eq!(first.hears(QUIET), None, "it was let in before that was written down");
-    assert_eq!(second.hears(QUIET), None);
+fn welcome_waits_for_the_journal() {
+    let (mut env, _valve, run, mut first) = join_pending();
+    // A second agent with the same token waits too.
+    let mut second = Agent::connect(&env, "second");
+    assert_eq!(first.receive(QUIET), None, "welcomed before the join was journaled");
+    assert_eq!(second.receive(QUIET), None);
     run.kill();
-    // Its end closes the connection, or turns it away for now first; which of both is a race that does not matter.
-    let told = first.hears(TIMEOUT);
-    let is_left = matches!(told, None | Some(ToAgent::Refused { again: true, .. }));
-    assert!(is_left, "the driver is dead: {told:?}");
+    // The dying driver either closes the connection or first refuses the agent temporarily.
+    let message = first.receive(TIMEOUT);
+    let is_disconnected = matches!(message, None | Some(ToAgent::Refused { again: true, .. }));
+    assert!(is_disconnected, "the driver is dead: {message:?}");
 
     env.join_by_agents();
     let gate = WriteGate::default();
     let run = env.drive_custom(|options| gate.driver(options));
-    let mut second = Agent::comes(&env, "second");
-    assert!(second.is_welcome(), "nobody was there before");
-    assert!(!Agent::comes(&env, "first").is_welcome(), "the token was used");
-    // One that comes back while nothing can be written is known, and waits for nothing.
+    let mut second = Agent::connect(&env, "second");
+    assert!(second.is_welcome(), "the token was still unused");
+    assert!(!Agent::connect(&env, "first").is_welcome(), "the token was used");
+    // A known agent that reconnects does not wait for the journal.
     gate.close();
-    assert!(Agent::comes(&env, "second").is_welcome());
+    assert!(Agent::connect(&env, "second").is_welcome());
     gate.open();
     run.stop();
     env.world.assert_invariants();
 }
 
-/// Of two that show one token while the journal is slow the first is let in, and the other turned away for good.
 #[test]
-fn who_comes_second_waits_for_what_becomes_of_the_first() {
-    let (env, gate, run, mut first) = entering();
-    let mut others = ["second", "first"].map(|instance| Agent::comes(&env, instance));
+fn second_agent_with_the_same_token_waits_and_is_refused() {
+    let (env, gate, run, mut first) = join_pending();
+    let mut others = ["second", "first"].map(|instance| Agent::connect(&env, instance));
     for other in &mut others {
-        assert_eq!(other.hears(QUIET), None);
+        assert_eq!(other.receive(QUIET), None);
     }
     gate.open();
     assert!(first.is_welcome());
@@ -176,9 +175,9 @@ fn who_comes_second_waits_for_what_becomes_of_the_first() {
     env.world.assert_invariants();
 }
 
-/// A door that cannot be opened starts nobody who would have no driver to come to; it is tried again, and the rest goes on.
+/// No node is started while its agent would have nothing to connect to.
 #[test]
-fn a_door_that_cannot_be_opened_is_tried_again() {
+fn listener_that_fails_to_open_is_retried() {
     let mut env = TestEnv::new(1);
     env.join_by_agents();
     let identity = env.paths().agents();
@@ -191,6 +190,6 @@ fn a_door_that_cannot_be_opened_is_tried_again() {
     run.until("it waits for its agent", |view| {
         view.nodes.first().is_some_and(|node| node.reason.contains("agent"))
     });
-    assert!(Agent::comes(&env, "first").is_welcome());
+    assert!(Agent::connect(&env, "first").is_welcome());
     run.stop();
 }

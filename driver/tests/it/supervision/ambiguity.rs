@@ -1,4 +1,4 @@
-//! Laws of doubt in the real loop: unknown outcomes are adopted, absence needs proof, and whoever is stale holds.
+//! Ambiguous outcomes: resources are adopted, absence needs proof, and a stale driver holds.
 
 use driver::{StartMode, view::Edit};
 use reconciler_core::{effect::CommandKind, hold::HoldCode, id::Fence};
@@ -8,9 +8,8 @@ use crate::support::{
     world::{Fault, ListingMode},
 };
 
-/// C2, R68, D7: a create that happened although its answer was lost is adopted; it is never made twice.
 #[test]
-fn a_create_of_unknown_outcome_is_adopted() {
+fn create_with_a_lost_response_is_adopted() {
     let env = TestEnv::new(2);
     env.world.script(
         CommandKind::CreateLease,
@@ -25,9 +24,8 @@ fn a_create_of_unknown_outcome_is_adopted() {
     env.world.assert_invariants();
 }
 
-/// C2: a create that did not happen is made once more, as the same attempt and with the same key.
 #[test]
-fn a_create_that_did_not_happen_is_made_with_the_same_key() {
+fn create_without_effect_is_retried_with_the_same_key() {
     let env = TestEnv::new(2);
     env.world.script(
         CommandKind::CreateLease,
@@ -43,9 +41,8 @@ fn a_create_that_did_not_happen_is_made_with_the_same_key() {
     env.world.assert_invariants();
 }
 
-/// R67, R68: whichever effect loses its answer, done or not, the node comes up once.
 #[test]
-fn no_lost_answer_keeps_a_node_from_coming_up() {
+fn node_starts_despite_any_lost_response() {
     for kind in [
         CommandKind::LookupEndpoint,
         CommandKind::StartBootstrap,
@@ -63,9 +60,8 @@ fn no_lost_answer_keeps_a_node_from_coming_up() {
     }
 }
 
-/// R68, R69, D8: also while deleting; nothing is left, and nothing is forgotten before it is gone.
 #[test]
-fn no_lost_answer_keeps_a_node_from_going() {
+fn node_is_deleted_despite_any_lost_response() {
     for kind in [CommandKind::CancelBootstrap, CommandKind::DestroyLease] {
         for done in [false, true] {
             let env = TestEnv::new(2);
@@ -81,10 +77,10 @@ fn no_lost_answer_keeps_a_node_from_going() {
     }
 }
 
-/// C1, P1, D6: ten ready nodes, and a provider that claims to have none. The group is held, the event is told
-/// once, no effect goes out; when the provider comes to its senses the hold ends by itself.
+/// The event is logged once and no effect is sent. The hold ends by itself when the listing
+/// recovers.
 #[test]
-fn an_empty_listing_is_not_believed() {
+fn suddenly_empty_listing_holds_the_group() {
     let env = TestEnv::new(10);
     let run = env.up(&[("web", 10)]);
     let calls = env.world.with(|state| {
@@ -96,10 +92,10 @@ fn an_empty_listing_is_not_believed() {
         view.holds.iter().any(|hold| hold.subject == "web" && implausible(hold.code))
     });
     let listings = env.world.with(|state| state.listings);
-    env.world.until("it is listed", |state| state.listings >= listings + 4);
+    env.world.until("more listings", |state| state.listings >= listings + 4);
     let view = run.view();
-    let told = view.events.iter().filter(|event| event.text.contains("suddenly missing"));
-    assert_eq!(told.map(|event| event.count).collect::<Vec<_>>(), [1]);
+    let logged = view.events.iter().filter(|event| event.text.contains("suddenly missing"));
+    assert_eq!(logged.map(|event| event.count).collect::<Vec<_>>(), [1]);
     env.world.with(|state| state.listing = ListingMode::Accurate);
     run.until("the hold ends", |view| view.holds.is_empty());
     run.converged();
@@ -108,44 +104,41 @@ fn an_empty_listing_is_not_believed() {
     env.world.assert_invariants();
 }
 
-/// C1: a listing that fails changes nothing and says so.
 #[test]
-fn a_listing_that_fails_changes_nothing() {
+fn failed_listing_changes_nothing() {
     let env = TestEnv::new(3);
     let run = env.up(&[("web", 3)]);
     let calls = env.world.with(|state| {
         state.listing = ListingMode::Failing;
         state.calls.len()
     });
-    run.until("the trouble is shown", |view| view.providers[0].trouble.is_some());
+    run.until("the provider error is reported", |view| view.providers[0].trouble.is_some());
     let listings = env.world.with(|state| state.listings);
-    env.world.until("it is listed", |state| state.listings >= listings + 3);
+    env.world.until("more listings", |state| state.listings >= listings + 3);
     assert_eq!(run.view().ready, 3);
     env.world.with(|state| state.listing = ListingMode::Accurate);
-    run.until("the trouble is over", |view| view.providers[0].trouble.is_none());
+    run.until("the provider error is cleared", |view| view.providers[0].trouble.is_none());
     assert_eq!(env.world.with(|state| state.calls.len()), calls);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// D6: what is gone by its own id is gone, however much of it: proven losses are replaced.
 #[test]
-fn a_loss_that_is_proven_by_id_is_replaced() {
+fn nodes_confirmed_gone_by_inspection_are_replaced() {
     let env = TestEnv::new(10);
     let run = env.up(&[("web", 10)]);
     env.world.with(|state| state.leases.clear());
     let again =
         |state: &crate::support::world::WorldState| state.count(CommandKind::CreateLease) == 20;
-    env.world.until("all are made anew", again);
+    env.world.until("all nodes are recreated", again);
     run.converged();
     assert_eq!(env.world.with(|state| state.leases.len()), 10);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// C16, D11: a lease that carries a newer fence holds its slot; it is not touched, not even to go.
 #[test]
-fn a_newer_fence_is_not_touched() {
+fn lease_with_a_newer_fence_is_not_touched() {
     let env = TestEnv::new(3);
     let run = env.up(&[("web", 2)]);
     env.world.with(|state| {
@@ -156,24 +149,23 @@ fn a_newer_fence_is_not_touched() {
         view.holds.iter().any(|hold| hold.code == HoldCode::NewerFence)
     });
     run.edit(&Edit::Down);
-    env.world.until("the other goes", |state| state.leases.len() == 1);
+    env.world.until("the other node is destroyed", |state| state.leases.len() == 1);
     let listings = env.world.with(|state| state.listings);
-    env.world.until("it is listed", |state| state.listings >= listings + 3);
+    env.world.until("more listings", |state| state.listings >= listings + 3);
     assert_eq!(env.world.with(|state| state.running()), ["web-1"]);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// C16: the first thing that a driver does with a run is to look; what was made meanwhile is not made again.
 #[test]
-fn a_driver_that_takes_over_looks_first() {
+fn new_driver_adopts_existing_nodes() {
     let env = TestEnv::new(2);
     env.up(&[("web", 2)]).kill();
     let calls = env.world.with(|state| state.calls.len());
     let run = env.drive(StartMode::Driving);
     run.converged();
     let listings = env.world.with(|state| state.listings);
-    env.world.until("it is listed", |state| state.listings >= listings + 2);
+    env.world.until("more listings", |state| state.listings >= listings + 2);
     assert_eq!(env.world.with(|state| state.calls.len()), calls);
     run.stop();
     env.world.assert_invariants();

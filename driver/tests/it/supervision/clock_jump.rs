@@ -7,7 +7,7 @@ use reconciler_core::effect::CommandKind;
 use crate::support::updates::{update_env, with_command};
 
 #[test]
-fn a_forward_jump_expires_neither_an_update_nor_its_effects() {
+fn forward_jump_expires_neither_an_update_nor_its_effects() {
     for blocked in [CommandKind::CreateLease, CommandKind::StartBootstrap] {
         let env = update_env();
         let run = env.up(&[("web", 2)]);

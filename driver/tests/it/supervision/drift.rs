@@ -1,4 +1,4 @@
-//! Laws of drift, brakes and upgrades in the real loop.
+//! Drift, mass failures, and upgrades of the driver itself.
 
 use std::sync::Arc;
 
@@ -36,16 +36,15 @@ fn effects(env: &TestEnv) -> usize {
     env.world.with(|state| state.calls.len())
 }
 
-/// Waits until two more listings came in and nothing is left to do with them.
+/// Waits for two more complete listings, and until nothing is due.
 fn after_listings(env: &TestEnv, run: &Run) {
     let before = env.world.with(|state| state.listings);
     env.world.until("more listings", |state| state.listings >= before + 3);
     run.until("quiet", |view| view.due.is_none());
 }
 
-/// R160: a second lease of one attempt is told, refuses plans of its group alone, and ends with its cause.
 #[test]
-fn one_identity_in_two_places_is_refused_until_it_ends() {
+fn duplicate_lease_blocks_plans_of_its_group_until_removed() {
     let env = TestEnv::new(5);
     let run = env.up(&[("db", 1), ("web", 2)]);
     let calls = effects(&env);
@@ -59,16 +58,16 @@ fn one_identity_in_two_places_is_refused_until_it_ends() {
         (view.holds[0].subject.as_str(), view.holds[0].code),
         ("web-0", HoldCode::DuplicateIdentity)
     );
-    let told = drift(&view, DriftKind::DuplicateIdentity).unwrap();
-    assert_eq!((told.subject.as_str(), told.repair), ("web-0", Repair::Refused));
-    assert!(told.found.contains("a-second-one"), "{}", told.found);
+    let reported = drift(&view, DriftKind::DuplicateIdentity).unwrap();
+    assert_eq!((reported.subject.as_str(), reported.repair), ("web-0", Repair::Refused));
+    assert!(reported.found.contains("a-second-one"), "{}", reported.found);
 
     let refusal = run.plan(&counts(&[("web", 3)])).unwrap_err();
     assert_eq!(refusal.kind, RefusalKind::Forbidden);
     assert!(refusal.message.contains("web-0: duplicate-identity"), "{}", refusal.message);
     assert_eq!(refusal.hint.as_deref(), Some("levelhead explain web-0"));
     run.plan(&counts(&[("db", 2)])).unwrap();
-    assert_eq!(effects(&env), calls, "nothing is chosen, nothing is ended");
+    assert_eq!(effects(&env), calls, "neither lease is touched");
 
     env.world.with(|state| state.leases.remove("a-second-one"));
     run.until("the hold ends", |view| view.holds.is_empty() && view.drift.is_empty());
@@ -77,27 +76,29 @@ fn one_identity_in_two_places_is_refused_until_it_ends() {
     run.stop();
 }
 
-/// R162: a provider that cannot be listed is told, in plans as well, and the run does not count as converged.
 #[test]
-fn nothing_is_claimed_of_a_provider_that_cannot_be_seen() {
+fn unlistable_provider_is_drift_and_prevents_convergence() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 2)]);
     assert_eq!(run.view().drift, []);
     env.world.with(|state| state.listing = ListingMode::Failing);
-    run.until("it is told", |view| drift(view, DriftKind::Unobserved).is_some());
+    run.until("the drift is reported", |view| drift(view, DriftKind::Unobserved).is_some());
     assert_eq!(run.view().state, RunState::Converging);
     let plan = run.plan(&Edit::None).unwrap();
     assert_eq!(plan.drift.len(), 1);
-    assert!(plan.drift[0].line().contains("nothing can be seen"), "{}", plan.drift[0].line());
+    assert!(
+        plan.drift[0].line().contains("the backend is unreachable"),
+        "{}",
+        plan.drift[0].line()
+    );
     env.world.with(|state| state.listing = ListingMode::Accurate);
     run.converged();
     run.stop();
     env.world.assert_invariants();
 }
 
-/// C9: a listing that claims that every workload has ended replaces nothing: the looks say otherwise.
 #[test]
-fn a_lying_listing_replaces_nothing() {
+fn listing_that_wrongly_reports_exits_replaces_nothing() {
     let env = TestEnv::new(10);
     let run = env.up(&[("web", 10)]);
     let calls = effects(&env);
@@ -114,9 +115,8 @@ fn a_lying_listing_replaces_nothing() {
     env.world.assert_invariants();
 }
 
-/// D6: a mass of workloads that really ended, and of which only listings tell, is replaced once looks prove it.
 #[test]
-fn a_mass_that_looks_prove_is_replaced() {
+fn mass_exit_confirmed_by_inspection_is_replaced() {
     let env = TestEnv::new(10);
     env.world.with(|state| state.watched = false);
     let run = env.up(&[("web", 10)]);
@@ -132,8 +132,9 @@ fn a_mass_that_looks_prove_is_replaced() {
     env.world.assert_invariants();
 }
 
-/// Writes the journal as a version before this one would have: other digests, another version number.
-fn write_before(env: &TestEnv) {
+/// Rewrites the journal as an earlier version would have written it, with other digests and another
+/// revision version.
+fn downgrade_journal(env: &TestEnv) {
     let claim = OwnerClaim {
         run: uuid(),
         name: "local".parse().unwrap(),
@@ -168,15 +169,15 @@ fn write_before(env: &TestEnv) {
     }
 }
 
-/// C13: a driver whose digests are of another version takes the run over and touches no node; what it brought up
-/// is journaled in its own form, and a spec that did change is replaced as ever.
+/// The new driver rewrites the digests in its own version. A spec that really changed is still
+/// replaced.
 #[test]
-fn an_upgrade_alone_touches_no_node() {
+fn driver_upgrade_replaces_no_node() {
     let mut env = TestEnv::new(3);
     let run = env.up(&[("web", 2)]);
     run.stop();
     let calls = effects(&env);
-    write_before(&env);
+    downgrade_journal(&env);
 
     let run = env.drive(StartMode::Driving);
     run.edit(&env.declare(&[("web", 2)]));
@@ -192,14 +193,14 @@ fn an_upgrade_alone_touches_no_node() {
     });
     run.stop();
 
-    write_before(&env);
+    downgrade_journal(&env);
     let run = env.drive(StartMode::Driving);
     env.policy.max_lost_per_pass = Some(2);
     let Edit::File { shape, .. } = env.declare(&[("web", 2)]) else { unreachable!() };
     let mut json = serde_json::to_value(&shape).unwrap();
     json["groups"]["web"]["spec"]["boot"]["command"] = serde_json::json!(["serve", "--new"]);
     let shape = serde_json::from_value(json).unwrap();
-    // The client's digest is that of another version; the driver makes its own.
+    // The driver ignores the client's outdated digest and computes its own.
     run.edit(&Edit::File { shape: Box::new(shape), digest: "new".to_owned() });
     run.until("both are replaced", |view| view.nodes.iter().all(|n| n.attempt == 2 && n.ready));
     run.stop();

@@ -1,5 +1,5 @@
-//! Laws of failure in the real loop: backoff and holds outlive the driver, a crash in a provider stays its own,
-//! an end of a workload is noticed whoever tells of it.
+//! Failures: backoff and holds survive a restart, provider panics are contained, and every exit is
+//! noticed.
 
 use std::time::Duration;
 
@@ -19,10 +19,10 @@ use crate::support::{
     world::{Fault, ListingMode},
 };
 
-/// R61, D5, C6: the time of the next try is computed once, stored, and the same after a restart; nothing is tried
-/// before it, and the siblings do not wait for it.
+/// The retry time is computed once and stored. Nothing is retried before it, and other nodes do not
+/// wait for it.
 #[test]
-fn a_backoff_outlives_its_driver() {
+fn backoff_survives_a_driver_restart() {
     let mut env = TestEnv::new(3);
     env.policy.restart.initial = Millis::from_secs(3_600);
     env.policy.restart.cap = Millis::from_secs(7_200);
@@ -40,7 +40,7 @@ fn a_backoff_outlives_its_driver() {
 
     let run = env.drive(StartMode::Driving);
     let listings = env.world.with(|state| state.listings);
-    env.world.until("it is listed", |state| state.listings >= listings + 3);
+    env.world.until("more listings", |state| state.listings >= listings + 3);
     let after = run.node("web-1");
     assert_eq!((after.due, after.failures), (before.due, 1));
     assert_eq!(env.world.with(|state| state.calls_for(CommandKind::CreateLease, "web-1").len()), 1);
@@ -54,9 +54,8 @@ fn a_backoff_outlives_its_driver() {
     env.world.assert_invariants();
 }
 
-/// P6: that only a person can lead on is said of what was looked at, never of what an earlier driver left behind.
 #[test]
-fn a_run_is_not_called_held_before_it_was_looked_at() {
+fn run_is_not_reported_as_held_before_the_first_listing() {
     let mut env = TestEnv::new(1);
     env.policy.restart.attempts = 1;
     env.world.script(CommandKind::CreateLease, None, 100, Fault::Fail(FailureClass::TimedOut));
@@ -78,10 +77,8 @@ fn held(run: &Run, slot: &str) -> bool {
     run.view().holds.iter().any(|h| h.subject == slot && h.code == HoldCode::CrashLoop)
 }
 
-/// R12, P6: a node that fails for ever is held after its attempts, across a restart, and the others are ready.
-/// Nothing but the hash that the hold prints releases it, and then it goes on.
 #[test]
-fn a_crash_loop_is_held_until_exactly_it_is_released() {
+fn crash_loop_is_held_until_released_with_its_hash() {
     let mut env = TestEnv::new(3);
     env.policy.restart.attempts = 3;
     let failure = Fault::Fail(FailureClass::TimedOut);
@@ -104,7 +101,7 @@ fn a_crash_loop_is_held_until_exactly_it_is_released() {
     assert!(way_out.ends_with(&format!("release web-1 --confirm {}", shown.hash)), "{way_out}");
     let refusal = release(Some(PlanHash::of(b"another"))).unwrap_err();
     assert_eq!(refusal.kind, RefusalKind::Stale);
-    assert!(held(&run, "web-1"), "neither a look nor a wrong hash releases");
+    assert!(held(&run, "web-1"), "a preview or a wrong hash must not release the hold");
 
     assert!(release(Some(shown.hash)).unwrap().released);
     run.converged();
@@ -113,14 +110,15 @@ fn a_crash_loop_is_held_until_exactly_it_is_released() {
     env.world.assert_invariants();
 }
 
-/// D13: a panic in a provider is the failure of that effect alone; what it made before is not forgotten.
-fn panics(kind: CommandKind, done: bool) {
+/// Checks that a provider panic fails only that effect, and that anything it created is still
+/// tracked.
+fn check_panic(kind: CommandKind, done: bool) {
     let mut env = TestEnv::new(3);
     env.listing_period = Duration::from_hours(1);
     env.world.script(kind, Some("web-1"), 1, Fault::Panic { done });
     let run = env.up(&[("web", 3)]);
     assert!(run.view().events.iter().any(|event| event.subject == "web-1"
-        && event.text.contains("crashed: as it is written in the script")));
+        && event.text.contains("crashed: scripted fault")));
     for sibling in ["web-0", "web-2"] {
         assert_eq!(run.node(sibling).attempt, 1);
     }
@@ -130,30 +128,29 @@ fn panics(kind: CommandKind, done: bool) {
 }
 
 #[test]
-fn a_panic_before_the_lease_is_the_failure_of_one_node() {
-    panics(CommandKind::CreateLease, false);
+fn panic_before_the_lease_fails_one_node() {
+    check_panic(CommandKind::CreateLease, false);
 }
 
 #[test]
-fn a_panic_after_the_lease_leaks_nothing() {
-    panics(CommandKind::CreateLease, true);
+fn panic_after_the_lease_leaks_nothing() {
+    check_panic(CommandKind::CreateLease, true);
 }
 
 #[test]
-fn a_panic_in_a_bootstrap_is_the_failure_of_one_node() {
+fn panic_during_bootstrap_fails_one_node() {
     for done in [false, true] {
-        panics(CommandKind::StartBootstrap, done);
-        panics(CommandKind::BootstrapConvergenceObserved, done);
+        check_panic(CommandKind::StartBootstrap, done);
+        check_panic(CommandKind::BootstrapConvergenceObserved, done);
     }
 }
 
-/// R49: an end that is reported, or seen in a listing, is followed by a replacement: a new attempt, no second
-/// lease beside the old one.
-fn replaced(env: &TestEnv, run: &Run) {
+/// Checks that `web-1` is replaced by a new attempt, and that its old lease is gone.
+fn assert_replaced(env: &TestEnv, run: &Run) {
     let again = |state: &crate::support::world::WorldState| {
         state.calls_for(CommandKind::CreateLease, "web-1").len() == 2
     };
-    env.world.until("it is made anew", again);
+    env.world.until("the node is recreated", again);
     run.converged();
     assert_eq!(run.node("web-1").attempt, 2);
     env.world.with(|state| {
@@ -162,35 +159,32 @@ fn replaced(env: &TestEnv, run: &Run) {
     });
 }
 
-/// SP3, section 4: an end that is reported needs no listing.
 #[test]
-fn an_exit_that_is_reported_is_followed_at_once() {
+fn reported_exit_is_repaired_without_a_listing() {
     let mut env = TestEnv::new(3);
     env.listing_period = Duration::from_hours(1);
     let run = env.up(&[("web", 3)]);
     env.world.exit("web-1", 1);
-    replaced(&env, &run);
+    assert_replaced(&env, &run);
     assert_eq!(env.world.with(|state| state.listings), 1);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// R47: with every event lost, the listing tells.
 #[test]
-fn an_exit_that_nobody_reports_is_seen_in_the_listing() {
+fn unreported_exit_is_found_by_a_listing() {
     let env = TestEnv::new(3);
     env.world.with(|state| state.watched = false);
     let run = env.up(&[("web", 3)]);
     env.world.exit("web-1", 1);
-    replaced(&env, &run);
+    assert_replaced(&env, &run);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// C1, clarification 11: an end that nobody saw, because no driver ran, is found at the start: in the listing,
-/// or where that does not tell, by the watch.
+/// The listing finds the exit, or the watch does if the listing has no workload states.
 #[test]
-fn an_exit_without_a_driver_is_found_at_the_start() {
+fn exit_while_no_driver_ran_is_found_at_startup() {
     for (watched, listing) in [(false, ListingMode::Accurate), (true, ListingMode::LeasesOnly)] {
         let mut env = TestEnv::new(3);
         env.listing_period = Duration::from_hours(1);
@@ -198,7 +192,7 @@ fn an_exit_without_a_driver_is_found_at_the_start() {
         env.up(&[("web", 3)]).stop();
         env.world.exit("web-1", 137);
         let run = env.drive(StartMode::Driving);
-        replaced(&env, &run);
+        assert_replaced(&env, &run);
         run.stop();
         env.world.assert_invariants();
     }

@@ -1,4 +1,4 @@
-//! Guardrails at the driver: every face meets them, because the driver itself judges (P3, P6).
+//! The driver itself enforces guardrails, so they apply to every front end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use reconciler_core::desired::{Demand, GuardedAction, Guardrail};
 
 use crate::support::test_env::{Run, TestEnv, counts, source};
 
-fn rail(group: &str) -> Guardrail {
+fn guardrail(group: &str) -> Guardrail {
     Guardrail {
         group: Some(group.parse().unwrap()),
         deny: BTreeSet::new(),
@@ -20,22 +20,22 @@ fn rail(group: &str) -> Guardrail {
     }
 }
 
-/// A driver with two groups under these guardrails.
-fn guarded(rails: &[Guardrail]) -> (TestEnv, Run) {
+/// Starts a driver with two groups and these guardrails.
+fn guarded(guardrails: &[Guardrail]) -> (TestEnv, Run) {
     let env = TestEnv::new(8);
     let run = env.drive(StartMode::Driving);
     let Edit::File { shape, digest } = env.declare(&[("db", 2), ("web", 3)]) else {
         panic!("a declaration is a file");
     };
-    run.edit(&Edit::File { shape: Box::new(shape.guarded(rails.to_vec())), digest });
+    run.edit(&Edit::File { shape: Box::new(shape.guarded(guardrails.to_vec())), digest });
     run.converged();
     (env, run)
 }
 
 #[test]
-fn what_is_denied_is_refused_by_plan_and_apply() {
-    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..rail("db") };
-    let few = Guardrail { max_destroy: Some(1), ..rail("web") };
+fn denied_actions_are_refused() {
+    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..guardrail("db") };
+    let few = Guardrail { max_destroy: Some(1), ..guardrail("web") };
     let (env, run) = guarded(&[deny, few]);
     for (edit, word) in [
         (counts(&[("db", 1)]), "denies `destroy`"),
@@ -49,12 +49,12 @@ fn what_is_denied_is_refused_by_plan_and_apply() {
         assert!(refusal.message.ends_with("it holds the accounts"), "its reason, verbatim");
         assert!(refusal.hint.is_some());
     }
-    // What no guardrail is about goes its way, and a live edit keeps them.
+    // Other edits are allowed, and a live edit keeps the guardrails.
     run.edit(&counts(&[("web", 2)]));
     run.converged();
     assert!(run.plan(&counts(&[("db", 0)])).is_err());
     run.stop();
-    // They are journaled with the shape.
+    // Guardrails are journaled with the shape, so they survive a restart.
     let run = env.drive(StartMode::Driving);
     run.converged();
     assert!(run.plan(&Edit::Down).is_err());
@@ -63,12 +63,12 @@ fn what_is_denied_is_refused_by_plan_and_apply() {
 }
 
 #[test]
-fn a_name_that_is_wanted_must_be_typed_whoever_applies() {
-    let name = Guardrail { confirm: Some(Demand::Name), ..rail("db") };
+fn required_name_must_be_typed_by_every_client() {
+    let name = Guardrail { confirm: Some(Demand::Name), ..guardrail("db") };
     let (env, run) = guarded(&[name]);
     let edit = counts(&[("db", 1)]);
     let plan = run.plan(&edit).unwrap();
-    let demand = plan.demand.clone().expect("the plan tells what is wanted");
+    let demand = plan.demand.clone().expect("the plan asks for a confirmation");
     assert_eq!((demand.confirm.as_str(), demand.name.as_str()), ("name", "db"));
     assert_eq!(demand.reasons, ["it holds the accounts"]);
     let client = run.client();
@@ -91,12 +91,11 @@ fn a_name_that_is_wanted_must_be_typed_whoever_applies() {
     env.world.assert_invariants();
 }
 
-/// A lost node comes back, and what a person confirmed goes on, whatever the guardrails say of new wishes.
 #[test]
-fn what_was_confirmed_is_kept_without_asking() {
+fn guardrails_do_not_block_repairs() {
     let deny = Guardrail {
-        deny: GuardedAction::ALL.into_iter().filter(|deed| deed.takes()).collect(),
-        ..rail("web")
+        deny: GuardedAction::ALL.into_iter().filter(|action| action.takes()).collect(),
+        ..guardrail("web")
     };
     let (env, run) = guarded(&[deny]);
     let before: BTreeMap<_, _> =

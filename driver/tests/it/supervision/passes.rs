@@ -1,5 +1,5 @@
-//! Laws of the pass in the real loop: what is declared is reached, what is reached costs nothing, and nothing
-//! waits for anything that it has no need of.
+//! Reconciliation passes: the declared shape is reached, a converged run costs nothing, and slow
+//! calls block nothing else.
 
 use checkpoint::model::operation::{OperationRow, OperationStatus, Outcome};
 use reconciler_core::{
@@ -14,9 +14,8 @@ use crate::support::{
     world::Fault,
 };
 
-/// R50, R51: what is declared is reached, one effect of each kind per node, and the operations are closed.
 #[test]
-fn a_declared_shape_is_reached() {
+fn declared_shape_is_reached() {
     let env = TestEnv::new(5);
     let run = env.up(&[("db", 2), ("web", 3)]);
     let slots = ["db-0", "db-1", "web-0", "web-1", "web-2"];
@@ -41,10 +40,10 @@ fn a_declared_shape_is_reached() {
     env.world.assert_invariants();
 }
 
-/// P2, R64, R93: whatever the provider sees stands in the journal as pending at that instant, and as verified in
-/// the end. The world looks itself, at every effect of every test here.
+/// `World::enter` checks at every effect, in every test, that its step is journaled as pending.
+/// This test adds that each step ends as verified.
 #[test]
-fn every_effect_has_its_intent_on_disk_before_it() {
+fn intent_is_journaled_before_every_effect() {
     let env = TestEnv::new(3);
     let run = env.up(&[("web", 3)]);
     run.edit(&counts(&[("web", 1)]));
@@ -61,11 +60,8 @@ fn every_effect_has_its_intent_on_disk_before_it() {
     env.world.assert_invariants();
 }
 
-/// R76: what is wanted is looked at, planned and written down before anything is sent; what became of each effect is
-/// written before its operation ends, and that ends last. That a look and the intent come before each effect, the world
-/// itself sees to.
 #[test]
-fn a_change_goes_through_its_steps_in_order() {
+fn steps_run_between_the_open_and_close_of_their_operation() {
     let env = TestEnv::new(3);
     let run = env.up(&[("db", 1), ("web", 2)]);
     let closed = |row: &OperationRow| row.closed_at.is_some();
@@ -87,9 +83,8 @@ fn a_change_goes_through_its_steps_in_order() {
     env.world.assert_invariants();
 }
 
-/// R73, section 4: a steady fleet is listed again and again, and that makes no pass and not one byte.
 #[test]
-fn a_steady_fleet_costs_no_pass_and_no_byte() {
+fn converged_run_causes_no_pass_and_no_write() {
     let env = TestEnv::new(4);
     let run = env.up(&[("web", 4)]);
     eventually("the journal knows that all are dormant", || {
@@ -99,7 +94,7 @@ fn a_steady_fleet_costs_no_pass_and_no_byte() {
     let (bytes, pass) = (env.bytes(), run.view().pass);
     let (calls, listings) = env.world.with(|state| (state.calls.len(), state.listings));
     for round in 1..=4 {
-        env.world.until("it is listed", |state| state.listings >= listings + 2 * round);
+        env.world.until("more listings", |state| state.listings >= listings + 2 * round);
         assert!(run.plan(&driver::view::Edit::None).unwrap().empty);
     }
     assert_eq!(run.view().pass, pass);
@@ -109,17 +104,16 @@ fn a_steady_fleet_costs_no_pass_and_no_byte() {
     env.world.assert_invariants();
 }
 
-/// R98: never more effects at once than allowed, and as many as allowed.
 #[test]
-fn effects_under_way_are_bounded_by_the_parallelism() {
+fn parallelism_limits_effects_in_flight() {
     let mut env = TestEnv::new(8);
     env.parallelism = 3;
     env.world.script(CommandKind::CreateLease, None, 100, Fault::Block);
     let run = env.drive(driver::StartMode::Driving);
     run.edit(&env.declare(&[("web", 8)]));
-    env.world.until("three are under way", |state| state.busy.len() == 3);
+    env.world.until("three are in flight", |state| state.busy.len() == 3);
     let listings = env.world.with(|state| state.listings);
-    env.world.until("it is listed", |state| state.listings >= listings + 3);
+    env.world.until("more listings", |state| state.listings >= listings + 3);
     assert_eq!(env.world.with(|state| state.calls.len()), 3);
     env.world.clear_faults();
     run.converged();
@@ -128,9 +122,9 @@ fn effects_under_way_are_bounded_by_the_parallelism() {
     env.world.assert_invariants();
 }
 
-/// R10: a pass lasts until its intents are on disk; what happens meanwhile begins no other, and is not lost.
+/// A pass lasts until its intents are on disk. Events in the meantime are handled afterwards.
 #[test]
-fn no_pass_begins_while_one_waits_for_the_journal() {
+fn no_pass_starts_while_one_waits_for_the_journal() {
     let (env, gate) = (TestEnv::new(2), WriteGate::default());
     let run = env.drive_custom(|options| gate.driver(options));
     run.edit(&env.declare(&[("web", 2)]));
@@ -140,7 +134,7 @@ fn no_pass_begins_while_one_waits_for_the_journal() {
     eventually("a pass waits for the journal", || gate.held_intents() > 0);
     env.world.exit("web-1", 1);
     let listings = env.world.with(|state| state.listings);
-    env.world.until("the loop has turned", |state| state.listings >= listings + 3);
+    env.world.until("the event loop has run", |state| state.listings >= listings + 3);
     let held_intents = gate.held_intents();
     gate.open();
     assert_eq!(held_intents, 1);
@@ -150,9 +144,8 @@ fn no_pass_begins_while_one_waits_for_the_journal() {
     env.world.assert_invariants();
 }
 
-/// R11, R12: a call that does not come back delays no other node, no pass and no answer.
 #[test]
-fn a_blocked_call_delays_no_other_node() {
+fn blocked_call_delays_no_other_node() {
     let env = TestEnv::new(4);
     env.world.script(CommandKind::CreateLease, Some("web-0"), 1, Fault::Block);
     let run = env.drive(driver::StartMode::Driving);
@@ -167,10 +160,8 @@ fn a_blocked_call_delays_no_other_node() {
     env.world.assert_invariants();
 }
 
-/// P4: a provider of which no call comes back leaves the others their share, however many nodes wait for it and
-/// however early they stand in the order.
 #[test]
-fn a_blocked_provider_delays_no_other_provider() {
+fn blocked_provider_delays_no_other_provider() {
     let mut env = TestEnv::new(10);
     env.provider_names = vec!["bad", "good"];
     env.parallelism = 4;
@@ -187,14 +178,13 @@ fn a_blocked_provider_delays_no_other_provider() {
     env.world.assert_invariants();
 }
 
-/// D3: a newer shape takes over while effects of the older one are under way; what those made goes again.
 #[test]
-fn a_newer_shape_takes_over_from_effects_under_way() {
+fn newer_shape_supersedes_effects_in_flight() {
     let env = TestEnv::new(4);
     env.world.script(CommandKind::CreateLease, None, 100, Fault::Block);
     let run = env.drive(driver::StartMode::Driving);
     run.edit(&env.declare(&[("web", 4)]));
-    env.world.until("all are under way", |state| state.busy.len() == 4);
+    env.world.until("all are in flight", |state| state.busy.len() == 4);
     run.edit(&counts(&[("web", 1)]));
     let operations = env.journal().operations(10).unwrap();
     let (newer, older) = (&operations[0], &operations[1]);
@@ -210,9 +200,8 @@ fn a_newer_shape_takes_over_from_effects_under_way() {
     env.world.assert_invariants();
 }
 
-/// R62, R72, D8: edits faster than the world end at the last one, with nothing left over.
 #[test]
-fn counts_that_race_end_at_the_last() {
+fn rapid_edits_converge_on_the_last_one() {
     let env = TestEnv::new(6);
     let run = env.drive(driver::StartMode::Driving);
     run.edit(&env.declare(&[("web", 2)]));

@@ -47,7 +47,7 @@ fn more_slow_providers_than_permits_do_not_block_a_repair() {
 }
 
 #[test]
-fn a_repair_goes_before_a_waiting_scale_up() {
+fn repair_runs_before_a_queued_scale_up() {
     let mut env = TestEnv::new(30);
     env.parallelism = 1;
     let run = env.drive(StartMode::Driving);

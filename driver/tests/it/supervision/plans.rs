@@ -1,5 +1,5 @@
-//! Laws of plan and apply in the real loop: a dry run writes nothing, what is confirmed is what was shown, once,
-//! and asking never stands in the way of the work.
+//! Plan and apply: dry runs write nothing, a confirmed plan is applied as shown and only once, and
+//! planning never blocks other work.
 
 use std::{
     sync::{
@@ -16,21 +16,20 @@ use driver::{
 
 use crate::support::test_env::{TestEnv, counts, eventually, source};
 
-/// A dry run: no driver, no lock.
-fn dry(env: &TestEnv, edit: &Edit) -> PlanView {
+/// Plans without a driver and without the lock.
+fn dry_run(env: &TestEnv, edit: &Edit) -> PlanView {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let offline = Offline::open(&env.paths()).unwrap();
     runtime.block_on(offline.plan(&env.options(StartMode::Waiting), edit)).unwrap()
 }
 
-/// R79 to R82: what is shown of a plan is all that its hash vouches for: any of it changed is refused.
 #[test]
-fn a_kept_plan_that_was_changed_is_refused() {
+fn modified_saved_plan_is_refused() {
     let env = TestEnv::new(7);
-    let plan = dry(&env, &env.declare(&[("db", 1), ("web", 3)]));
+    let plan = dry_run(&env, &env.declare(&[("db", 1), ("web", 3)]));
     assert_eq!(plan.check().map_err(|error| error.to_string()), Ok(()));
-    let kept = serde_json::to_string(&plan).unwrap();
-    let read: PlanView = serde_json::from_str(&kept).unwrap();
+    let saved = serde_json::to_string(&plan).unwrap();
+    let read: PlanView = serde_json::from_str(&saved).unwrap();
     assert_eq!((read.check().is_ok(), &read), (true, &plan));
     for (from, to) in [
         ("\"key\":\"web-1", "\"key\":\"web-2"),
@@ -42,19 +41,17 @@ fn a_kept_plan_that_was_changed_is_refused() {
         ("\"slot\":\"web-1\",\"action\"", "\"slot\":\"web-2\",\"action\""),
         ("\"serial\":", "\"serial\":1"),
     ] {
-        let edited: PlanView = serde_json::from_str(&kept.replacen(from, to, 1)).unwrap();
-        assert_ne!(edited, plan, "{from} stands in the plan");
+        let edited: PlanView = serde_json::from_str(&saved.replacen(from, to, 1)).unwrap();
+        assert_ne!(edited, plan, "the plan contains {from}");
         assert!(edited.check().is_err(), "{from} became {to}");
     }
 }
 
-/// R84, C14: a dry run leaves no trace, and shows the hash that the driver which is started for it accepts; also
-/// the very first one.
 #[test]
-fn a_dry_run_writes_nothing_and_its_hash_holds() {
+fn dry_run_writes_nothing_and_its_hash_is_accepted() {
     let env = TestEnv::new(3);
     let edit = env.declare(&[("web", 2)]);
-    let first = dry(&env, &edit);
+    let first = dry_run(&env, &edit);
     assert!(!env.paths().dir().exists(), "a dry run made a state directory");
     let run = env.drive(StartMode::Waiting);
     run.apply(&edit, first.hash).unwrap();
@@ -63,7 +60,7 @@ fn a_dry_run_writes_nothing_and_its_hash_holds() {
 
     let bytes = env.bytes();
     let (edit, calls) = (counts(&[("web", 3)]), env.world.with(|state| state.calls.len()));
-    let second = dry(&env, &edit);
+    let second = dry_run(&env, &edit);
     assert_eq!((second.create, second.unchanged), (1, 2));
     assert!(env.bytes() == bytes, "a dry run wrote to the journal");
     assert_eq!(env.world.with(|state| state.calls.len()), calls);
@@ -76,17 +73,16 @@ fn a_dry_run_writes_nothing_and_its_hash_holds() {
     env.world.assert_invariants();
 }
 
-/// R85: a driver that waits for a confirmation observes, and does nothing else.
 #[test]
-fn a_driver_that_waits_decides_nothing() {
+fn waiting_driver_only_observes() {
     let env = TestEnv::new(2);
     env.up(&[("web", 2)]).stop();
     env.world.exit("web-0", 1);
     let calls = env.world.with(|state| state.calls.len());
     let run = env.drive(StartMode::Waiting);
-    run.until("the end is seen", |view| view.ready == 1);
+    run.until("the exit is noticed", |view| view.ready == 1);
     let listings = env.world.with(|state| state.listings);
-    env.world.until("it is listed", |state| state.listings >= listings + 3);
+    env.world.until("more listings", |state| state.listings >= listings + 3);
     assert_eq!(env.world.with(|state| state.calls.len()), calls);
     let plan = run.plan(&Edit::None).unwrap();
     assert_eq!(plan.repair, 1);
@@ -96,9 +92,8 @@ fn a_driver_that_waits_decides_nothing() {
     env.world.assert_invariants();
 }
 
-/// C14: a plan is good for one use, for the journal's life.
 #[test]
-fn a_plan_is_used_once() {
+fn plan_can_be_applied_only_once() {
     let env = TestEnv::new(3);
     let run = env.drive(StartMode::Driving);
     let edit = env.declare(&[("web", 3)]);
@@ -118,13 +113,12 @@ fn a_plan_is_used_once() {
     env.world.assert_invariants();
 }
 
-/// R85, P3: what moved between plan and apply makes the hash stale, says what moved, and changes nothing.
 #[test]
-fn a_plan_is_stale_once_the_world_moved() {
+fn plan_is_stale_once_the_nodes_change() {
     let env = TestEnv::new(3);
     env.up(&[("web", 2)]).stop();
     let edit = counts(&[("web", 3)]);
-    let plan = dry(&env, &edit);
+    let plan = dry_run(&env, &edit);
     env.world.exit("web-0", 1);
     let run = env.drive(StartMode::Waiting);
     let (bytes, calls) = (run.view().generation, env.world.with(|state| state.calls.len()));
@@ -141,16 +135,16 @@ fn a_plan_is_stale_once_the_world_moved() {
     env.world.assert_invariants();
 }
 
-/// P3: who consented beforehand to whatever an edit takes has it planned and confirmed between two passes, and is told
-/// what that was; another wish is not covered by it.
+/// With consent, the edit is planned again and confirmed between two passes, and the response
+/// contains the new plan.
 #[test]
-fn a_consent_covers_what_moves_and_no_other_wish() {
+fn consent_covers_node_changes_but_not_a_new_generation() {
     let env = TestEnv::new(3);
     let run = env.up(&[("web", 2)]);
     let edit = counts(&[("web", 3)]);
     let plan = run.plan(&edit).unwrap();
     env.world.exit("web-0", 1);
-    run.until("the nodes moved", |view| view.nodes.iter().any(|node| node.attempt == 2));
+    run.until("a node is replaced", |view| view.nodes.iter().any(|node| node.attempt == 2));
     assert_eq!(run.apply(&edit, plan.hash).unwrap_err().kind, RefusalKind::Stale);
     let accept =
         |edit: &Edit, consent| run.block(run.handle.accept(edit.clone(), consent, source()));
@@ -166,15 +160,14 @@ fn a_consent_covers_what_moves_and_no_other_wish() {
     assert_eq!(refused.kind, RefusalKind::Stale);
     let plan = run.plan(&Edit::Down).unwrap();
     let exact = accept(&Edit::Down, Consent::since(plan.hash, plan.base)).unwrap();
-    assert_eq!(exact.plan, None, "what was shown is not told again");
+    assert_eq!(exact.plan, None, "an unchanged plan is not returned");
     run.converged();
     run.stop();
     env.world.assert_invariants();
 }
 
-/// R90, R106: what is as declared already opens nothing and writes nothing.
 #[test]
-fn an_empty_plan_opens_nothing() {
+fn empty_plan_opens_no_operation() {
     let env = TestEnv::new(2);
     let run = env.up(&[("web", 2)]);
     let view = run.view();
@@ -194,20 +187,20 @@ fn an_empty_plan_opens_nothing() {
     env.world.assert_invariants();
 }
 
-/// R62, P7: however often a plan is asked for, the work goes on at once: no result waits for the next listing.
+/// The listing period is an hour, so a result that waited for the next listing would time out.
 #[test]
-fn asking_for_plans_does_not_hold_the_work_up() {
+fn plan_requests_do_not_delay_reconciliation() {
     let mut env = TestEnv::new(12);
     env.listing_period = Duration::from_hours(1);
     let run = env.drive(StartMode::Driving);
     run.edit(&env.declare(&[("web", 12)]));
-    let goes_on = Arc::new(AtomicBool::new(true));
-    let askers: Vec<_> = (0..2)
+    let running = Arc::new(AtomicBool::new(true));
+    let clients: Vec<_> = (0..2)
         .map(|_| {
-            let (handle, goes_on) = (run.handle.clone(), Arc::clone(&goes_on));
+            let (handle, running) = (run.handle.clone(), Arc::clone(&running));
             std::thread::spawn(move || {
                 let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-                while goes_on.load(Ordering::SeqCst) {
+                while running.load(Ordering::SeqCst) {
                     runtime.block_on(handle.plan(Edit::None)).unwrap();
                 }
             })
@@ -216,9 +209,9 @@ fn asking_for_plans_does_not_hold_the_work_up() {
     run.converged();
     run.edit(&counts(&[("web", 1)]));
     run.converged();
-    goes_on.store(false, Ordering::SeqCst);
-    for asker in askers {
-        asker.join().unwrap();
+    running.store(false, Ordering::SeqCst);
+    for client in clients {
+        client.join().unwrap();
     }
     run.stop();
     env.world.assert_invariants();

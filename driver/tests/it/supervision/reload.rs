@@ -1,5 +1,4 @@
-//! Laws of following a file in the real loop: applied when its content is new, never merely because it is there
-//! (D14), and never when it makes no sense (R188).
+//! Reloading the watched file: it is applied only when its content has changed and is valid.
 
 use std::{fs, path::PathBuf, sync::Arc};
 
@@ -7,10 +6,10 @@ use driver::{ConfigWatch, Content, Load, StartMode, view::RunView};
 
 use crate::support::test_env::{Run, TestEnv, counts};
 
-/// A stand that follows a file of one line: `count N`, `manual N` for the same to be confirmed by an operator, or
-/// `other N` for the same with another provider.
-fn following(most: usize) -> (TestEnv, PathBuf) {
-    let mut env = TestEnv::new(most);
+/// An environment that watches a one-line file: `count N`, `manual N` (needs confirmation) or
+/// `other N` (adds a provider).
+fn watching(max_leases: usize) -> (TestEnv, PathBuf) {
+    let mut env = TestEnv::new(max_leases);
     let path = env.path("cluster.toml");
     let shapes: Vec<_> = (0..10).map(|count| env.shape(&[("web", count)])).collect();
     let (providers, file) = (env.providers(), path.clone());
@@ -32,50 +31,49 @@ fn following(most: usize) -> (TestEnv, PathBuf) {
     (env, path)
 }
 
-/// Replaces the file in one step, as an editor does.
+/// Replaces the file atomically, as an editor does.
 fn write(path: &PathBuf, text: &str) {
-    let beside = path.with_extension("new");
-    fs::write(&beside, text).unwrap();
-    fs::rename(&beside, path).unwrap();
+    let temporary = path.with_extension("new");
+    fs::write(&temporary, text).unwrap();
+    fs::rename(&temporary, path).unwrap();
 }
 
 fn problem(view: &RunView) -> Option<&str> {
     view.file.as_ref().and_then(|file| file.problem.as_deref())
 }
 
-fn wants(run: &Run, count: u32) {
-    run.until("the count is taken over", |view| view.want == count);
+fn wait_for_count(run: &Run, count: u32) {
+    run.until("the count is applied", |view| view.want == count);
     run.converged();
 }
 
-fn told(run: &Run) -> Vec<(String, u64)> {
+fn file_events(run: &Run) -> Vec<(String, u64)> {
     let events = run.view().events.into_iter().filter(|event| event.kind == "file");
     events.map(|event| (event.text, event.count)).collect()
 }
 
-/// R183, D14: the file is applied at the start, and each time that its content is new.
 #[test]
-fn a_changed_file_is_applied() {
-    let (env, path) = following(3);
+fn changed_file_is_applied() {
+    let (env, path) = watching(3);
     write(&path, "count 2");
     let run = env.drive(StartMode::Driving);
-    wants(&run, 2);
+    wait_for_count(&run, 2);
     write(&path, "count 3");
-    wants(&run, 3);
+    wait_for_count(&run, 3);
     fs::write(&path, "count 1").unwrap();
-    wants(&run, 1);
-    assert_eq!(told(&run), []);
+    wait_for_count(&run, 1);
+    assert_eq!(file_events(&run), []);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// R188: a content that makes no sense leaves the last good shape, and is one event however often it is written.
+/// Each invalid content is logged once, however often it is written.
 #[test]
-fn an_invalid_file_keeps_the_last_good_shape() {
-    let (env, path) = following(2);
+fn invalid_file_keeps_the_last_valid_shape() {
+    let (env, path) = watching(2);
     write(&path, "count 2");
     let run = env.drive(StartMode::Driving);
-    wants(&run, 2);
+    wait_for_count(&run, 2);
     let generation = run.view().generation;
     for _ in 0..5 {
         write(&path, "count many");
@@ -84,24 +82,27 @@ fn an_invalid_file_keeps_the_last_good_shape() {
     write(&path, "nonsense");
     let second = |view: &RunView| problem(view).is_some_and(|text| text.contains("nonsense"));
     run.until("the second problem is shown", second);
-    let told = told(&run);
-    assert_eq!(told.iter().map(|(_, count)| *count).collect::<Vec<_>>(), [1, 1], "{told:?}");
+    let file_events = file_events(&run);
+    assert_eq!(
+        file_events.iter().map(|(_, count)| *count).collect::<Vec<_>>(),
+        [1, 1],
+        "{file_events:?}"
+    );
     assert_eq!((run.view().generation, run.view().ready), (generation, 2));
     write(&path, "count 1");
-    wants(&run, 1);
+    wait_for_count(&run, 1);
     assert_eq!(problem(&run.view()), None);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// D14: a live edit outlives a restart beside a file that did not change; the difference is shown. A change of
-/// the file wins over it.
+/// The difference is reported after a restart. A later change of the file overrides the edit.
 #[test]
-fn an_unchanged_file_does_not_undo_a_live_edit() {
-    let (env, path) = following(4);
+fn unchanged_file_does_not_undo_a_live_edit() {
+    let (env, path) = watching(4);
     write(&path, "count 2");
     let run = env.drive(StartMode::Driving);
-    wants(&run, 2);
+    wait_for_count(&run, 2);
     run.edit(&counts(&[("web", 4)]));
     run.converged();
     run.stop();
@@ -114,32 +115,31 @@ fn an_unchanged_file_does_not_undo_a_live_edit() {
     assert_eq!(view.want, 4);
     write(&path, "count 2");
     write(&path, "count 3");
-    wants(&run, 3);
+    wait_for_count(&run, 3);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// R88: providers are taken over at a start alone; a file that changes them says so and changes nothing.
+/// Providers are read only at startup.
 #[test]
-fn a_file_with_other_providers_is_refused() {
-    let (env, path) = following(2);
+fn file_that_changes_providers_is_refused() {
+    let (env, path) = watching(2);
     write(&path, "count 2");
     let run = env.drive(StartMode::Driving);
-    wants(&run, 2);
+    wait_for_count(&run, 2);
     let generation = run.view().generation;
     write(&path, "other 1");
     let shown = |view: &RunView| problem(view).is_some_and(|text| text.contains("providers"));
     run.until("the refusal is shown", shown);
     assert_eq!((run.view().generation, run.view().ready), (generation, 2));
-    assert_eq!(told(&run).len(), 1);
+    assert_eq!(file_events(&run).len(), 1);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// Clarification 9: where changes wait for an operator, a new content says so and is not applied.
 #[test]
-fn a_changed_file_waits_where_an_operator_confirms() {
-    let (env, path) = following(3);
+fn changed_file_waits_for_manual_confirmation() {
+    let (env, path) = watching(3);
     write(&path, "manual 2");
     let run = env.drive(StartMode::Driving);
     run.edit(&env.declare(&[("web", 2)]));
@@ -149,27 +149,26 @@ fn a_changed_file_waits_where_an_operator_confirms() {
         let waits = |view: &RunView| problem(view).is_some_and(|text| text.contains("waits"));
         run.until("it waits", waits);
         let listings = env.world.with(|state| state.listings);
-        env.world.until("it is listed", |state| state.listings >= listings + 2);
+        env.world.until("more listings", |state| state.listings >= listings + 2);
     }
-    assert_eq!(told(&run), [], "what waits is no fault");
+    assert_eq!(file_events(&run), [], "a pending change is not an error");
     assert_eq!(run.view().want, 2);
     run.stop();
     env.world.assert_invariants();
 }
 
-/// Clarification 9: the content that is to be applied decides about itself, not the one before it.
 #[test]
-fn a_file_that_asks_for_an_operator_waits_for_one_at_once() {
-    let (env, path) = following(4);
+fn switch_to_manual_confirmation_applies_to_the_same_change() {
+    let (env, path) = watching(4);
     write(&path, "count 2");
     let run = env.drive(StartMode::Driving);
-    wants(&run, 2);
+    wait_for_count(&run, 2);
     write(&path, "manual 1");
     let waits = |view: &RunView| problem(view).is_some_and(|text| text.contains("waits"));
     run.until("it waits", waits);
     assert_eq!((run.view().want, run.view().ready), (2, 2));
     write(&path, "count 4");
-    wants(&run, 4);
+    wait_for_count(&run, 4);
     assert_eq!(problem(&run.view()), None);
     run.stop();
     env.world.assert_invariants();

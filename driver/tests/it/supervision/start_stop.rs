@@ -1,5 +1,5 @@
-//! Laws of power, gates and jobs in the loop: the same edits over the socket, through the death of a driver at any
-//! effect, and across its successors (D14, R102).
+//! Start, stop and restart, dependencies and jobs, including over the socket and across driver
+//! crashes.
 
 use driver::{
     StartMode,
@@ -17,8 +17,8 @@ use crate::support::{
 };
 
 const START: CommandKind = CommandKind::StartBootstrap;
-/// Effects of two nodes that begin anew: cancel, start, complete.
-const ANEW: usize = 2 * 3;
+/// Effects needed to restart two nodes: cancel, start and complete for each.
+const RESTART_EFFECTS: usize = 2 * 3;
 
 fn subjects(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
@@ -28,8 +28,8 @@ fn group(name: &str) -> GroupId {
     name.parse().unwrap()
 }
 
-/// The shape of `stand` with another policy for one of its groups.
-fn treated(shape: &ClusterShape, name: &str, policy: &Policy) -> ClusterShape {
+/// Returns `shape` with another policy for one of its groups.
+fn with_policy(shape: &ClusterShape, name: &str, policy: &Policy) -> ClusterShape {
     let groups = shape.groups().map(|spec| {
         let policy = if spec.group.as_str() == name { policy } else { &*spec.policy };
         let mut spec = RunNodeGroupSpec::clone(spec);
@@ -48,17 +48,19 @@ fn over_the_socket(run: &Run, edit: &Edit) {
     let client = run.client();
     let plan = run.block(client.plan(edit.clone())).unwrap();
     run.block(client.apply(edit.clone(), plan.hash, source())).unwrap();
-    run.until("as asked", |view| view.state == RunState::Converged);
+    run.until("converged", |view| view.state == RunState::Converged);
 }
 
-/// Clarification 10: every verb goes over the socket, also a file with gates, kinds and power in it.
 #[test]
-fn every_verb_goes_over_the_socket() {
+fn every_edit_works_over_the_socket() {
     let env = TestEnv::new(4);
     let run = env.drive(StartMode::Driving);
     let after = [(group("db"), GateCondition::Ready)].into();
-    let shape =
-        treated(&env.shape(&[("api", 2), ("db", 1)]), "api", &Policy { after, ..fast_policy() });
+    let shape = with_policy(
+        &env.shape(&[("api", 2), ("db", 1)]),
+        "api",
+        &Policy { after, ..fast_policy() },
+    );
     let off = shape
         .with_power([(group("api"), DesiredRunState::default().switched_slot(1, true, 2))].into());
     over_the_socket(&run, &file(off, "first"));
@@ -85,17 +87,15 @@ fn every_verb_goes_over_the_socket() {
     env.world.assert_invariants();
 }
 
-/// A driver that dies at any effect of a restart, before or after it happened, leaves it to the next one: everything
-/// runs in the end, on what was there, and no slot has two leases or two effects at a time.
 #[test]
-fn death_at_any_effect_of_a_restart_is_followed_up() {
+fn restart_finishes_after_a_crash_at_any_effect() {
     for done in [false, true] {
-        for nth in 1..=ANEW {
+        for nth in 1..=RESTART_EFFECTS {
             let env = TestEnv::new(2);
             let run = env.up(&[("web", 2)]);
             env.world.kill_at(nth, done);
             run.edit(&Edit::Restart { subjects: subjects(&["web"]) });
-            env.world.until("it dies", |state| state.dead);
+            env.world.until("the driver crashes", |state| state.dead);
             run.kill();
             env.world.revive();
 
@@ -106,7 +106,10 @@ fn death_at_any_effect_of_a_restart_is_followed_up() {
                 for slot in ["web-0", "web-1"] {
                     let keys: Vec<_> =
                         state.calls_for(START, slot).iter().map(|call| call.key).collect();
-                    assert!(keys.iter().any(|key| *key != keys[0]), "{slot} began anew: {keys:?}");
+                    assert!(
+                        keys.iter().any(|key| *key != keys[0]),
+                        "{slot} was restarted: {keys:?}"
+                    );
                 }
             });
             run.stop();
@@ -115,15 +118,14 @@ fn death_at_any_effect_of_a_restart_is_followed_up() {
     }
 }
 
-/// D14: what was stopped stays so under the next driver, through the death of the one that was asked.
 #[test]
-fn a_stop_outlives_its_driver() {
+fn stop_survives_a_driver_crash() {
     for done in [false, true] {
         let env = TestEnv::new(2);
         let run = env.up(&[("web", 2)]);
         env.world.kill_at(1, done);
         run.edit(&Edit::Stop { subjects: subjects(&["web"]) });
-        env.world.until("it dies", |state| state.dead);
+        env.world.until("the driver crashes", |state| state.dead);
         run.kill();
         env.world.revive();
         let run = env.drive(StartMode::Driving);
@@ -138,9 +140,9 @@ fn a_stop_outlives_its_driver() {
     }
 }
 
-/// A stop whose answer is lost is looked for and not charged to the node.
+/// The lost response does not count as a failure of the node.
 #[test]
-fn a_stop_in_doubt_is_resolved_by_a_look() {
+fn stop_with_a_lost_response_is_resolved_by_inspection() {
     for done in [false, true] {
         let env = TestEnv::new(1);
         let run = env.up(&[("web", 1)]);
@@ -156,14 +158,13 @@ fn a_stop_in_doubt_is_resolved_by_a_look() {
     }
 }
 
-/// R167: who waits for a job comes up at its good end, and not before; while the job runs nothing is called held.
 #[test]
-fn a_job_opens_the_gate_of_those_that_wait_for_it() {
+fn dependents_start_when_their_job_completes() {
     let env = TestEnv::new(2);
     let after = [(group("setup"), GateCondition::Completed)].into();
     let shape = env.shape(&[("setup", 1), ("web", 1)]);
-    let shape = treated(&shape, "setup", &Policy { kind: GroupKind::Job, ..fast_policy() });
-    let shape = treated(&shape, "web", &Policy { after, ..fast_policy() });
+    let shape = with_policy(&shape, "setup", &Policy { kind: GroupKind::Job, ..fast_policy() });
+    let shape = with_policy(&shape, "web", &Policy { after, ..fast_policy() });
     let run = env.drive(StartMode::Driving);
     run.edit(&file(shape, "jobs"));
     run.until("the job is stable", |view| {

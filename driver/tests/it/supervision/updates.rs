@@ -1,5 +1,5 @@
-//! Laws of updates in the real loop: a driver that dies at any effect of one is followed by one that finishes it,
-//! and an update that fails is taken back by the driver itself (R171, R174, D4, D10).
+//! Rolling updates: the next driver finishes an interrupted update, and a failed update is rolled
+//! back automatically.
 
 use driver::StartMode;
 use reconciler_core::effect::{CommandKind, FailureClass};
@@ -10,28 +10,28 @@ use crate::support::{
     world::Fault,
 };
 
-/// Effects of an update of two nodes with one to spare: each candidate up, each predecessor down.
-const UPDATE: usize = 2 * (4 + 2);
+/// Effects needed to update two nodes: four to start each new node, and two to remove each old one.
+const UPDATE_EFFECTS: usize = 2 * (4 + 2);
 
-fn replaced(run: &Run) {
-    run.until("both are others", |view| {
+fn wait_until_replaced(run: &Run) {
+    run.until("both nodes are replaced", |view| {
         view.nodes.iter().all(|node| node.attempt > 1 && node.second.is_none())
     });
     run.converged();
 }
 
-fn dies(done: bool) {
-    for nth in 1..=UPDATE {
+fn crash_at_each_effect(done: bool) {
+    for nth in 1..=UPDATE_EFFECTS {
         let env = update_env();
         let run = env.up(&[("web", 2)]);
         env.world.kill_at(nth, done);
         run.edit(&with_command(&env, "other"));
-        env.world.until("it dies", |state| state.dead);
+        env.world.until("the driver crashes", |state| state.dead);
         run.kill();
         env.world.revive();
 
         let run = env.drive(StartMode::Driving);
-        replaced(&run);
+        wait_until_replaced(&run);
         env.world.with(|state| {
             assert_eq!(state.running(), ["web-0", "web-1"], "at {nth}");
             assert_eq!(state.leases.len(), 2, "at {nth}");
@@ -45,25 +45,24 @@ fn dies(done: bool) {
 }
 
 #[test]
-fn death_before_any_effect_of_an_update_costs_nothing() {
-    dies(false);
+fn update_finishes_after_a_crash_before_any_effect() {
+    crash_at_each_effect(false);
 }
 
 #[test]
-fn death_after_any_effect_of_an_update_doubles_nothing() {
-    dies(true);
+fn update_finishes_after_a_crash_after_any_effect() {
+    crash_at_each_effect(true);
 }
 
-/// D4: the driver's own plan leads back, the journal says who made the shape, and nothing of the attempt is left.
 #[test]
-fn an_update_that_fails_is_taken_back_by_the_driver() {
+fn failed_update_is_rolled_back_by_the_driver() {
     let env = update_env();
     let run = env.up(&[("web", 2)]);
     let fails = Fault::Fail(FailureClass::Workload);
     env.world.script(CommandKind::StartBootstrap, Some("web-0"), 50, fails);
     run.edit(&with_command(&env, "broken"));
-    run.until("the shape is the driver's", |view| view.changed_by.as_deref() == Some("driver"));
-    run.until("nothing is under way", |view| {
+    run.until("the driver rolls back", |view| view.changed_by.as_deref() == Some("driver"));
+    run.until("no update is in progress", |view| {
         let over = view.groups.iter().all(|group| group.update.is_none());
         over && view.nodes.iter().all(|node| node.second.is_none())
     });
@@ -73,7 +72,7 @@ fn an_update_that_fails_is_taken_back_by_the_driver() {
     assert_eq!(view.groups[0].command, ["serve"]);
     run.stop();
 
-    // What was journaled is what was shown: the next driver has nothing to take back.
+    // The rollback was journaled, so the next driver has nothing to do.
     env.world.clear_faults();
     let run = env.drive(StartMode::Driving);
     run.rolled_back();

@@ -1,4 +1,4 @@
-//! The plainest HTTP client: bytes out, bytes in, and nothing of the driver's own client.
+//! A minimal HTTP client that shares no code with the driver's own.
 
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -10,15 +10,14 @@ use serde_json::Value;
 
 use super::world::TIMEOUT;
 
-/// An answer.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) head: String,
     pub(crate) body: String,
 }
 
-impl Answer {
+impl Response {
     /// The body as JSON.
     #[track_caller]
     pub(crate) fn json(&self) -> Value {
@@ -26,38 +25,37 @@ impl Answer {
     }
 }
 
-/// Connects.
 pub(crate) fn connect(socket: &Path) -> UnixStream {
     let stream = UnixStream::connect(socket).unwrap();
     stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream
 }
 
-/// Sends bytes, and reads what comes back until the driver closes.
+/// Sends `bytes` and reads until the driver closes the connection.
 pub(crate) fn exchange(socket: &Path, bytes: &[u8]) -> String {
     let mut stream = connect(socket);
-    // A driver that has refused already may have closed.
+    // The driver may already have refused the request and closed the connection.
     drop(stream.write_all(bytes));
-    let mut answer = Vec::new();
-    // A driver that has had enough breaks the connection off; what it said before counts.
-    drop(stream.read_to_end(&mut answer));
-    String::from_utf8_lossy(&answer).into_owned()
+    let mut response = Vec::new();
+    // The driver may reset the connection. Keep the bytes received before that.
+    drop(stream.read_to_end(&mut response));
+    String::from_utf8_lossy(&response).into_owned()
 }
 
-fn call(socket: &Path, bytes: &str) -> Answer {
+fn call(socket: &Path, bytes: &str) -> Response {
     let text = exchange(socket, bytes.as_bytes());
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));
     let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).unwrap_or(0);
-    Answer { status, head: head.to_ascii_lowercase(), body: body.to_owned() }
+    Response { status, head: head.to_ascii_lowercase(), body: body.to_owned() }
 }
 
 /// `GET path`.
-pub(crate) fn get(socket: &Path, path: &str) -> Answer {
+pub(crate) fn get(socket: &Path, path: &str) -> Response {
     call(socket, &format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n"))
 }
 
 /// `POST path` with a body.
-pub(crate) fn post(socket: &Path, path: &str, body: &str) -> Answer {
+pub(crate) fn post(socket: &Path, path: &str, body: &str) -> Response {
     call(
         socket,
         &format!(
@@ -68,11 +66,11 @@ pub(crate) fn post(socket: &Path, path: &str, body: &str) -> Answer {
     )
 }
 
-/// The lines of a streamed answer as they come.
+/// Reads a streamed response line by line.
 pub(crate) struct Lines(BufReader<UnixStream>);
 
 impl Lines {
-    /// Begins `GET path`, which must be answered.
+    /// Sends `GET path` and expects status 200.
     #[track_caller]
     pub(crate) fn get(socket: &Path, path: &str) -> Self {
         let mut stream = connect(socket);
@@ -88,7 +86,7 @@ impl Lines {
         Self(reader)
     }
 
-    /// The next line, if the answer goes on. A chunk holds whole lines.
+    /// The next line, or `None` at the end of the stream. Each chunk holds whole lines.
     pub(crate) fn next(&mut self) -> Option<Value> {
         let mut size = String::new();
         self.0.read_line(&mut size).unwrap();

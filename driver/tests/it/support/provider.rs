@@ -1,4 +1,4 @@
-//! The provider that stands on a [`World`]: does what a call asks for, unless the script says otherwise.
+//! A fake provider backed by a [`World`]. Calls succeed unless a fault is scripted.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -18,10 +18,10 @@ use reconciler_core::{
 
 use super::world::{CallBehavior, Lease, ListingMode, World, WorldState};
 
-/// The kind of the provider.
+/// The `kind` of the fake provider.
 pub(crate) const KIND: &str = "fake";
 
-/// Makes providers on one world.
+/// Builds providers that share one world.
 pub(crate) struct Factory {
     pub(crate) world: World,
     pub(crate) listing_period: Duration,
@@ -57,15 +57,15 @@ impl ProviderFactory for Factory {
     fn build(
         &self,
         options: &ProviderOptions,
-        place: &ProviderEnv,
+        provider_env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        let name = place.state_dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let name =
+            provider_env.state_dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let (world, capabilities) = (self.world.clone(), self.capabilities(options));
         Ok(Arc::new(FakeProvider { world, name, capabilities }))
     }
 }
 
-/// One provider.
 struct FakeProvider {
     world: World,
     name: String,
@@ -74,11 +74,11 @@ struct FakeProvider {
 
 /// A definite failure of this class.
 pub(crate) fn failure(class: FailureClass) -> EffectFailure {
-    let message = Redacted::new("as it is written in the script");
+    let message = Redacted::new("scripted fault");
     EffectFailure { certainty: Certainty::Definite, class, message }
 }
 
-fn doubt() -> EffectFailure {
+fn ambiguous_failure() -> EffectFailure {
     EffectFailure { certainty: Certainty::Ambiguous, ..failure(FailureClass::TimedOut) }
 }
 
@@ -110,7 +110,7 @@ fn workload(lease: &Lease) -> WorkloadState {
 }
 
 impl FakeProvider {
-    /// One effect as the script has it.
+    /// Runs one effect, applying any scripted fault.
     async fn effect<T>(
         &self,
         ctx: &EffectContext,
@@ -124,12 +124,12 @@ impl FakeProvider {
             CallBehavior::Fail(failure) => Err(failure),
             CallBehavior::LoseResponse { done } => {
                 let _lost = done.then(|| self.world.with(act));
-                Err(doubt())
+                Err(ambiguous_failure())
             }
             CallBehavior::Panic { done } => {
                 let _lost = done.then(|| self.world.with(act));
                 drop(busy);
-                std::panic::resume_unwind(Box::new("as it is written in the script"));
+                std::panic::resume_unwind(Box::new("scripted fault"));
             }
             CallBehavior::FalseSuccess => self.world.with(|state| {
                 let before = state.leases.clone();
@@ -167,7 +167,7 @@ impl Provider for FakeProvider {
         Box::pin(self.effect(ctx, CommandKind::CreateLease, move |state| {
             let lease =
                 Lease { provider, slot, attempt, fence, revision, session: None, exit: None };
-            // A key that was used before adopts what it made (D7).
+            // A repeated idempotency key adopts the existing lease.
             if !state.leases.contains_key(&id(attempt)) {
                 World::made(state, id(attempt), lease.clone());
             }
@@ -220,7 +220,9 @@ impl Provider for FakeProvider {
                     | ListingMode::AllExited
                     | ListingMode::LeasesOnly => Listing::Complete(here.map(owned).collect()),
                     ListingMode::Empty => Listing::Complete(Vec::new()),
-                    ListingMode::Failing => Listing::Unknown(Redacted::new("nothing can be seen")),
+                    ListingMode::Failing => {
+                        Listing::Unknown(Redacted::new("the backend is unreachable"))
+                    }
                 }
             })
         })
@@ -236,7 +238,7 @@ impl Provider for FakeProvider {
         Box::pin(async move {
             self.world.with(|state| match state.leases.get(&id(attempt)) {
                 _any if state.inspect_fails => {
-                    Inspection::Unknown { why: "nothing can be seen".into() }
+                    Inspection::Unknown { why: "the backend is unreachable".into() }
                 }
                 None => Inspection::Absent,
                 Some(lease) => {
@@ -310,10 +312,10 @@ impl Provider for FakeProvider {
         Box::pin(async { Ok(()) })
     }
 
-    fn probe<'a>(&'a self, ask: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+    fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         let fails = self.world.with(|state| {
-            state.probed.push((ask.request.slot.to_string(), ask.kind));
-            state.failing.contains(&ask.kind)
+            state.probed.push((call.request.slot.to_string(), call.kind));
+            state.failing.contains(&call.kind)
         });
         Box::pin(async move {
             if fails { ProbeAnswer::Failed("sick".into()) } else { ProbeAnswer::Passed }

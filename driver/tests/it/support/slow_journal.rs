@@ -1,4 +1,4 @@
-//! A journal behind a valve: while that is closed nothing is written, as on a disk that hangs.
+//! A journal whose writes can be blocked, to simulate a disk that hangs.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -19,24 +19,24 @@ use reconciler_core::id::PlanHash;
 
 type Wake = Arc<Mutex<Box<dyn Fn() + Send>>>;
 
-/// What holds a journal back.
+/// Blocks and unblocks the journal's writes.
 #[derive(Clone, Default)]
-pub(crate) struct WriteGate(Arc<Held>);
+pub(crate) struct WriteGate(Arc<GateState>);
 
 #[derive(Default)]
-struct Held {
+struct GateState {
     closed: AtomicBool,
     held_intents: AtomicUsize,
     wake: Mutex<Option<Wake>>,
 }
 
 impl WriteGate {
-    /// From now on nothing is written.
+    /// Blocks all further writes.
     pub(crate) fn close(&self) {
         self.0.closed.store(true, Ordering::SeqCst);
     }
 
-    /// From now on everything is.
+    /// Lets queued and further writes through.
     pub(crate) fn open(&self) {
         self.0.closed.store(false, Ordering::SeqCst);
         if let Some(wake) = &*self.0.wake.lock().unwrap() {
@@ -44,14 +44,14 @@ impl WriteGate {
         }
     }
 
-    /// How many commits with intents are held back.
+    /// The number of blocked commits that contain intents.
     pub(crate) fn held_intents(&self) -> usize {
         self.0.held_intents.load(Ordering::SeqCst)
     }
 
-    /// The driver of `stand` whose journal stands behind this valve.
+    /// Starts a driver whose journal is controlled by this gate.
     pub(crate) fn driver(&self, options: Options) -> Driver {
-        let made = start_on(options, |options, wake| {
+        let driver = start_on(options, |options, wake| {
             let claim = OwnerClaim {
                 run: options.uuid,
                 name: options.run.clone(),
@@ -66,16 +66,16 @@ impl WriteGate {
             let (journal, recovered) = Journal::open(options.paths.dir(), &claim, wake)?;
             let fence = journal.fence_reader();
             let providers = options.providers.iter().map(|(name, decl)| {
-                let place = ProviderEnv {
+                let provider_env = ProviderEnv {
                     state_dir: options.paths.provider(name),
                     base_dir: options.base_dir.clone(),
                     secrets: options.secrets.clone(),
                 };
                 let factory = options.catalogue.get(&decl.kind).unwrap();
-                (name.clone(), factory.build(&decl.options, &place).unwrap())
+                (name.clone(), factory.build(&decl.options, &provider_env).unwrap())
             });
             let providers: BTreeMap<_, _> = providers.collect();
-            let store = Slow {
+            let store = GatedJournal {
                 journal,
                 gate: self.clone(),
                 held: VecDeque::new(),
@@ -89,12 +89,12 @@ impl WriteGate {
                 providers,
             })
         });
-        made.unwrap()
+        driver.unwrap()
     }
 }
 
-/// The journal; it numbers commits itself, since those that are held have no number yet.
-struct Slow {
+/// Wraps the journal. It issues its own tickets, because blocked commits have none yet.
+struct GatedJournal {
     journal: Journal,
     gate: WriteGate,
     held: VecDeque<Commit>,
@@ -102,8 +102,8 @@ struct Slow {
     answered: u64,
 }
 
-impl Slow {
-    fn pass_on(&mut self) {
+impl GatedJournal {
+    fn forward(&mut self) {
         if !self.gate.0.closed.load(Ordering::SeqCst) {
             for commit in self.held.drain(..) {
                 self.journal.submit(commit);
@@ -114,21 +114,21 @@ impl Slow {
     }
 }
 
-impl Store for Slow {
+impl Store for GatedJournal {
     fn submit(&mut self, commit: Commit) -> Ticket {
         self.held.push_back(commit);
-        self.pass_on();
+        self.forward();
         self.submitted += 1;
         Ticket(self.submitted)
     }
 
     fn flush(&mut self) {
-        self.pass_on();
+        self.forward();
         self.journal.flush();
     }
 
     fn poll(&mut self) -> Option<Committed> {
-        self.pass_on();
+        self.forward();
         let committed = self.journal.poll()?;
         self.answered += 1;
         Some(Committed { ticket: Ticket(self.answered), ..committed })

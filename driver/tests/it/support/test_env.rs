@@ -1,4 +1,5 @@
-//! A run under test: its state directory, its world and clock, and drivers that are started, stopped and killed.
+//! The test environment: a state directory, a fake world and a clock, and the drivers that run in
+//! it.
 
 use std::{
     collections::BTreeMap,
@@ -37,7 +38,7 @@ use super::{
     world::{TIMEOUT, World},
 };
 
-/// Times so short that nothing but the law under test is waited for.
+/// A policy with minimal delays, so that tests wait only for the behaviour under test.
 pub(crate) fn fast_policy() -> Policy {
     Policy {
         restart: RestartPolicy {
@@ -51,7 +52,7 @@ pub(crate) fn fast_policy() -> Policy {
     }
 }
 
-/// The run.
+/// One run. It outlives the drivers that a test starts and kills.
 pub(crate) struct TestEnv {
     dir: TempDir,
     pub(crate) world: World,
@@ -59,18 +60,18 @@ pub(crate) struct TestEnv {
     pub(crate) parallelism: u32,
     pub(crate) listing_period: Duration,
     pub(crate) follow: Option<ConfigWatch>,
-    /// The providers by name; each group goes to one.
+    /// Provider names. The nth group uses the nth provider, or the last one.
     pub(crate) provider_names: Vec<&'static str>,
-    /// What nodes are given, where they join by agents.
+    /// The secret store that holds the agents' credentials, if nodes join through agents.
     pub(crate) agents: Option<Secrets>,
-    ahead: Arc<AtomicU64>,
+    clock_offset: Arc<AtomicU64>,
 }
 
 impl TestEnv {
-    /// A run that nobody drives yet, whose world never holds more than `most` leases.
-    pub(crate) fn new(most: usize) -> Self {
+    /// Creates a run without a driver. More than `max_leases` leases at once violate an invariant.
+    pub(crate) fn new(max_leases: usize) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let world = World::new(dir.path().join("state"), most);
+        let world = World::new(dir.path().join("state"), max_leases);
         Self {
             dir,
             world,
@@ -80,30 +81,30 @@ impl TestEnv {
             follow: None,
             provider_names: vec!["fake"],
             agents: None,
-            ahead: Arc::default(),
+            clock_offset: Arc::default(),
         }
     }
 
-    /// From now on nodes join by agents.
+    /// Makes nodes that are declared from now on join through agents.
     pub(crate) fn join_by_agents(&mut self) {
         self.agents = Some(Secrets::new(self.dir.path().to_owned()));
     }
 
-    /// Where the run keeps its state.
+    /// The paths of the state directory.
     pub(crate) fn paths(&self) -> StatePaths {
         StatePaths::new(self.dir.path().join("state"))
     }
 
-    /// A path beside the state.
+    /// A path next to the state directory.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
-    /// A shape with these counts, each group on the provider of its place.
+    /// A shape with these groups and counts.
     pub(crate) fn shape(&self, groups: &[(&str, u32)]) -> ClusterShape {
-        let groups = groups.iter().enumerate().map(|(place, (group, count))| {
+        let groups = groups.iter().enumerate().map(|(index, (group, count))| {
             let provider =
-                self.provider_names[place.min(self.provider_names.len() - 1)].parse().unwrap();
+                self.provider_names[index.min(self.provider_names.len() - 1)].parse().unwrap();
             let spec = NodeSpec {
                 role: "worker".to_owned(),
                 provider,
@@ -122,19 +123,20 @@ impl TestEnv {
         Edit::File { shape: Box::new(self.shape(groups)), digest }
     }
 
-    /// The providers that are declared.
+    /// The provider declarations.
     pub(crate) fn providers(&self) -> BTreeMap<ProviderName, ProviderDecl> {
         let decl =
             || ProviderDecl { kind: KIND.to_owned(), options: BTreeMap::new(), capacity: None };
         self.provider_names.iter().map(|name| (name.parse().unwrap(), decl())).collect()
     }
 
-    /// What a driver is started with.
+    /// The options for starting a driver.
     pub(crate) fn options(&self, begin: StartMode) -> Options {
         let factory: Arc<dyn ProviderFactory> =
             Arc::new(Factory { world: self.world.clone(), listing_period: self.listing_period });
-        let (ahead, system) = (Arc::clone(&self.ahead), system_clock());
-        let clock = move || Timestamp::after(system(), Millis::new(ahead.load(Ordering::SeqCst)));
+        let (clock_offset, system) = (Arc::clone(&self.clock_offset), system_clock());
+        let clock =
+            move || Timestamp::after(system(), Millis::new(clock_offset.load(Ordering::SeqCst)));
         Options {
             paths: self.paths(),
             run: "local".parse().unwrap(),
@@ -155,24 +157,24 @@ impl TestEnv {
         }
     }
 
-    /// Tries to take the run.
+    /// Tries to take the run's lock and create a driver.
     pub(crate) fn try_start(&self, begin: StartMode) -> Result<Driver, StartError> {
         start(self.options(begin))
     }
 
-    /// Drives the run.
+    /// Starts a driver.
     #[track_caller]
     pub(crate) fn drive(&self, begin: StartMode) -> Run {
         self.drive_custom(|_| self.try_start(begin).unwrap())
     }
 
-    /// Drives the run with a driver that `make` changed.
+    /// Starts a driver after `make` has modified it.
     #[track_caller]
     pub(crate) fn drive_with(&self, make: impl FnOnce(Driver) -> Driver) -> Run {
         self.drive_custom(|_| make(self.try_start(StartMode::Driving).unwrap()))
     }
 
-    /// Drives the run with the driver that `make` makes of these options.
+    /// Starts the driver that `make` builds from the default options.
     #[track_caller]
     pub(crate) fn drive_custom(&self, make: impl FnOnce(Options) -> Driver) -> Run {
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -189,7 +191,7 @@ impl TestEnv {
         Run { runtime, handle, task, socket: self.paths().socket() }
     }
 
-    /// Drives the run, and brings it to these counts.
+    /// Starts a driver and waits until it has converged on these counts.
     #[track_caller]
     pub(crate) fn up(&self, groups: &[(&str, u32)]) -> Run {
         let run = self.drive(StartMode::Driving);
@@ -198,18 +200,18 @@ impl TestEnv {
         run
     }
 
-    /// Moves the clock ahead; the driver notices with its next wake.
+    /// Moves the clock forward. The driver notices when it next wakes.
     pub(crate) fn jump(&self, length: Duration) {
         let millis = u64::try_from(length.as_millis()).unwrap();
-        self.ahead.fetch_add(millis, Ordering::SeqCst);
+        self.clock_offset.fetch_add(millis, Ordering::SeqCst);
     }
 
-    /// The journal, for reading.
+    /// Opens the journal for reading.
     pub(crate) fn journal(&self) -> Reader {
         Reader::open(self.paths().dir()).unwrap()
     }
 
-    /// Every byte that the journal has on disk.
+    /// The contents of the journal file and its write-ahead log.
     pub(crate) fn bytes(&self) -> Vec<Vec<u8>> {
         let journal = self.paths().journal();
         let log = PathBuf::from(format!("{}-wal", journal.display()));
@@ -217,23 +219,23 @@ impl TestEnv {
     }
 }
 
-/// The identity of the run.
+/// The UUID of the run.
 pub(crate) fn uuid() -> Uuid {
     Uuid::from_bytes([7; 16])
 }
 
-/// Who asks.
+/// The requester of all test edits.
 pub(crate) fn source() -> Requester {
     Requester { face: Frontend::Cli, who: "an operator".to_owned(), typed: None }
 }
 
-/// Other counts.
+/// An edit that scales these groups.
 pub(crate) fn counts(groups: &[(&str, u32)]) -> Edit {
     let counts = groups.iter().map(|(group, count)| (group.parse().unwrap(), *count)).collect();
     Edit::Counts { counts }
 }
 
-/// A driver at work.
+/// A running driver.
 pub(crate) struct Run {
     runtime: Runtime,
     pub(crate) handle: Handle,
@@ -242,25 +244,25 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    /// Runs what waits.
+    /// Blocks on `work`, with a timeout.
     pub(crate) fn block<T>(&self, work: impl Future<Output = T>) -> T {
         let bounded = self.runtime.block_on(async { tokio::time::timeout(TIMEOUT, work).await });
-        bounded.expect("no answer in time")
+        bounded.expect("timed out waiting for a response")
     }
 
-    /// What is shown now.
+    /// The latest published view.
     pub(crate) fn view(&self) -> RunView {
         let latest = self.handle.published().borrow().clone();
         latest.view()
     }
 
-    /// One slot as it is shown now.
+    /// The latest view of one slot.
     #[track_caller]
     pub(crate) fn node(&self, slot: &str) -> NodeView {
         self.view().nodes.into_iter().find(|node| node.slot.to_string() == slot).unwrap()
     }
 
-    /// Waits until what is shown is so.
+    /// Waits until the published view satisfies `predicate`.
     #[track_caller]
     pub(crate) fn until(&self, what: &str, predicate: impl Fn(&RunView) -> bool) {
         let mut published = self.handle.published();
@@ -269,11 +271,11 @@ impl Run {
         match shown.ok() {
             Some(Ok(_)) => {}
             Some(Err(_gone)) => panic!("the driver ended before: {what}"),
-            None => panic!("not in time: {what}; {:#?}", self.view()),
+            None => panic!("timed out waiting until: {what}; {:#?}", self.view()),
         }
     }
 
-    /// Waits until everything is as declared, and nothing more is due.
+    /// Waits until the run has converged and nothing is due.
     #[track_caller]
     pub(crate) fn converged(&self) {
         self.until("converged", |view| view.state == RunState::Converged && view.due.is_none());
@@ -288,17 +290,15 @@ impl Run {
         });
     }
 
-    /// Plans.
     pub(crate) fn plan(&self, edit: &Edit) -> Result<PlanView, Refusal> {
         self.block(self.handle.plan(edit.clone()))
     }
 
-    /// Applies.
     pub(crate) fn apply(&self, edit: &Edit, hash: PlanHash) -> Result<Generation, Refusal> {
         self.block(self.handle.apply(edit.clone(), hash, source()))
     }
 
-    /// Plans and applies; again where the world moved between the two.
+    /// Plans and applies, retrying if the plan became stale in between.
     #[track_caller]
     pub(crate) fn edit(&self, edit: &Edit) {
         let deadline = Instant::now() + TIMEOUT;
@@ -308,7 +308,7 @@ impl Run {
                 Ok(_) => return,
                 Err(refusal) => assert_eq!(refusal.kind, RefusalKind::Stale, "{refusal:?}"),
             }
-            assert!(Instant::now() < deadline, "always stale");
+            assert!(Instant::now() < deadline, "the plan was stale on every try");
         }
     }
 
@@ -320,13 +320,13 @@ impl Run {
         Client::new(&self.socket)
     }
 
-    /// Kills the driver: nothing of its process goes on.
+    /// Kills the driver and all of its tasks, as a crash would.
     pub(crate) fn kill(self) {
         self.task.abort();
         self.runtime.shutdown_timeout(TIMEOUT);
     }
 
-    /// Asks it to stop, and says how it ended.
+    /// Shuts the driver down gracefully, and returns how it ended.
     #[track_caller]
     pub(crate) fn stop(self) -> Ended {
         self.handle.stop(StopReason::Terminated);
@@ -338,12 +338,12 @@ impl Run {
     }
 }
 
-/// Asks again in short intervals until it is so.
+/// Polls until `predicate` is true.
 #[track_caller]
 pub(crate) fn eventually(what: &str, predicate: impl Fn() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     while !predicate() {
-        assert!(Instant::now() < deadline, "not in time: {what}");
+        assert!(Instant::now() < deadline, "timed out waiting until: {what}");
         std::thread::park_timeout(Duration::from_millis(3));
     }
 }

@@ -1,11 +1,11 @@
-//! A fleet that is updated: two nodes of one group, and the same with another command.
+//! Fixtures for updating a group of two nodes.
 
 use driver::view::Edit;
 use reconciler_core::desired::{Amount, NodeSpec, UpdatePolicy};
 
 use super::test_env::TestEnv;
 
-/// Two nodes that may have one beside them.
+/// An environment whose updates may add one surge node.
 pub(crate) fn update_env() -> TestEnv {
     let mut env = TestEnv::new(3);
     env.policy.update = UpdatePolicy {
@@ -17,7 +17,7 @@ pub(crate) fn update_env() -> TestEnv {
     env
 }
 
-/// The same nodes with another command.
+/// An edit that gives the two nodes another command.
 pub(crate) fn with_command(env: &TestEnv, command: &str) -> Edit {
     let web = "web".parse().unwrap();
     let shape = env.shape(&[("web", 2)]);

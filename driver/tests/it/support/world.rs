@@ -1,5 +1,7 @@
-//! A scripted world: what the fake provider holds, which calls it saw, how it is to answer, and the laws that it
-//! watches at every effect. It outlives the driver, so that a second start meets the same world.
+//! The state behind the fake provider: its leases, the calls it received and the scripted faults.
+//!
+//! It checks invariants at every effect, and outlives the driver, so that a restarted driver finds
+//! the same resources.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,10 +19,10 @@ use reconciler_core::{
 };
 use tokio::sync::watch;
 
-/// How long any predicate may take to come true; far longer than it ever needs.
+/// Timeout for every wait, far longer than any should take.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Something that the world holds for an attempt.
+/// The resource of one attempt.
 #[derive(Clone, Debug)]
 pub(crate) struct Lease {
     pub(crate) provider: String,
@@ -33,7 +35,7 @@ pub(crate) struct Lease {
     pub(crate) exit: Option<ExitStatus>,
 }
 
-/// An effect as the provider saw it.
+/// An effect that the provider received.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) kind: CommandKind,
@@ -42,22 +44,22 @@ pub(crate) struct Call {
     pub(crate) key: IdempotencyKey,
 }
 
-/// How a call is answered.
+/// A scripted fault.
 #[derive(Clone, Debug)]
 pub(crate) enum Fault {
-    /// It surely fails.
+    /// The call fails definitely.
     Fail(FailureClass),
-    /// The answer is lost; the thing was done or not.
+    /// The response is lost. `done` says whether the effect happened.
     LoseResponse { done: bool },
-    /// The provider's code crashes, before or after it was done.
+    /// The provider panics, after the effect if `done` and otherwise before it.
     Panic { done: bool },
-    /// It reports success and does nothing.
+    /// The call reports success and does nothing.
     FalseSuccess,
-    /// It waits for the gate, then does it.
+    /// The call waits until the gate opens, and then succeeds.
     Block,
 }
 
-/// Which calls an act is for, and how often.
+/// A fault, the calls that it applies to, and how many more times.
 struct Rule {
     kind: CommandKind,
     slot: Option<String>,
@@ -65,38 +67,37 @@ struct Rule {
     act: Fault,
 }
 
-/// What listings show.
+/// How the provider responds to listings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ListingMode {
-    /// What there is, with its workloads.
+    /// All leases with their workloads.
     Accurate,
-    /// What there is, but not before the gate is open.
+    /// Like `Accurate`, but only once the gate is open.
     Delayed,
-    /// What there is, and nothing of workloads.
+    /// All leases, with unknown workloads.
     LeasesOnly,
-    /// What there is, with the claim that every workload has ended.
+    /// All leases, with every workload wrongly reported as exited.
     AllExited,
-    /// Nothing, with the claim that this is all.
+    /// A complete listing that is wrongly empty.
     Empty,
     /// An error.
     Failing,
 }
 
-/// What happens to the driver's process in the middle of an effect.
+/// A scheduled crash of the driver during an effect.
 #[derive(Clone, Copy, Debug)]
-struct Death {
+struct Crash {
     after: usize,
     done: bool,
 }
 
-/// The state of the world.
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a test double")]
 pub(crate) struct WorldState {
     pub(crate) leases: BTreeMap<String, Lease>,
     pub(crate) calls: Vec<Call>,
     pub(crate) listings: usize,
     pub(crate) listing: ListingMode,
-    /// True if a look by id can tell nothing.
+    /// True if inspections return `Unknown`.
     pub(crate) inspect_fails: bool,
     /// True if an inspection shows a lease without the state of its workload.
     pub(crate) hides_workloads: bool,
@@ -106,24 +107,24 @@ pub(crate) struct WorldState {
     pub(crate) probed: Vec<(String, ProbeKind)>,
     /// True once a driver has closed its provider.
     pub(crate) closed: bool,
-    /// True if ends of workloads are reported.
+    /// True if the provider reports exits through watches.
     pub(crate) watched: bool,
     pub(crate) busy: BTreeSet<AttemptId>,
     pub(crate) busiest: usize,
-    /// Most leases that may be there at once.
-    pub(crate) most: usize,
-    /// How many leases a slot may have beside the first: one while a candidate stands beside what serves.
+    /// The most leases that may exist at once.
+    pub(crate) max_leases: usize,
+    /// Extra leases that a slot may have: one during an update with surge.
     pub(crate) surge: usize,
-    /// True once the driver that is served is to be dead.
+    /// True once the scheduled crash has happened. Effects then hang.
     pub(crate) dead: bool,
-    faults: Vec<String>,
+    violations: Vec<String>,
     script: Vec<Rule>,
-    death: Option<Death>,
+    crash: Option<Crash>,
     journal: PathBuf,
 }
 
 impl WorldState {
-    /// How many calls of `kind` there were.
+    /// The number of calls of `kind`.
     pub(crate) fn count(&self, kind: CommandKind) -> usize {
         self.calls.iter().filter(|call| call.kind == kind).count()
     }
@@ -134,7 +135,7 @@ impl WorldState {
         self.calls.iter().filter(mine).cloned().collect()
     }
 
-    /// The slots whose workload runs.
+    /// The slots with a running workload.
     pub(crate) fn running(&self) -> Vec<String> {
         let runs = |lease: &&Lease| lease.session.is_some() && lease.exit.is_none();
         let mut slots: Vec<_> =
@@ -143,16 +144,16 @@ impl WorldState {
         slots
     }
 
-    /// How a call is to be answered.
+    /// Decides how a call behaves, and advances the script.
     pub(crate) fn turn(&mut self, call: &EffectContext, kind: CommandKind) -> CallBehavior {
         if self.dead {
             return CallBehavior::Die { done: false };
         }
-        if let Some(death) = &mut self.death {
-            death.after = death.after.saturating_sub(1);
-            if death.after == 0 {
-                let done = death.done;
-                self.death = None;
+        if let Some(crash) = &mut self.crash {
+            crash.after = crash.after.saturating_sub(1);
+            if crash.after == 0 {
+                let done = crash.done;
+                self.crash = None;
                 self.dead = true;
                 return CallBehavior::Die { done };
             }
@@ -172,12 +173,12 @@ impl WorldState {
         }
     }
 
-    fn fault(&mut self, text: String) {
-        self.faults.push(text);
+    fn violation(&mut self, text: String) {
+        self.violations.push(text);
     }
 }
 
-/// How one call goes.
+/// The behaviour of one call.
 pub(crate) enum CallBehavior {
     Do,
     Fail(EffectFailure),
@@ -190,18 +191,18 @@ pub(crate) enum CallBehavior {
 
 struct Shared {
     state: Mutex<WorldState>,
-    moved: Condvar,
+    changed_signal: Condvar,
     changes: watch::Sender<u64>,
     gate: watch::Sender<bool>,
 }
 
-/// A handle on the world.
+/// A shared handle to the [`WorldState`].
 #[derive(Clone)]
 pub(crate) struct World(Arc<Shared>);
 
 impl World {
-    /// An empty world whose effects must stand in the journal at `journal` before they come.
-    pub(crate) fn new(journal: PathBuf, most: usize) -> Self {
+    /// An empty world. Every effect must first be recorded in the journal at `journal`.
+    pub(crate) fn new(journal: PathBuf, max_leases: usize) -> Self {
         let state = WorldState {
             leases: BTreeMap::new(),
             calls: Vec::new(),
@@ -215,17 +216,17 @@ impl World {
             watched: true,
             busy: BTreeSet::new(),
             busiest: 0,
-            most,
+            max_leases,
             surge: 0,
             dead: false,
-            faults: Vec::new(),
+            violations: Vec::new(),
             script: Vec::new(),
-            death: None,
+            crash: None,
             journal,
         };
         Self(Arc::new(Shared {
             state: Mutex::new(state),
-            moved: Condvar::new(),
+            changed_signal: Condvar::new(),
             changes: watch::Sender::new(0),
             gate: watch::Sender::new(false),
         }))
@@ -238,60 +239,61 @@ impl World {
     /// Reads or changes the world.
     pub(crate) fn with<T>(&self, change: impl FnOnce(&mut WorldState) -> T) -> T {
         let result = change(&mut self.lock());
-        self.0.moved.notify_all();
+        self.0.changed_signal.notify_all();
         self.0.changes.send_modify(|n| *n += 1);
         result
     }
 
-    /// Waits until the world is so.
+    /// Waits until the state satisfies `predicate`.
     #[track_caller]
     pub(crate) fn until(&self, what: &str, predicate: impl Fn(&WorldState) -> bool) {
         let deadline = Instant::now() + TIMEOUT;
         let mut state = self.lock();
         while !predicate(&state) {
             let left = deadline.saturating_duration_since(Instant::now());
-            assert!(!left.is_zero(), "not in time: {what}; {:#?}", state.calls);
-            state = self.0.moved.wait_timeout(state, left).unwrap().0;
+            assert!(!left.is_zero(), "timed out waiting until: {what}; {:#?}", state.calls);
+            state = self.0.changed_signal.wait_timeout(state, left).unwrap().0;
         }
     }
 
-    /// Answers the next `times` calls of `kind` for `slot`, or for any, with `act`.
+    /// Applies `act` to the next `times` calls of `kind` for `slot`, or for any slot.
     pub(crate) fn script(&self, kind: CommandKind, slot: Option<&str>, times: usize, act: Fault) {
         let slot = slot.map(str::to_owned);
         self.with(|state| state.script.push(Rule { kind, slot, left: times, act }));
     }
 
-    /// Ends the script, so that everything succeeds again, and lets blocked calls through.
+    /// Removes all scripted faults and lets blocked calls through.
     pub(crate) fn clear_faults(&self) {
         self.with(|state| state.script.clear());
         self.0.gate.send_replace(true);
     }
 
-    /// Lets blocked calls through; the script goes on.
+    /// Lets blocked calls through, and keeps the other faults.
     pub(crate) fn open(&self) {
         self.0.gate.send_replace(true);
     }
 
-    /// Blocks the next call of `kind`, also where others were let through before.
+    /// Closes the gate and blocks the next call of `kind`.
     pub(crate) fn block(&self, kind: CommandKind) {
         self.0.gate.send_replace(false);
         self.script(kind, None, 1, Fault::Block);
     }
 
-    /// The driver dies at its `nth` effect from now, before or after it was done.
+    /// Schedules a crash at the `nth` effect from now: after the effect if `done`, otherwise
+    /// before.
     pub(crate) fn kill_at(&self, nth: usize, done: bool) {
-        self.with(|state| state.death = Some(Death { after: nth, done }));
+        self.with(|state| state.crash = Some(Crash { after: nth, done }));
     }
 
-    /// Serves a new driver; what was planned for the old one is over.
+    /// Clears the crash, so that a new driver's calls are served.
     pub(crate) fn revive(&self) {
         self.with(|state| {
             state.dead = false;
-            state.death = None;
+            state.crash = None;
         });
     }
 
-    /// The workload of `slot` ends.
+    /// Makes the workload of `slot` exit with `code`.
     pub(crate) fn exit(&self, slot: &str, code: i32) {
         self.with(|state| {
             for lease in state.leases.values_mut().filter(|l| l.slot.to_string() == slot) {
@@ -305,7 +307,7 @@ impl World {
         drop(self.0.gate.subscribe().wait_for(|open| *open).await);
     }
 
-    /// Waits until the world has something to say of the lease, or for ever.
+    /// Waits until the workload of the lease exits.
     pub(crate) async fn ended(&self, id: &str) -> ExitStatus {
         let mut changes = self.0.changes.subscribe();
         loop {
@@ -318,20 +320,20 @@ impl World {
         }
     }
 
-    /// Notes a call, and whether the laws hold at this instant: its step stands in the journal as pending (P2,
-    /// R64, R93), its provider was looked at before (R76), and no other effect of the attempt is under way (R66).
+    /// Records a call and checks three invariants: its step is journaled as pending, the provider
+    /// was listed before, and the attempt has no other effect in flight.
     pub(crate) fn enter(&self, ctx: &EffectContext, kind: CommandKind) -> Busy {
         let journal = self.lock().journal.clone();
-        let durable = stands(&journal, ctx, kind);
+        let durable = check_journaled(&journal, ctx, kind);
         self.with(|state| {
             if let Err(why) = durable {
-                state.fault(format!("{kind:?} of {} came before its intent: {why}", ctx.slot));
+                state.violation(format!("{kind:?} of {} came before its intent: {why}", ctx.slot));
             }
             if state.listings == 0 {
-                state.fault(format!("{kind:?} of {} came before any look", ctx.slot));
+                state.violation(format!("{kind:?} of {} came before any listing", ctx.slot));
             }
             if !state.busy.insert(ctx.attempt) {
-                state.fault(format!("two effects of one attempt of {} at once", ctx.slot));
+                state.violation(format!("two effects of one attempt of {} at once", ctx.slot));
             }
             state.busiest = state.busiest.max(state.busy.len());
             let (slot, attempt, key) = (ctx.slot.clone(), ctx.attempt, ctx.key);
@@ -340,42 +342,47 @@ impl World {
         Busy { world: self.clone(), attempt: ctx.attempt }
     }
 
-    /// Notes that a lease was made: never one too many of a slot, never more than declared (R68, D10).
+    /// Records a new lease, and checks the limits per slot and in total.
     pub(crate) fn made(state: &mut WorldState, id: String, lease: Lease) {
         let others = state.leases.values().filter(|other| other.slot == lease.slot).count();
         if others > state.surge {
-            state.fault(format!("one lease too many of {}", lease.slot));
+            state.violation(format!("one lease too many of {}", lease.slot));
         }
         state.leases.insert(id, lease);
-        if state.leases.len() > state.most {
-            state.fault(format!("{} leases, at most {} may be", state.leases.len(), state.most));
+        if state.leases.len() > state.max_leases {
+            state.violation(format!(
+                "{} leases, but the limit is {}",
+                state.leases.len(),
+                state.max_leases
+            ));
         }
     }
 
-    /// Fails if a law was broken at any time.
+    /// Panics if an invariant was ever violated.
     #[track_caller]
     pub(crate) fn assert_invariants(&self) {
-        let faults = self.lock().faults.clone();
-        assert!(faults.is_empty(), "{faults:#?}");
+        let violations = self.lock().violations.clone();
+        assert!(violations.is_empty(), "{violations:#?}");
     }
 }
 
-/// Says why the step of an effect does not stand in the journal as it must.
-fn stands(journal: &Path, ctx: &EffectContext, kind: CommandKind) -> Result<(), String> {
+/// Checks that the step of an effect is journaled as pending, with the same identity.
+fn check_journaled(journal: &Path, ctx: &EffectContext, kind: CommandKind) -> Result<(), String> {
     let reader = Reader::open(journal).map_err(|error| error.to_string())?;
     let steps = reader.steps(500).map_err(|error| error.to_string())?;
     let step = steps.iter().find(|row| row.step == ctx.step).ok_or("no such step")?;
     let mark = step.checkpoint.as_ref().map_err(ToString::to_string)?.mark;
-    let said = (&step.slot, step.attempt, step.command, step.key, step.fence, step.operation);
-    let same = said == (&ctx.slot, ctx.attempt, kind.into(), ctx.key, ctx.fence, ctx.operation);
+    let journaled = (&step.slot, step.attempt, step.command, step.key, step.fence, step.operation);
+    let same =
+        journaled == (&ctx.slot, ctx.attempt, kind.into(), ctx.key, ctx.fence, ctx.operation);
     if mark == step.direction.pending() && same {
         Ok(())
     } else {
-        Err(format!("it stands as {mark:?}, as itself: {same}"))
+        Err(format!("journaled as {mark:?}, identity matches: {same}"))
     }
 }
 
-/// An effect under way; it is over when this is dropped, also with a dying driver.
+/// Marks an effect as in flight until it is dropped, which also happens when the driver is killed.
 pub(crate) struct Busy {
     world: World,
     attempt: AttemptId,

@@ -1,4 +1,5 @@
-//! An engine that is away, answers nonsense, or answers too late: nothing is believed that was not said (C1, C2, P1).
+//! An engine that is unreachable, slow or returns malformed responses. The provider must not infer
+//! anything from these.
 
 use std::{
     path::{Path, PathBuf},
@@ -30,17 +31,17 @@ use tokio::{
 use super::support::fixture::FENCE;
 use crate::support::fake::{RUN, request, slot};
 
-/// What the engine answers to everything but its version and its images.
+/// The engine's response to everything except version and image requests.
 #[derive(Clone, Copy)]
-enum Lie {
-    Says(u16, &'static str),
-    /// It hangs up in the middle of its answer.
-    BreaksOff,
-    /// It never answers.
+enum Reply {
+    Status(u16, &'static str),
+    /// Disconnects in the middle of the response.
+    Truncated,
+    /// Never responds.
     Hangs,
 }
 
-struct Stand {
+struct BrokenEngine {
     provider: Arc<dyn Provider>,
     _home: TempDir,
 }
@@ -56,15 +57,15 @@ fn provider_at(socket: &Path, home: &TempDir) -> Arc<dyn Provider> {
     DockerFactory.build(&options, &provider_env).unwrap()
 }
 
-impl Stand {
-    /// A provider whose engine lies so.
-    fn new(lie: Lie) -> Self {
+impl BrokenEngine {
+    /// A provider whose engine responds with `reply`.
+    fn new(reply: Reply) -> Self {
         let home = TempDir::new().unwrap();
         let socket: PathBuf = home.path().join("engine.sock");
         let listener = UnixListener::bind(&socket).unwrap();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(answer(stream, lie));
+                tokio::spawn(respond(stream, reply));
             }
         });
         Self { provider: provider_at(&socket, &home), _home: home }
@@ -79,7 +80,7 @@ impl Stand {
     }
 }
 
-async fn answer(mut stream: UnixStream, lie: Lie) {
+async fn respond(mut stream: UnixStream, reply: Reply) {
     let mut head = vec![0; 64 * 1024];
     let Ok(read) = stream.read(&mut head).await else { return };
     let head = String::from_utf8_lossy(&head[..read]).into_owned();
@@ -88,14 +89,14 @@ async fn answer(mut stream: UnixStream, lie: Lie) {
     } else if head.contains("/images/") {
         (200, r#"{"Id":"sha256:ab"}"#)
     } else {
-        match lie {
-            Lie::Says(status, body) => (status, body),
-            Lie::BreaksOff => {
+        match reply {
+            Reply::Status(status, body) => (status, body),
+            Reply::Truncated => {
                 let half = b"HTTP/1.1 200 OK\r\nContent-Length: 5000\r\n\r\n[{\"Id\":";
                 drop(stream.write_all(half).await);
                 return;
             }
-            Lie::Hangs => return std::future::pending().await,
+            Reply::Hangs => return std::future::pending().await,
         }
     };
     let text = format!(
@@ -134,72 +135,71 @@ fn lease() -> LeaseFacts {
     LeaseFacts { id: LeaseId::new("abc"), fence: FENCE, handle: ProviderMetadata::default() }
 }
 
-/// C1: only a whole list of containers is a listing; whatever else comes shows nothing.
 #[tokio::test]
-async fn an_answer_that_makes_no_sense_shows_nothing() {
-    let lies = [
-        Lie::Says(200, ""),
-        Lie::Says(200, "{}"),
-        Lie::Says(200, "null"),
-        Lie::Says(200, "<html>hello</html>"),
-        Lie::Says(200, r#"[{"Id":7}]"#),
-        Lie::Says(200, r#"[{"Names":["/a"]}]"#),
-        Lie::Says(500, r#"{"message":"no"}"#),
-        Lie::Says(503, ""),
-        Lie::Says(404, "<html>Not Found</html>"),
-        Lie::Says(404, r#"{"message":"page not found"}"#),
-        Lie::Says(403, r#"{"message":"go away"}"#),
-        Lie::BreaksOff,
+async fn malformed_response_gives_an_unknown_result() {
+    let replies = [
+        Reply::Status(200, ""),
+        Reply::Status(200, "{}"),
+        Reply::Status(200, "null"),
+        Reply::Status(200, "<html>hello</html>"),
+        Reply::Status(200, r#"[{"Id":7}]"#),
+        Reply::Status(200, r#"[{"Names":["/a"]}]"#),
+        Reply::Status(500, r#"{"message":"no"}"#),
+        Reply::Status(503, ""),
+        Reply::Status(404, "<html>Not Found</html>"),
+        Reply::Status(404, r#"{"message":"page not found"}"#),
+        Reply::Status(403, r#"{"message":"go away"}"#),
+        Reply::Truncated,
     ];
-    for (nth, lie) in lies.into_iter().enumerate() {
-        let stand = Stand::new(lie);
-        let listing = stand.provider.list_owned(RUN).await;
+    for (nth, reply) in replies.into_iter().enumerate() {
+        let engine = BrokenEngine::new(reply);
+        let listing = engine.provider.list_owned(RUN).await;
         assert!(matches!(listing, Listing::Unknown(_)), "{nth}: {listing:?}");
         for lease in [Some(&lease()), None] {
-            let inspection = stand.inspect(lease).await;
+            let inspection = engine.inspect(lease).await;
             assert!(matches!(inspection, Inspection::Unknown { .. }), "{nth}: {inspection:?}");
         }
     }
 }
 
-/// C2: a creation is definite only where the engine refused it.
 #[tokio::test]
-async fn a_creation_that_broke_off_is_doubt() {
+async fn create_failure_is_definite_only_if_the_engine_refused() {
     use Certainty::{Ambiguous, Definite};
     let rows = [
-        (Lie::Says(400, r#"{"message":"bad"}"#), Definite, FailureClass::Invalid),
-        (Lie::Says(404, r#"{"message":"No such image"}"#), Definite, FailureClass::Invalid),
-        (Lie::Says(403, r#"{"message":"no"}"#), Definite, FailureClass::Auth),
-        (Lie::Says(500, r#"{"message":"oops"}"#), Ambiguous, FailureClass::Unavailable),
-        (Lie::Says(503, ""), Ambiguous, FailureClass::Unavailable),
-        (Lie::Says(201, "<html>"), Ambiguous, FailureClass::Unavailable),
-        (Lie::BreaksOff, Ambiguous, FailureClass::Unavailable),
-        (Lie::Hangs, Ambiguous, FailureClass::TimedOut),
+        (Reply::Status(400, r#"{"message":"bad"}"#), Definite, FailureClass::Invalid),
+        (Reply::Status(404, r#"{"message":"No such image"}"#), Definite, FailureClass::Invalid),
+        (Reply::Status(403, r#"{"message":"no"}"#), Definite, FailureClass::Auth),
+        (Reply::Status(500, r#"{"message":"oops"}"#), Ambiguous, FailureClass::Unavailable),
+        (Reply::Status(503, ""), Ambiguous, FailureClass::Unavailable),
+        (Reply::Status(201, "<html>"), Ambiguous, FailureClass::Unavailable),
+        (Reply::Truncated, Ambiguous, FailureClass::Unavailable),
+        (Reply::Hangs, Ambiguous, FailureClass::TimedOut),
     ];
-    for (nth, (lie, certainty, class)) in rows.into_iter().enumerate() {
-        let failure = Stand::new(lie).create().await;
+    for (nth, (reply, certainty, class)) in rows.into_iter().enumerate() {
+        let failure = BrokenEngine::new(reply).create().await;
         assert_eq!((failure.certainty, failure.class), (certainty, class), "{nth}: {failure:?}");
     }
 }
 
-/// C2: an end that broke off is doubt as well: what is to be ended may run on.
 #[tokio::test]
-async fn an_end_that_broke_off_is_doubt() {
-    for lie in [Lie::Says(500, r#"{"message":"oops"}"#), Lie::BreaksOff, Lie::Says(200, "{}")] {
-        let stand = Stand::new(lie);
+async fn interrupted_stop_or_destroy_is_ambiguous() {
+    for reply in
+        [Reply::Status(500, r#"{"message":"oops"}"#), Reply::Truncated, Reply::Status(200, "{}")]
+    {
+        let engine = BrokenEngine::new(reply);
         let ctx = context(Duration::from_secs(2));
-        let destroyed = stand.provider.destroy_lease(&ctx, &lease()).await.unwrap_err();
+        let destroyed = engine.provider.destroy_lease(&ctx, &lease()).await.unwrap_err();
         assert_eq!(destroyed.certainty, Certainty::Ambiguous, "{destroyed:?}");
         let grace = Duration::from_secs(1);
         let handle = ProviderMetadata::default();
-        let cancelled = stand.provider.cancel_bootstrap(&ctx, &lease(), &handle, grace).await;
+        let cancelled = engine.provider.cancel_bootstrap(&ctx, &lease(), &handle, grace).await;
         assert_eq!(cancelled.unwrap_err().certainty, Certainty::Ambiguous);
     }
 }
 
-/// C7: an engine that is not there has done nothing, is left alone for a while, and no node is charged for that.
+/// It is reported as a rate limit, which pauses the provider and counts against no node.
 #[tokio::test]
-async fn an_engine_that_is_away_charges_nobody() {
+async fn unreachable_engine_is_not_a_node_failure() {
     let home = TempDir::new().unwrap();
     let provider = provider_at(&home.path().join("none.sock"), &home);
     let failure =
@@ -213,13 +213,13 @@ async fn an_engine_that_is_away_charges_nobody() {
     assert_ne!(why, Redacted::default());
 }
 
-/// C1, C5: a 404 of whoever stands before the engine gives no lease back; the engine's own is proof.
+/// A 404 from a proxy in front of the engine proves nothing.
 #[tokio::test]
-async fn only_the_engine_s_own_words_prove_absence() {
-    let stand = Stand::new(Lie::Says(404, "<html>Not Found</html>"));
+async fn only_a_404_from_the_engine_proves_absence() {
+    let engine = BrokenEngine::new(Reply::Status(404, "<html>Not Found</html>"));
     let ctx = context(Duration::from_secs(20));
-    let failure = stand.provider.destroy_lease(&ctx, &lease()).await.unwrap_err();
+    let failure = engine.provider.destroy_lease(&ctx, &lease()).await.unwrap_err();
     assert_eq!(failure.class, FailureClass::Unavailable);
-    let stand = Stand::new(Lie::Says(404, r#"{"message":"No such container: abc"}"#));
-    assert_eq!(stand.inspect(Some(&lease())).await, Inspection::Absent);
+    let engine = BrokenEngine::new(Reply::Status(404, r#"{"message":"No such container: abc"}"#));
+    assert_eq!(engine.inspect(Some(&lease())).await, Inspection::Absent);
 }

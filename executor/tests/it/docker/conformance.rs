@@ -1,4 +1,4 @@
-//! A real engine passes the battery that every provider must pass.
+//! Runs the provider conformance suite on a real engine.
 
 use std::time::Duration;
 
@@ -10,16 +10,16 @@ use super::{
     support::fixture::{Fixture, fresh_run},
 };
 
-/// C1 to C5, D6 to D8: every check but that of fences, which an engine does not enforce (D11), and nothing is left.
+/// Only the fence check is skipped, because an engine does not enforce fences.
 #[tokio::test]
-async fn an_engine_passes_the_battery() {
+async fn docker_provider_passes_the_conformance_suite() {
     let data = json!([{ "name": "data", "path": "/data" }]);
     let more = [("volumes", data)];
     let Some(fx) = Fixture::new(&more).await else { return };
     let run_id = fresh_run();
     let mut suite = SuiteOptions::new("box".parse().unwrap(), "trial".parse().unwrap(), run_id);
     suite.shape.image = Some(IMAGE.to_owned());
-    // Hooks run beside the node: what they share with it are its volumes.
+    // Hooks run in their own container, and share only the volumes with the node.
     suite.once = ["mkdir", "/data/once"].map(String::from).to_vec();
     suite.grace = Duration::from_secs(1);
     let report = run(fx.another(&more), suite).await;

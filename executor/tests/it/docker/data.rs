@@ -18,7 +18,8 @@ async fn volume_of(fx: &Fixture) -> String {
     mounts[0].name.clone().unwrap()
 }
 
-/// Replaces the rig's container by one as release 0.1 made it, which writes to its anonymous volume and exits.
+/// Replaces the fixture's container with one in the format of release 0.1, which writes to its
+/// anonymous volume and exits.
 async fn as_first_release(fx: &Fixture, lease: LeaseFacts) -> LeaseFacts {
     let config = fx.docker.inspect_container(&fx.name(), None).await.unwrap().config.unwrap();
     let mut labels = config.labels.unwrap();
@@ -39,7 +40,7 @@ async fn as_first_release(fx: &Fixture, lease: LeaseFacts) -> LeaseFacts {
 }
 
 #[tokio::test]
-async fn the_anonymous_volume_of_a_container_of_the_first_release_stays_with_its_slot() {
+async fn anonymous_volume_from_release_0_1_stays_with_its_slot() {
     let Some(mut fx) = Fixture::new(&[]).await else { return };
     let image = image_with_a_volume(&fx.docker, &fx.run.to_string()).await;
     fx.spec.shape.image = Some(image.clone());

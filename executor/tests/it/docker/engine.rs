@@ -1,6 +1,6 @@
-//! The engine of this machine, an image that needs no registry, and what a person would do by hand.
+//! Access to the local Docker Engine, a test image that needs no registry, and direct Docker calls.
 //!
-//! Without an engine these tests say so and prove nothing; in CI, on a machine that has one, that is a failure.
+//! Without an engine the tests are reported as skipped. In CI that is a failure.
 
 use std::{collections::HashMap, fs, os::unix::fs::symlink, path::Path, process::Command};
 
@@ -13,15 +13,17 @@ use bollard::{
 };
 use futures_util::StreamExt as _;
 
-/// The image of all tests: a static busybox under each of its names.
+/// The test image: a static busybox with a link for each applet.
 pub(crate) const IMAGE: &str = "levelhead-test/busybox:1";
-/// Where Debian's package `busybox-static` puts it.
+/// The path in Debian's `busybox-static` package.
 const BUSYBOX: &str = "/bin/busybox";
 const SOCKET: &str = "/var/run/docker.sock";
-/// Held while the image is looked for and made: a second import would move its tag under a test that runs.
+/// Held while checking for the image and importing it. A second import would move the tag under a
+/// running test.
 static LOADING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// The engine with the image in it; `None`, and a line that says why, where `test` cannot run.
+/// Connects and ensures that the test image exists. Skips the test and returns `None` if that
+/// fails.
 pub(crate) async fn engine() -> Option<Docker> {
     if std::env::var_os("DOCKER_HOST").is_none() && !Path::new(SOCKET).exists() {
         crate::skip::missing("a Docker Engine");
@@ -45,36 +47,36 @@ async fn prepared() -> Result<Docker, String> {
             Docker::connect_with_unix(SOCKET, 120, &old).map_err(|error| error.to_string())?
         }
     };
-    docker.ping().await.map_err(|error| format!("the Docker Engine does not answer: {error}"))?;
-    let _alone = LOADING.lock().await;
+    docker.ping().await.map_err(|error| format!("the Docker Engine does not respond: {error}"))?;
+    let _guard = LOADING.lock().await;
     if docker.inspect_image(IMAGE).await.is_err() {
         load(&docker, IMAGE).await?;
     }
     Ok(docker)
 }
 
-/// Makes an image of the static busybox of this machine, and nothing else.
+/// Imports an image that contains only the local static busybox.
 pub(crate) async fn load(docker: &Docker, image: &str) -> Result<(), String> {
-    let told = |error: std::io::Error| error.to_string();
+    let to_text = |error: std::io::Error| error.to_string();
     let busybox =
         fs::read(BUSYBOX).map_err(|_missing| "busybox-static is not installed".to_owned())?;
     if wants_interpreter(&busybox) {
         return Err(format!("{BUSYBOX} is not static: install busybox-static"));
     }
-    let root = tempfile::tempdir().map_err(told)?;
+    let root = tempfile::tempdir().map_err(to_text)?;
     let bin = root.path().join("bin");
     for dir in ["bin", "etc", "tmp", "data"] {
-        fs::create_dir(root.path().join(dir)).map_err(told)?;
+        fs::create_dir(root.path().join(dir)).map_err(to_text)?;
     }
-    fs::copy(BUSYBOX, bin.join("busybox")).map_err(told)?;
-    let names = Command::new(BUSYBOX).arg("--list").output().map_err(told)?;
+    fs::copy(BUSYBOX, bin.join("busybox")).map_err(to_text)?;
+    let names = Command::new(BUSYBOX).arg("--list").output().map_err(to_text)?;
     for name in String::from_utf8_lossy(&names.stdout).lines().filter(|name| *name != "busybox") {
-        symlink("busybox", bin.join(name)).map_err(told)?;
+        symlink("busybox", bin.join(name)).map_err(to_text)?;
     }
-    // The name of the image is part of it, so that two of them are not one.
-    fs::write(root.path().join("etc/image"), image).map_err(told)?;
+    // Include the image's name, so that images with different names get different IDs.
+    fs::write(root.path().join("etc/image"), image).map_err(to_text)?;
     let tar = Command::new("tar").arg("-C").arg(root.path()).args(["-c", "."]).output();
-    let tar = tar.map_err(told)?.stdout;
+    let tar = tar.map_err(to_text)?.stdout;
     let (repo, tag) = image.split_once(':').expect("an image with a tag");
     let options = CreateImageOptions {
         from_src: Some("-".to_owned()),
@@ -89,7 +91,7 @@ pub(crate) async fn load(docker: &Docker, image: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// True for a 64-bit ELF program that needs a loader, which an image of its own does not have.
+/// True for a 64-bit ELF program that needs a dynamic loader, which the image does not have.
 fn wants_interpreter(program: &[u8]) -> bool {
     let number = |at: usize, len: usize| {
         let bytes = program.get(at..at + len).unwrap_or_default();
@@ -99,14 +101,14 @@ fn wants_interpreter(program: &[u8]) -> bool {
     (0..count).any(|nth| number(first + nth * size, 4) == 3)
 }
 
-/// Every container of a run, also of what ended.
+/// All containers of a run, including stopped ones.
 pub(crate) async fn containers(docker: &Docker, run: &str) -> Vec<ContainerSummary> {
     let filters = HashMap::from([("label".to_owned(), vec![format!("levelhead.run={run}")])]);
     let options = ListContainersOptions { all: true, filters: Some(filters), ..Default::default() };
     docker.list_containers(Some(options)).await.unwrap()
 }
 
-/// The names of every volume of a run.
+/// The names of all volumes of a run.
 pub(crate) async fn volumes(docker: &Docker, run: &str) -> Vec<String> {
     let filters = HashMap::from([("label".to_owned(), vec![format!("levelhead.run={run}")])]);
     let options = ListVolumesOptions { filters: Some(filters) };

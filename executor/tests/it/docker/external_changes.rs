@@ -1,4 +1,4 @@
-//! What people and engines do to containers behind our back: each is seen as what it is (C1 to C5, C12).
+//! Containers that are killed, removed, renamed, paused or restarted outside the provider.
 
 use std::time::Duration;
 
@@ -21,18 +21,17 @@ async fn up(fx: &Fixture) -> (Leased, ProviderMetadata) {
     (leased, workload)
 }
 
-/// The end of the workload, which the provider must notice by itself.
-async fn end(fx: &Fixture, leased: &Leased, workload: &ProviderMetadata) -> Exit {
+/// Waits until the provider's watch reports the exit.
+async fn wait_for_exit(fx: &Fixture, leased: &Leased, workload: &ProviderMetadata) -> Exit {
     let watch = fx.provider.watch(&leased.lease, workload).expect("it can be watched");
     tokio::time::timeout(TIMEOUT, watch).await.expect("the end is noticed")
 }
 
-/// C5: `docker kill` is an end by a signal, which the events of the engine tell at once.
 #[tokio::test]
-async fn a_killed_container_is_an_end_by_a_signal() {
+async fn killed_container_is_reported_with_its_signal() {
     let Some(fx) = Fixture::new(&[]).await else { return };
     let (leased, workload) = up(&fx).await;
-    let watching = end(&fx, &leased, &workload);
+    let watching = wait_for_exit(&fx, &leased, &workload);
     let killing = async {
         let options = KillContainerOptions { signal: "KILL".to_owned() };
         fx.docker.kill_container(leased.lease.id.as_str(), Some(options)).await.unwrap();
@@ -47,9 +46,8 @@ async fn a_killed_container_is_an_end_by_a_signal() {
     fx.clean().await;
 }
 
-/// C5, D6: `docker rm -f` ends the node, and a look by id proves that it is gone; giving it back succeeds.
 #[tokio::test]
-async fn a_removed_container_is_proven_absent() {
+async fn removed_container_is_confirmed_absent() {
     let data = json!([{ "name": "data", "path": "/data" }]);
     let fx = Fixture::new(&[("volumes", data)]).await;
     let Some(fx) = fx else { return };
@@ -57,10 +55,10 @@ async fn a_removed_container_is_proven_absent() {
     let (leased, workload) = up(&fx).await;
     assert_eq!(volumes(&fx.docker, &run).await.len(), 1);
     remove(&fx.docker, leased.lease.id.as_str()).await;
-    end(&fx, &leased, &workload).await;
+    wait_for_exit(&fx, &leased, &workload).await;
     assert_eq!(fx.inspect(Some(&leased.lease)).await, Inspection::Absent);
     assert_eq!(fx.inspect(None).await, Inspection::Absent);
-    // Its volume belongs to no node any more, and goes with the next listing.
+    // The next listing removes the volume that the container left.
     let listing = fx.provider.list_owned(fx.run).await;
     assert_eq!(listing, Listing::Complete(Vec::new()));
     assert!(volumes(&fx.docker, &run).await.is_empty());
@@ -69,9 +67,8 @@ async fn a_removed_container_is_proven_absent() {
     fx.clean().await;
 }
 
-/// C12: by its id a renamed container is the node that it was.
 #[tokio::test]
-async fn a_renamed_container_is_still_the_node() {
+async fn renamed_container_is_still_found_by_id() {
     let Some(mut fx) = Fixture::new(&[]).await else {
         return;
     };
@@ -83,19 +80,14 @@ async fn a_renamed_container_is_still_the_node() {
         .unwrap();
     fx.provider = fx.another(&[]);
     assert_eq!(fx.workload(&leased.lease).await, WorkloadState::Running { workload });
-    assert_eq!(
-        fx.inspect(None).await,
-        Inspection::Absent,
-        "without its id nothing tells it from a copy"
-    );
+    assert_eq!(fx.inspect(None).await, Inspection::Absent, "without its ID it could be a copy");
     fx.destroy(&leased.lease).await.unwrap();
     assert!(containers(&fx.docker, &fx.run.to_string()).await.is_empty());
     fx.clean().await;
 }
 
-/// C5: what is paused has not ended, and can be ended all the same.
 #[tokio::test]
-async fn a_paused_container_runs_and_can_be_stopped() {
+async fn paused_container_counts_as_running_and_can_be_stopped() {
     let Some(fx) = Fixture::new(&[("init", json!(true))]).await else {
         return;
     };
@@ -105,19 +97,18 @@ async fn a_paused_container_runs_and_can_be_stopped() {
     assert_eq!(seen, WorkloadState::Running { workload });
     fx.cancel(&leased.lease).await.unwrap();
     let seen = fx.workload(&leased.lease).await;
-    let asked = matches!(seen, WorkloadState::Exited { status: ExitStatus::Signal(15), .. });
-    assert!(asked, "it is asked before it is killed: {seen:?}");
+    let terminated = matches!(seen, WorkloadState::Exited { status: ExitStatus::Signal(15), .. });
+    assert!(terminated, "it gets SIGTERM before SIGKILL: {seen:?}");
     fx.clean().await;
 }
 
-/// R59: what somebody else started anew is another workload, and how the first one ended was not seen.
 #[tokio::test]
-async fn a_container_that_was_restarted_by_hand_is_another_workload() {
+async fn manually_restarted_container_is_a_new_workload() {
     let Some(fx) = Fixture::new(&[]).await else { return };
     let (leased, workload) = up(&fx).await;
     let restart = bollard::query_parameters::RestartContainerOptions { signal: None, t: Some(0) };
     fx.docker.restart_container(leased.lease.id.as_str(), Some(restart)).await.unwrap();
-    let exit = end(&fx, &leased, &workload).await;
+    let exit = wait_for_exit(&fx, &leased, &workload).await;
     assert_eq!(exit.status, ExitStatus::Unknown);
     let seen = fx.workload(&leased.lease).await;
     let WorkloadState::Running { workload: other } = seen else { panic!("{seen:?}") };
@@ -125,16 +116,14 @@ async fn a_container_that_was_restarted_by_hand_is_another_workload() {
     fx.clean().await;
 }
 
-/// D7: another driver that asks again for what was made and started adopts both, and a finished session is not run
-/// again.
 #[tokio::test]
-async fn another_driver_adopts_what_its_predecessor_made() {
+async fn new_driver_adopts_the_container_and_does_not_rerun_it() {
     let Some(mut fx) = Fixture::new(&[]).await else {
         return;
     };
     fx.spec.boot.command = ["sh", "-c", "echo once; exit 3"].map(String::from).to_vec();
     let (leased, workload) = up(&fx).await;
-    let exit = end(&fx, &leased, &workload).await;
+    let exit = wait_for_exit(&fx, &leased, &workload).await;
     assert_eq!(exit.status, ExitStatus::Code(3));
     assert_eq!(exit.tail.as_str(), "once");
     fx.provider = fx.another(&[]);
@@ -147,14 +136,14 @@ async fn another_driver_adopts_what_its_predecessor_made() {
     fx.clean().await;
 }
 
-/// R196: a listing does not say since when a container runs, and what is adopted from it is watched all the same.
+/// A listing has no start time, so a workload adopted from it has empty metadata.
 #[tokio::test]
-async fn a_listed_workload_can_be_watched() {
+async fn listed_workload_can_be_watched() {
     let Some(fx) = Fixture::new(&[]).await else { return };
     let ((leased, _), listed) = (up(&fx).await, ProviderMetadata::default());
     let options = KillContainerOptions { signal: "KILL".to_owned() };
     let killing = fx.docker.kill_container(leased.lease.id.as_str(), Some(options));
-    let (exit, killed) = tokio::join!(end(&fx, &leased, &listed), killing);
+    let (exit, killed) = tokio::join!(wait_for_exit(&fx, &leased, &listed), killing);
     killed.unwrap();
     assert_eq!(exit.status, ExitStatus::Signal(9));
     fx.clean().await;

@@ -1,4 +1,4 @@
-//! What a file says of a node is what the engine is asked for.
+//! How provider options and node specs map to container settings.
 
 use std::time::Instant;
 
@@ -9,9 +9,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::support::fixture::{Fixture, TIMEOUT, fresh_run};
 
-/// The whole table of options and needs, as `docker inspect` shows it.
 #[tokio::test]
-async fn options_and_needs_reach_the_container() {
+async fn options_and_resources_reach_the_container() {
     let more = [
         ("networks", json!(["bridge"])),
         ("user", json!("1000:1000")),
@@ -74,9 +73,8 @@ async fn options_and_needs_reach_the_container() {
     fx.clean().await;
 }
 
-/// A node is reached where its endpoint says, on the port that its command was given.
 #[tokio::test]
-async fn a_node_serves_where_its_endpoint_says() {
+async fn node_is_reachable_at_its_endpoint() {
     let more = [("networks", json!(["bridge"])), ("init", json!(true))];
     let Some(mut fx) = Fixture::new(&more).await else {
         return;
@@ -110,9 +108,9 @@ async fn get(host: &str, port: u16) -> std::io::Result<String> {
     Ok(page)
 }
 
-/// What is asked for of graphics processors reaches the engine, which looks for them at the start.
+/// The engine looks for GPUs only when the container starts, so this test needs none.
 #[tokio::test]
-async fn gpus_are_asked_for() {
+async fn gpus_are_requested() {
     let more = [("gpu_driver", json!("nvidia"))];
     let Some(mut fx) = Fixture::new(&more).await else { return };
     fx.spec.shape.gpus = Some(2);
@@ -126,9 +124,8 @@ async fn gpus_are_asked_for() {
     fx.clean().await;
 }
 
-/// On networks of one's own a node is known by its slot and by its group, also on those that it joins after its creation.
 #[tokio::test]
-async fn a_node_is_found_by_its_slot_and_its_group() {
+async fn node_has_slot_and_group_aliases_on_every_network() {
     let names = [0, 1].map(|nth| format!("levelhead-test-{}-{nth}", fresh_run()));
     let Some(fx) = Fixture::new(&[("networks", json!(names))]).await else { return };
     for name in &names {

@@ -1,4 +1,4 @@
-//! The docker provider on a real engine.
+//! The Docker provider, on a real engine and on mocks.
 
 mod bad_responses;
 mod calls;

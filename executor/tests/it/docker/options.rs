@@ -1,4 +1,4 @@
-//! Options of a docker provider: every mistake is told at its key.
+//! Validation of the Docker provider's options.
 
 use executor::{
     plugin::{ProviderFactory as _, ProviderOptions},
@@ -8,14 +8,13 @@ use serde_json::{Value, json};
 
 fn problems(key: &str, value: Value) -> Vec<(String, String)> {
     let options = ProviderOptions::from([(key.to_owned(), value)]);
-    let told = DockerFactory.validate(&options);
-    assert!(told.iter().all(|problem| problem.hint.is_some()), "{told:?}");
-    told.into_iter().map(|problem| (problem.key, problem.message)).collect()
+    let reported = DockerFactory.validate(&options);
+    assert!(reported.iter().all(|problem| problem.hint.is_some()), "{reported:?}");
+    reported.into_iter().map(|problem| (problem.key, problem.message)).collect()
 }
 
-/// What cannot be meant is refused at its key, with a hint.
 #[test]
-fn every_mistake_is_told_at_its_key() {
+fn invalid_options_are_reported_at_their_key() {
     let rows = [
         ("host", json!("ssh://far")),
         ("host", json!(7)),
@@ -47,14 +46,14 @@ fn every_mistake_is_told_at_its_key() {
         ("restart", json!("always")),
     ];
     for (key, value) in rows {
-        let told = problems(key, value.clone());
+        let reported = problems(key, value.clone());
         let near = |found: &str| key == found || key.starts_with(&format!("{found}."));
-        assert!(told.iter().any(|(found, _)| near(found)), "{key} = {value}: {told:?}");
+        assert!(reported.iter().any(|(found, _)| near(found)), "{key} = {value}: {reported:?}");
     }
 }
 
 #[test]
-fn what_can_be_meant_is_taken() {
+fn valid_options_are_accepted() {
     let rows = [
         ("host", json!("unix:///run/docker.sock")),
         ("host", json!("tcp://build-1:2376")),

@@ -33,7 +33,7 @@ async fn requests_name_the_supported_api_version_nearest_to_1_41() {
 }
 
 #[tokio::test]
-async fn the_api_version_is_negotiated_again_after_an_engine_upgrade() {
+async fn api_version_is_negotiated_again_after_an_engine_upgrade() {
     let upgraded = Arc::new(AtomicBool::new(false));
     let is_new = Arc::clone(&upgraded);
     let mock = Mock::new(move |request| {
@@ -54,7 +54,8 @@ async fn the_api_version_is_negotiated_again_after_an_engine_upgrade() {
     fx.create().await.unwrap();
 }
 
-/// An engine that has one container, `made`, in Podman's state `stopped`, and lists `others` beside it.
+/// An engine that has one container, `made`, in Podman's state `stopped`, and lists `others` beside
+/// it.
 fn podman(others: Vec<Value>) -> Mock {
     let made: Mutex<Option<(String, Value)>> = Mutex::default();
     Mock::new(move |request| {
@@ -98,7 +99,7 @@ async fn podmans_stopped_state_is_an_exit() {
 }
 
 #[tokio::test]
-async fn a_repeated_create_adopts_the_container_on_podman() {
+async fn repeated_create_adopts_the_container_on_podman() {
     let mock = podman(Vec::new());
     let fx = Fixture::mocked(&mock, &[]);
     let first = fx.create().await.unwrap();
@@ -137,7 +138,7 @@ async fn malformed_entries_do_not_hide_other_containers() {
 }
 
 #[tokio::test]
-async fn a_pull_that_cannot_succeed_is_refused_with_its_cause() {
+async fn pull_that_cannot_succeed_is_refused_with_its_cause() {
     use FailureClass::{Invalid, Unavailable};
     let rows = [
         (

@@ -1,4 +1,4 @@
-//! Images that an engine lacks and may fetch: from a registry that has them, lacks them, is away, or never answers.
+//! Pulling from a registry that has the image, lacks it, is down or never responds.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use super::{
     support::{fixture::Fixture, registry::Registry},
 };
 
-/// A rig whose engine may pull, and a registry that this engine reaches.
+/// A fixture that may pull, and a registry that its engine can reach.
 async fn pulling() -> Option<(Fixture, Registry)> {
     if std::env::var_os("DOCKER_HOST").is_some() {
         crate::skip::because("DOCKER_HOST is set, so the engine may not reach a local registry");
@@ -24,7 +24,7 @@ async fn pulling() -> Option<(Fixture, Registry)> {
     Some((fx, Registry::open().await))
 }
 
-fn told(failure: &EffectFailure, classes: &[FailureClass], words: &str) {
+fn assert_pull_failed(failure: &EffectFailure, classes: &[FailureClass], words: &str) {
     assert_eq!(failure.certainty, Certainty::Definite, "{failure:?}");
     assert!(classes.contains(&failure.class), "{failure:?}");
     for words in ["cannot be pulled", words] {
@@ -32,10 +32,8 @@ fn told(failure: &EffectFailure, classes: &[FailureClass], words: &str) {
     }
 }
 
-/// D16: an image that the engine lacks is pulled where that is allowed, once, and its content is what the revision runs,
-/// also after its tag is gone.
 #[tokio::test]
-async fn a_missing_image_is_pulled_once() {
+async fn missing_image_is_pulled_once() {
     let Some((mut fx, registry)) = pulling().await else { return };
     fx.spec.shape.image = Some(registry.image());
     let first = fx.create().await.unwrap();
@@ -43,35 +41,37 @@ async fn a_missing_image_is_pulled_once() {
     let seen = fx.docker.inspect_container(first.lease.id.as_str(), None).await.unwrap();
     let id = seen.image.unwrap();
     assert_eq!(fx.docker.inspect_image(&registry.image()).await.unwrap().id.as_ref(), Some(&id));
-    let asked = registry.asked();
-    assert!(asked > 0);
+    let manifest_requests = registry.manifest_requests();
+    assert!(manifest_requests > 0);
     fx.destroy(&first.lease).await.unwrap();
     let second = fx.create().await.unwrap();
     let seen = fx.docker.inspect_container(second.lease.id.as_str(), None).await.unwrap();
-    assert_eq!((seen.image, registry.asked()), (Some(id), asked));
+    assert_eq!((seen.image, registry.manifest_requests()), (Some(id), manifest_requests));
     fx.destroy(&second.lease).await.unwrap();
     let gone = fx.docker.remove_image(&registry.image(), None::<RemoveImageOptions>, None).await;
     gone.unwrap();
     fx.clean().await;
 }
 
-/// D16: an image that its registry lacks, and one whose registry is away, are told as what they are, and nothing is made.
 #[tokio::test]
-async fn an_image_that_cannot_be_pulled_is_told_and_nothing_is_made() {
+async fn failed_pull_is_reported_and_creates_nothing() {
     let Some((mut fx, registry)) = pulling().await else { return };
     fx.spec.shape.image = Some(registry.missing());
     let missing = fx.create().await.unwrap_err();
-    told(&missing, &[FailureClass::Invalid], "manifest unknown");
+    assert_pull_failed(&missing, &[FailureClass::Invalid], "manifest unknown");
     fx.spec.shape.image = Some(registry.image());
     drop(registry);
-    told(&fx.create().await.unwrap_err(), &[FailureClass::Unavailable], "connection refused");
+    assert_pull_failed(
+        &fx.create().await.unwrap_err(),
+        &[FailureClass::Unavailable],
+        "connection refused",
+    );
     assert!(containers(&fx.docker, &fx.run.to_string()).await.is_empty());
     fx.clean().await;
 }
 
-/// P4: a registry that never answers keeps the nodes of its own revision waiting, and no other one's.
 #[tokio::test]
-async fn a_registry_that_never_answers_delays_its_own_revision_alone() {
+async fn hanging_registry_delays_only_its_own_revision() {
     let Some((mut fx, registry)) = pulling().await else { return };
     let mut stuck = fx.request();
     let mut spec = fx.spec.clone();
@@ -88,7 +88,7 @@ async fn a_registry_that_never_answers_delays_its_own_revision_alone() {
         stuck = fx.provider.create_lease(&ctx, &stuck) => panic!("{stuck:?}"),
         made = fx.create() => made.unwrap(),
     };
-    // Others of the stuck revision give up at their own time.
+    // Other nodes of the stuck revision time out at their own deadline.
     ctx.deadline = Instant::now() + Duration::from_millis(300);
     let late = fx.provider.create_lease(&ctx, &stuck).await.unwrap_err();
     assert_eq!(late.class, FailureClass::TimedOut, "{late:?}");

@@ -1,4 +1,4 @@
-//! What must not be touched, and what cannot be made: refused in words that help, with nothing half done.
+//! Containers that the provider must not touch, and requests that it must refuse cleanly.
 
 use std::collections::HashMap;
 
@@ -20,7 +20,7 @@ use super::{
     support::fixture::{Fixture, fresh_run},
 };
 
-async fn plant(fx: &Fixture, name: &str, labels: &[(&str, String)]) -> String {
+async fn create_directly(fx: &Fixture, name: &str, labels: &[(&str, String)]) -> String {
     let labels: HashMap<String, String> =
         labels.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
     let body = ContainerCreateBody {
@@ -38,13 +38,12 @@ fn refused(failure: &EffectFailure, class: FailureClass, words: &str) {
     assert!(failure.message.as_str().contains(words), "{failure:?}");
 }
 
-/// C12, R150: a container of somebody else that has our name is told of, and left alone.
 #[tokio::test]
-async fn a_foreign_container_with_our_name_is_not_touched() {
+async fn foreign_container_with_our_name_is_not_touched() {
     let Some(fx) = Fixture::new(&[]).await else {
         return;
     };
-    let id = plant(&fx, &fx.name(), &[]).await;
+    let id = create_directly(&fx, &fx.name(), &[]).await;
     refused(
         &fx.create().await.unwrap_err(),
         FailureClass::Invalid,
@@ -56,9 +55,8 @@ async fn a_foreign_container_with_our_name_is_not_touched() {
     fx.clean().await;
 }
 
-/// D7: the name of an attempt is taken by one request; another one for it does not get what that made.
 #[tokio::test]
-async fn another_request_does_not_adopt() {
+async fn container_is_not_adopted_with_another_idempotency_key() {
     let Some(fx) = Fixture::new(&[]).await else { return };
     fx.create().await.unwrap();
     let ctx = fx.context(CommandKind::CreateLease, "another");
@@ -67,9 +65,8 @@ async fn another_request_does_not_adopt() {
     fx.clean().await;
 }
 
-/// R150, R163: a container says which revision it was made of, and who asks for another one does not get it.
 #[tokio::test]
-async fn another_revision_does_not_adopt() {
+async fn container_is_not_adopted_for_another_revision() {
     let Some(fx) = Fixture::new(&[]).await else { return };
     fx.create().await.unwrap();
     let (ctx, mut other) = (fx.context(CommandKind::CreateLease, ""), fx.request());
@@ -81,9 +78,9 @@ async fn another_revision_does_not_adopt() {
     fx.clean().await;
 }
 
-/// D11, C16: advisory as it is, a fence that stands on a container still stops an older controller.
+/// The engine does not enforce fences, but the provider checks the container's fence label.
 #[tokio::test]
-async fn an_older_controller_is_refused_where_its_successor_made_the_container() {
+async fn older_fence_cannot_destroy_a_newer_container() {
     let Some(fx) = Fixture::new(&[]).await else { return };
     let leased = fx.create().await.unwrap();
     let mut ctx = fx.context(CommandKind::DestroyLease, "");
@@ -96,9 +93,8 @@ async fn an_older_controller_is_refused_where_its_successor_made_the_container()
     fx.clean().await;
 }
 
-/// C17: one container whose labels make no sense takes nothing from what the others say, and is no absence either.
 #[tokio::test]
-async fn a_garbled_container_makes_a_listing_partial() {
+async fn malformed_labels_make_the_listing_partial() {
     let Some(fx) = Fixture::new(&[]).await else {
         return;
     };
@@ -108,7 +104,7 @@ async fn a_garbled_container_makes_a_listing_partial() {
         ("levelhead.provider", "box".to_owned()),
         ("levelhead.slot", "?".to_owned()),
     ];
-    let odd = plant(&fx, &format!("odd-{}", fx.run), &labels).await;
+    let odd = create_directly(&fx, &format!("odd-{}", fx.run), &labels).await;
     let Listing::Partial(owned, why) = fx.provider.list_owned(fx.run).await else {
         panic!("a listing with a garbled container is not complete");
     };
@@ -121,9 +117,8 @@ async fn a_garbled_container_makes_a_listing_partial() {
     fx.clean().await;
 }
 
-/// D16, C6: an image that the engine lacks is refused before anything is made, and a retry cannot mend that.
 #[tokio::test]
-async fn a_missing_image_is_refused_before_anything_is_made() {
+async fn missing_image_is_refused_before_anything_is_created() {
     let Some(mut fx) = Fixture::new(&[]).await else {
         return;
     };
@@ -133,10 +128,9 @@ async fn a_missing_image_is_refused_before_anything_is_made() {
     fx.clean().await;
 }
 
-/// C2: an engine that failed to make a container and has none by its name made nothing; what it said is told.
 #[tokio::test]
-async fn an_engine_that_failed_and_made_nothing_is_quoted() {
-    // No storage driver of a plain machine limits disks; the engine tells that as a failure of its own.
+async fn engine_error_without_a_container_is_definite_and_quoted() {
+    // Common storage drivers cannot limit disk size, which the engine reports as an internal error.
     let Some(mut fx) = Fixture::new(&[]).await else { return };
     fx.spec.shape.disk_gib = Some(1);
     match fx.create().await {
@@ -152,9 +146,8 @@ async fn an_engine_that_failed_and_made_nothing_is_quoted() {
     fx.clean().await;
 }
 
-/// D16: once a revision has run an image, its later nodes run the same content, whatever the tag means by then.
 #[tokio::test]
-async fn a_moved_tag_does_not_change_what_a_revision_runs() {
+async fn moved_tag_does_not_change_the_image_of_a_revision() {
     let Some(mut fx) = Fixture::new(&[]).await else {
         return;
     };
@@ -177,7 +170,7 @@ async fn a_moved_tag_does_not_change_what_a_revision_runs() {
     let second = fx.create().await.unwrap();
     let ran = fx.docker.inspect_container(second.lease.id.as_str(), None).await.unwrap().image;
     assert_eq!(ran, fx.docker.inspect_image(IMAGE).await.unwrap().id);
-    // Another revision looks anew.
+    // A new revision resolves the tag again.
     fx.destroy(&second.lease).await.unwrap();
     fx.spec.role = "other".to_owned();
     let third = fx.create().await.unwrap();
@@ -191,9 +184,8 @@ async fn a_moved_tag_does_not_change_what_a_revision_runs() {
     fx.clean().await;
 }
 
-/// C5: a program that is not there is a definite failure of the workload, and nothing runs.
 #[tokio::test]
-async fn a_command_that_cannot_be_started_is_told() {
+async fn missing_program_is_a_definite_failure() {
     let Some(mut fx) = Fixture::new(&[]).await else {
         return;
     };
@@ -204,9 +196,8 @@ async fn a_command_that_cannot_be_started_is_told() {
     fx.clean().await;
 }
 
-/// A verify command that fails keeps the workload from starting; its words are told, and it leaves no container.
 #[tokio::test]
-async fn a_verify_command_that_fails_keeps_the_workload_from_starting() {
+async fn failed_verify_command_prevents_the_start() {
     let Some(mut fx) = Fixture::new(&[]).await else { return };
     fx.verify(&["true"]);
     fx.verify(&["sh", "-c", "echo not on $LEVELHEAD_SLOT; exit 7"]);
@@ -218,9 +209,8 @@ async fn a_verify_command_that_fails_keeps_the_workload_from_starting() {
     fx.clean().await;
 }
 
-/// Two providers of one run on one engine do not take each other's nodes for their own.
 #[tokio::test]
-async fn a_listing_shows_the_provider_s_own_nodes_alone() {
+async fn listing_excludes_nodes_of_other_providers() {
     let Some(fx) = Fixture::new(&[]).await else {
         return;
     };
@@ -234,15 +224,14 @@ async fn a_listing_shows_the_provider_s_own_nodes_alone() {
         ("levelhead.fence", "1".to_owned()),
         ("levelhead.role", "node".to_owned()),
     ];
-    let other = plant(&fx, &format!("other-{}", fx.run), &labels).await;
+    let other = create_directly(&fx, &format!("other-{}", fx.run), &labels).await;
     assert_eq!(fx.provider.list_owned(fx.run).await, Listing::Complete(Vec::new()));
     remove(&fx.docker, &other).await;
     fx.clean().await;
 }
 
-/// P8: a secret stands in the environment of its container, and in nothing else that the engine or we tell of it.
 #[tokio::test]
-async fn a_secret_stands_in_its_own_variable_alone() {
+async fn secret_appears_only_in_its_own_variable() {
     let Some(mut fx) = Fixture::new(&[]).await else {
         return;
     };
@@ -266,7 +255,7 @@ async fn a_secret_stands_in_its_own_variable_alone() {
     let seen = fx.workload(&leased.lease).await;
     let WorkloadState::Exited { tail, .. } = seen else { panic!("{seen:?}") };
     assert!(tail.as_str().contains("key is") && !tail.as_str().contains("canary"), "{tail}");
-    // The container keeps what it was made with, so another value is for another container.
+    // A container's environment is fixed at creation, so a new value needs a new container.
     write("canary-other");
     let failure = fx.start(&leased, 2).await.unwrap_err();
     refused(&failure, FailureClass::Workload, "API_KEY has changed");
@@ -274,9 +263,8 @@ async fn a_secret_stands_in_its_own_variable_alone() {
     fx.clean().await;
 }
 
-/// C4, C12: containers that inherited our labels are not stopped, removed, swept or taken for the node.
 #[tokio::test]
-async fn labels_alone_end_no_container() {
+async fn containers_that_inherited_our_labels_are_not_touched() {
     let Some(mut fx) = Fixture::new(&[]).await else { return };
     let lease = fx.create().await.unwrap().lease;
     let node = fx.docker.inspect_container(lease.id.as_str(), None).await.unwrap();
@@ -285,7 +273,7 @@ async fn labels_alone_end_no_container() {
     for role in ["node", "hook", "verify"] {
         let labels = inherited.iter().map(|(name, value)| (name.as_str(), value.clone()));
         let labels: Vec<_> = labels.chain([("levelhead.role", role.to_owned())]).collect();
-        let id = plant(&fx, &format!("mine-{}", fx.run), &labels).await;
+        let id = create_directly(&fx, &format!("mine-{}", fx.run), &labels).await;
         fx.docker.start_container(&id, None).await.unwrap();
         fx.cancel(&lease).await.unwrap();
         fx.destroy(&lease).await.unwrap();
@@ -299,9 +287,9 @@ async fn labels_alone_end_no_container() {
     fx.clean().await;
 }
 
-/// C16: whoever puts a journal back finds the fence that stands on containers, without asking the engine.
+/// Restoring a journal needs this fence, and must not depend on the engine.
 #[tokio::test]
-async fn the_fence_of_a_container_outlives_the_journal() {
+async fn highest_fence_is_stored_outside_the_journal() {
     let Some(fx) = Fixture::new(&[]).await else { return };
     let lease = fx.create().await.unwrap().lease;
     let providers = fx.provider_env.state_dir.parent().unwrap();

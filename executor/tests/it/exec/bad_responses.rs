@@ -1,4 +1,4 @@
-//! What an exec provider makes of a program that is broken or lies (C1 to C5).
+//! How the exec provider handles a program that is broken or returns wrong responses.
 
 use std::{
     fs,
@@ -11,10 +11,9 @@ use serde_json::json;
 use super::support::{Fixture, LEASED, context, responding};
 use crate::support::fake::{FENCE, RUN, attempt, lease, slot};
 
-/// C2: whatever is not one whole, well-typed answer leaves a creation in doubt.
 #[tokio::test]
-async fn a_doubtful_answer_leaves_a_creation_in_doubt() {
-    let answers = [
+async fn malformed_response_makes_a_create_ambiguous() {
+    let responses = [
         "",
         "[]",
         "null",
@@ -35,19 +34,18 @@ async fn a_doubtful_answer_leaves_a_creation_in_doubt() {
         r#"{"error": {"class": "mood", "definite": true}}"#,
         r#"{"error": "no"}"#,
     ];
-    for answer in answers {
-        let (certainty, class, _) = Fixture::script(&responding(answer)).create_failure().await;
-        let doubt = (Certainty::Ambiguous, FailureClass::Unavailable);
-        assert_eq!((certainty, class), doubt, "for {answer}");
+    for response in responses {
+        let (certainty, class, _) = Fixture::script(&responding(response)).create_failure().await;
+        let expected = (Certainty::Ambiguous, FailureClass::Unavailable);
+        assert_eq!((certainty, class), expected, "for {response}");
     }
     let twice = responding(&format!("{LEASED}\n{LEASED}"));
     assert_eq!(Fixture::script(&twice).create_failure().await.0, Certainty::Ambiguous);
 }
 
-/// C1: an observation that is not wholly understood shows nothing.
 #[tokio::test]
-async fn a_doubtful_observation_shows_nothing() {
-    let answers = [
+async fn malformed_listing_or_inspection_is_unknown() {
+    let responses = [
         "",
         "[]",
         "null",
@@ -63,18 +61,17 @@ async fn a_doubtful_observation_shows_nothing() {
         r#"{"ok": {"present": true}}"#,
         r#"{"error": {"class": "not-found", "definite": true}}"#,
     ];
-    for answer in answers {
-        let fx = Fixture::script(&responding(answer));
+    for response in responses {
+        let fx = Fixture::script(&responding(response));
         let listing = fx.provider.list_owned(RUN).await;
-        assert!(matches!(listing, Listing::Unknown(_)), "for {answer}: {listing:?}");
+        assert!(matches!(listing, Listing::Unknown(_)), "for {response}: {listing:?}");
         let inspection = fx.inspect().await;
-        assert!(matches!(inspection, Inspection::Unknown { .. }), "for {answer}: {inspection:?}");
+        assert!(matches!(inspection, Inspection::Unknown { .. }), "for {response}: {inspection:?}");
     }
 }
 
-/// C1, C2: a program that fails after it answered did not answer.
 #[tokio::test]
-async fn a_failing_exit_takes_the_answer_back() {
+async fn failing_exit_status_invalidates_the_response() {
     let fx = Fixture::script(&format!(
         "{}echo token=hush >&2\necho oh no >&2\nexit 3",
         responding(LEASED)
@@ -88,9 +85,8 @@ async fn a_failing_exit_takes_the_answer_back() {
     assert_eq!(killed.create_failure().await.0, Certainty::Ambiguous);
 }
 
-/// C2: a hanging call ends in doubt, and its whole process group ends with it.
 #[tokio::test]
-async fn a_hanging_call_is_killed_with_all_that_it_started() {
+async fn hanging_call_is_killed_with_its_process_group() {
     let script = "sleep 300 &\necho $! > pid\nwait";
     let fx = Fixture::with(script, &[("timeout_ms", json!(1_000))]);
     let (certainty, class, _) = fx.create_failure().await;
@@ -106,9 +102,8 @@ async fn a_hanging_call_is_killed_with_all_that_it_started() {
     assert!(matches!(fx.inspect().await, Inspection::Unknown { .. }));
 }
 
-/// An answer without end is cut off long before the timeout.
 #[tokio::test]
-async fn an_oversized_answer_is_doubt() {
+async fn oversized_response_is_ambiguous() {
     let fx =
         Fixture::script("while :; do echo aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa; done");
     let (certainty, class, message) = fx.create_failure().await;
@@ -116,9 +111,8 @@ async fn an_oversized_answer_is_doubt() {
     assert!(message.contains("longer than 1048576 bytes"), "{message}");
 }
 
-/// C1: only "complete" and every entry understood makes a listing that proves absences.
 #[tokio::test]
-async fn a_listing_is_complete_only_if_the_program_vouches() {
+async fn listing_is_complete_only_if_declared_and_fully_parsed() {
     let uuid = attempt(&slot(0)).uuid;
     let entry = format!(
         r#"{{"slot": "web-0", "attempt": "{uuid}", "fence": 2, "lease": {{"id": "vm-1"}}}}"#
@@ -134,53 +128,50 @@ async fn a_listing_is_complete_only_if_the_program_vouches() {
     assert_eq!(listed(all).await, ("complete", 1));
     let third = format!(r#"{{"ok": {{"complete": false, "owned": [{entry}]}}}}"#);
     assert_eq!(listed(third).await, ("partial", 1));
-    let unsaid = format!(r#"{{"ok": {{"owned": [{entry}]}}}}"#);
-    assert_eq!(listed(unsaid).await, ("partial", 1));
+    let undeclared = format!(r#"{{"ok": {{"owned": [{entry}]}}}}"#);
+    assert_eq!(listed(undeclared).await, ("partial", 1));
     let garbled = format!(r#"{{"ok": {{"complete": true, "owned": [{{"slot": 7}}, {entry}]}}}}"#);
     assert_eq!(listed(garbled).await, ("partial", 1));
     assert_eq!(listed(r#"{"ok": {"complete": true, "owned": []}}"#.into()).await, ("complete", 0));
 }
 
-/// C3: a creation that was just reported may be unseen for a while; only after that is its absence believed.
 #[tokio::test]
-async fn a_success_that_made_nothing_is_absent_only_after_the_visibility_time() {
+async fn new_lease_is_absent_only_after_the_visibility_delay() {
     let script = "case $(cat) in *create-lease*) echo '{\"ok\":{\"lease\":{\"id\":\"vm-1\"}}}';;
         *destroy-lease*) echo '{\"ok\":{}}';; *) echo '{\"ok\":{\"present\":false}}';; esac";
     let young = Fixture::with(script, &[("visibility_ms", json!(60_000))]);
-    assert_eq!(young.inspect().await, Inspection::Absent, "nothing was asked for yet");
+    assert_eq!(young.inspect().await, Inspection::Absent, "nothing was created yet");
     young.create().await.unwrap();
     assert!(matches!(young.inspect().await, Inspection::Unknown { .. }));
     young.provider.destroy_lease(&context(FENCE), &lease()).await.unwrap();
-    assert_eq!(young.inspect().await, Inspection::Absent, "it was given back");
+    assert_eq!(young.inspect().await, Inspection::Absent, "the lease was destroyed");
     let exact = Fixture::script(script);
     exact.create().await.unwrap();
     assert_eq!(exact.inspect().await, Inspection::Absent);
 }
 
-/// C2: a failure that made it anyway is doubt, and the look finds what was made.
 #[tokio::test]
-async fn a_failure_that_made_it_anyway_is_found_by_the_look() {
+async fn inspection_finds_a_lease_created_by_a_failed_call() {
     let script = "case $(cat) in *create-lease*) touch made; exit 1;; esac\n\
         test -e made && echo '{\"ok\":{\"present\":true,\"fence\":3,\"lease\":{\"id\":\"vm-1\"},\
         \"workload\":{\"state\":\"absent\"}}}'";
     let fx = Fixture::with(script, &[("visibility_ms", json!(60_000))]);
     assert_eq!(fx.create_failure().await.0, Certainty::Ambiguous);
     let Inspection::Present { lease, workload, .. } = fx.inspect().await else {
-        panic!("it was made")
+        panic!("the lease exists")
     };
     assert_eq!((lease.id.as_str(), lease.fence), ("vm-1", FENCE));
     assert_eq!(workload, WorkloadState::Absent);
 }
 
-/// Only the program's own word makes a failure definite.
 #[tokio::test]
-async fn an_error_is_definite_only_if_the_program_says_so() {
-    let sure = r#"{"error": {"class": "capacity", "definite": true, "message": "none left"}}"#;
-    let (certainty, class, message) = Fixture::script(&responding(sure)).create_failure().await;
+async fn error_is_definite_only_if_the_program_says_so() {
+    let definite = r#"{"error": {"class": "capacity", "definite": true, "message": "none left"}}"#;
+    let (certainty, class, message) = Fixture::script(&responding(definite)).create_failure().await;
     assert_eq!((certainty, class), (Certainty::Definite, FailureClass::Capacity));
     assert_eq!(message, "none left");
-    let unsure = r#"{"error": {"class": "rate-limited", "retry_after_ms": 5000}}"#;
-    let (certainty, class, _) = Fixture::script(&responding(unsure)).create_failure().await;
+    let ambiguous = r#"{"error": {"class": "rate-limited", "retry_after_ms": 5000}}"#;
+    let (certainty, class, _) = Fixture::script(&responding(ambiguous)).create_failure().await;
     assert_eq!(certainty, Certainty::Ambiguous);
     let FailureClass::RateLimited { retry_after } = class else { panic!("{class:?}") };
     assert_eq!(retry_after.get(), 5_000);

@@ -1,4 +1,4 @@
-//! How an exec provider calls its program, and what it passes on.
+//! How the exec provider calls its program, and what it passes to it.
 
 use std::{
     fs,
@@ -23,52 +23,48 @@ use serde_json::{Value, json};
 use super::support::{Fixture, LEASED, context, responding};
 use crate::support::fake::{FENCE, RUN, attempt, lease, request, slot};
 
-/// R69: giving back what the program surely does not have succeeds; a doubtful "not found" does not.
 #[tokio::test]
-async fn destroying_what_surely_is_not_there_succeeds() {
-    let sure =
+async fn destroy_succeeds_only_on_a_definite_not_found() {
+    let definite =
         Fixture::script(&responding(r#"{"error": {"class": "not-found", "definite": true}}"#));
-    assert_eq!(sure.provider.destroy_lease(&context(FENCE), &lease()).await, Ok(()));
-    let unsure = Fixture::script(&responding(r#"{"error": {"class": "not-found"}}"#));
-    unsure.provider.destroy_lease(&context(FENCE), &lease()).await.unwrap_err();
+    assert_eq!(definite.provider.destroy_lease(&context(FENCE), &lease()).await, Ok(()));
+    let ambiguous = Fixture::script(&responding(r#"{"error": {"class": "not-found"}}"#));
+    ambiguous.provider.destroy_lease(&context(FENCE), &lease()).await.unwrap_err();
 }
 
-/// A program that cannot run surely did nothing; a question that it could not be asked stays open.
+/// A create has certainly done nothing. The result of a lookup stays unknown.
 #[tokio::test]
-async fn a_program_that_cannot_run_is_a_definite_failure() {
+async fn program_that_cannot_run_is_a_definite_failure() {
     let missing = Fixture::with("", &[("program", json!("./not-there"))]);
     let plain = Fixture::with("", &[("program", json!("program.sh"))]);
     for fx in [&missing, &plain] {
         let (certainty, class, _) = fx.create_failure().await;
         assert_eq!((certainty, class), (Certainty::Definite, FailureClass::Invalid));
         assert!(matches!(fx.provider.list_owned(RUN).await, Listing::Unknown(_)));
-        let unasked = fx.provider.lookup_endpoint(&context(FENCE), &lease()).await.unwrap_err();
-        assert_eq!(unasked.certainty, Certainty::Ambiguous);
+        let lookup = fx.provider.lookup_endpoint(&context(FENCE), &lease()).await.unwrap_err();
+        assert_eq!(lookup.certainty, Certainty::Ambiguous);
     }
 }
 
-/// What the program leaves running may hold its output open; the answer does not wait for that.
 #[tokio::test]
-async fn a_workload_that_inherits_the_output_delays_nothing() {
+async fn workload_that_inherits_stdout_does_not_delay_the_response() {
     let fx = Fixture::script(&format!("sleep 5 &\n{}", responding(LEASED)));
-    let begun = Instant::now();
+    let started = Instant::now();
     let leased = fx.create().await.unwrap();
-    assert!(begun.elapsed() < Duration::from_secs(4), "took {:?}", begun.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(4), "took {:?}", started.elapsed());
     assert_eq!(leased.lease.handle.get("zone"), Some("a"));
 }
 
-/// A request larger than a pipe, to a program that does not read it, is no deadlock.
 #[tokio::test]
-async fn a_program_need_not_read_its_request() {
+async fn unread_large_request_does_not_deadlock() {
     let fx = Fixture::script(&format!("echo '{LEASED}'"));
     let mut large: NodeRequest = request(&slot(0));
     Arc::make_mut(&mut large.spec).boot.command = vec!["x".repeat(300_000)];
     fx.provider.create_lease(&context(FENCE), &large).await.unwrap();
 }
 
-/// The request carries what its author was promised, and the placeholders are filled.
 #[tokio::test]
-async fn a_start_request_says_all_and_is_filled() {
+async fn start_request_has_all_fields_with_placeholders_expanded() {
     let fx = Fixture::script(&responding(r#"{"ok": {"handle": {"pid": "77"}}}"#));
     let mut node = request(&slot(0));
     Arc::make_mut(&mut node.spec).boot.command = vec!["{slot}:{port:http}".into(), "{x}".into()];
@@ -85,7 +81,7 @@ async fn a_start_request_says_all_and_is_filled() {
     let sink = Arc::new(|_| {});
     let handle = fx.provider.start_bootstrap(&context(FENCE), &start, sink).await.unwrap();
     assert_eq!(handle.get("pid"), Some("77"));
-    let asked: Value = serde_json::from_str(&fx.file("request.json").unwrap()).unwrap();
+    let sent: Value = serde_json::from_str(&fx.file("request.json").unwrap()).unwrap();
     for (pointer, value) in [
         ("/version", json!(1)),
         ("/call", json!("start-bootstrap")),
@@ -101,13 +97,12 @@ async fn a_start_request_says_all_and_is_filled() {
         ("/timeout_ms", json!(1_000)),
         ("/spec/boot/command", json!(["web-0:8080", "{x}"])),
     ] {
-        assert_eq!(asked.pointer(pointer), Some(&value), "at {pointer} of {asked}");
+        assert_eq!(sent.pointer(pointer), Some(&value), "at {pointer} of {sent}");
     }
 }
 
-/// What the program says of a workload is kept as it is, cleaned.
 #[tokio::test]
-async fn a_look_tells_how_a_workload_ended() {
+async fn inspection_reports_the_exit_status_and_redacted_output() {
     let present = |workload: &str| {
         responding(&format!(
             r#"{{"ok": {{"present": true, "lease": {{"id": "vm-1"}}, "workload": {workload}}}}}"#
@@ -133,9 +128,8 @@ async fn a_look_tells_how_a_workload_ended() {
     assert_eq!(workload, WorkloadState::Running { workload: ProviderMetadata::default() });
 }
 
-/// D11, P5: a lower fence is refused before the program runs, also by another controller's provider.
 #[tokio::test]
-async fn a_stale_fence_is_refused_without_a_call() {
+async fn stale_fence_is_refused_without_a_call() {
     let fx = Fixture::script(&responding(LEASED));
     fx.create().await.unwrap();
     fs::remove_file(fx.directory.path().join("request.json")).unwrap();
@@ -153,9 +147,8 @@ async fn a_stale_fence_is_refused_without_a_call() {
     assert_eq!(mode & 0o777, 0o600);
 }
 
-/// P8: the program sees only the variables that are listed, and no message repeats their values.
 #[tokio::test]
-async fn only_listed_variables_pass_and_no_message_repeats_them() {
+async fn only_listed_variables_are_passed_and_their_values_are_redacted() {
     let script = "env > seen\n\
         echo \"{\\\"error\\\":{\\\"class\\\":\\\"auth\\\",\\\"message\\\":\\\"bad $CARGO_MANIFEST_DIR\\\"}}\"";
     let fx = Fixture::with(script, &[("env", json!(["CARGO_MANIFEST_DIR"]))]);
@@ -166,20 +159,20 @@ async fn only_listed_variables_pass_and_no_message_repeats_them() {
     assert!(!seen.contains("CARGO_PKG_NAME="), "{seen}");
 }
 
-/// R163, C13: a listing may say which revision a lease was made of; one that is garbled is not guessed at.
+/// A malformed revision makes the listing incomplete.
 #[tokio::test]
-async fn a_listing_may_name_the_revision() {
+async fn listing_may_include_the_revision() {
     let listed = |revision: Value| async move {
         let uuid = attempt(&slot(0)).uuid;
         let mut entry = json!({"slot": "web-0", "attempt": uuid, "fence": 2, "lease": {"id": "a"}});
         entry["revision"] = revision;
-        let answer = json!({"ok": {"complete": true, "owned": [entry]}}).to_string();
-        let listing = Fixture::script(&responding(&answer)).provider.list_owned(RUN).await;
+        let response = json!({"ok": {"complete": true, "owned": [entry]}}).to_string();
+        let listing = Fixture::script(&responding(&response)).provider.list_owned(RUN).await;
         let Listing::Complete(owned) = listing else { return None };
         Some(json!(owned[0].revision))
     };
-    for said in [Value::Null, json!("ab".repeat(32))] {
-        assert_eq!(listed(said.clone()).await, Some(said));
+    for revision in [Value::Null, json!("ab".repeat(32))] {
+        assert_eq!(listed(revision.clone()).await, Some(revision));
     }
     assert_eq!(listed(json!("ab")).await, None);
 }

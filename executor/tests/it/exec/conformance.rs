@@ -1,4 +1,4 @@
-//! The example program passes the battery that every provider must pass.
+//! Runs the provider conformance suite on the example program.
 
 use std::{path::Path, process::Command, time::Duration};
 
@@ -12,9 +12,8 @@ use reconciler_core::id::Uuid;
 use serde_json::json;
 use tempfile::TempDir;
 
-/// The example of the documentation with its hooks, run by the Python of this machine; without one there is nothing to show.
 #[tokio::test]
-async fn the_example_program_passes_the_battery() {
+async fn example_program_passes_the_conformance_suite() {
     if !Command::new("python3").arg("--version").output().is_ok_and(|out| out.status.success()) {
         return crate::skip::missing("python3");
     }

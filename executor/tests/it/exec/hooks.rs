@@ -1,4 +1,4 @@
-//! Hooks of exec providers: what the program is asked, and what its answers mean.
+//! Hooks of the exec provider: the request, and the meaning of each response.
 
 use std::time::{Duration, Instant};
 
@@ -42,31 +42,29 @@ async fn hook(fx: &Fixture) -> Result<(), EffectFailure> {
     fx.provider.run_hook(&ctx, &run).await
 }
 
-async fn hook_evidence(answer: &str) -> Option<HookSight> {
-    match Fixture::script(&responding(answer)).inspect().await {
+async fn hook_evidence(response: &str) -> Option<HookSight> {
+    match Fixture::script(&responding(response)).inspect().await {
         Inspection::Present { hook, .. } => Some(hook),
         Inspection::Absent | Inspection::Unknown { .. } => None,
     }
 }
 
-/// The request names the hook, its command with placeholders filled, its session and its time.
 #[tokio::test]
-async fn the_program_is_told_what_to_run() {
+async fn request_describes_the_hook() {
     let fx = Fixture::script(&responding(r#"{"ok": {}}"#));
     hook(&fx).await.unwrap();
-    let asked: Value = serde_json::from_str(&fx.file("request.json").unwrap()).unwrap();
-    assert_eq!(asked["call"], "run-hook");
-    assert_eq!((&asked["hook"], &asked["timeout_ms"]), (&json!("pre-stop"), &json!(4_000)));
-    assert_eq!(asked["argv"], json!(["./drain", slot(0).to_string()]));
-    assert!(asked["spec"]["boot"].is_object() && asked["lease"]["id"].is_string(), "{asked}");
-    assert!(asked["key"].is_string() && asked["fence"].is_number() && asked["session"] == 2);
+    let sent: Value = serde_json::from_str(&fx.file("request.json").unwrap()).unwrap();
+    assert_eq!(sent["call"], "run-hook");
+    assert_eq!((&sent["hook"], &sent["timeout_ms"]), (&json!("pre-stop"), &json!(4_000)));
+    assert_eq!(sent["argv"], json!(["./drain", slot(0).to_string()]));
+    assert!(sent["spec"]["boot"].is_object() && sent["lease"]["id"].is_string(), "{sent}");
+    assert!(sent["key"].is_string() && sent["fence"].is_number() && sent["session"] == 2);
 }
 
-/// C2: a hook has surely failed only where the program says so.
 #[tokio::test]
-async fn only_a_definite_answer_fails_a_hook() {
-    let said = r#"{"error": {"class": "workload", "definite": true, "message": "exit 3"}}"#;
-    let failure = hook(&Fixture::script(&responding(said))).await.unwrap_err();
+async fn hook_failure_is_definite_only_if_the_program_says_so() {
+    let response = r#"{"error": {"class": "workload", "definite": true, "message": "exit 3"}}"#;
+    let failure = hook(&Fixture::script(&responding(response))).await.unwrap_err();
     assert_eq!((failure.certainty, failure.class), (Certainty::Definite, FailureClass::Workload));
     for broken in ["", "{}", r#"{"error": {"class": "workload"}}"#] {
         let failure = hook(&Fixture::script(&responding(broken))).await.unwrap_err();
@@ -74,50 +72,52 @@ async fn only_a_definite_answer_fails_a_hook() {
     }
 }
 
-/// D7: a look says what became of the hook; where it says nothing of hooks, nothing is known of any.
 #[tokio::test]
-async fn a_look_says_what_became_of_a_hook() {
+async fn inspection_reports_the_state_of_a_hook() {
     let present =
         |hook: &str| format!(r#"{{"ok": {{"present": true, "lease": {{"id": "vm"}}{hook}}}}}"#);
     let key = KEY.parse().unwrap();
-    let begun = |state| Some(HookSight::Begun { key, state });
+    let started = |state| Some(HookSight::Begun { key, state });
     let ended = |status| HookState::Ended { status, tail: "bye".into() };
     let table = [
         (String::new(), Some(HookSight::Untold)),
         (r#", "hook": null"#.to_owned(), Some(HookSight::Untold)),
         (r#", "hook": {"state": "none"}"#.to_owned(), Some(HookSight::Nothing)),
-        (format!(r#", "hook": {{"key": "{KEY}", "state": "running"}}"#), begun(HookState::Running)),
+        (
+            format!(r#", "hook": {{"key": "{KEY}", "state": "running"}}"#),
+            started(HookState::Running),
+        ),
         (
             format!(r#", "hook": {{"key": "{KEY}", "state": "exited", "code": 0, "tail": "bye"}}"#),
-            begun(ended(ExitStatus::Code(0))),
+            started(ended(ExitStatus::Code(0))),
         ),
         (
             format!(r#", "hook": {{"key": "{KEY}", "state": "exited", "tail": "bye"}}"#),
-            begun(ended(ExitStatus::Unknown)),
+            started(ended(ExitStatus::Unknown)),
         ),
-        // C1: what is not understood shows nothing at all.
+        // A malformed hook state makes the whole inspection unknown.
         (r#", "hook": {"state": "running"}"#.to_owned(), None),
         (format!(r#", "hook": {{"key": "{KEY}", "state": "well"}}"#), None),
         (r#", "hook": {"key": "short", "state": "running"}"#.to_owned(), None),
     ];
-    for (said, want) in table {
-        assert_eq!(hook_evidence(&present(&said)).await, want, "{said}");
+    for (response, want) in table {
+        assert_eq!(hook_evidence(&present(&response)).await, want, "{response}");
     }
 }
 
-/// A program says in its options that it knows the call; that is a capability, and bound into plans.
+/// The capability is part of the digest, and so of every plan's hash.
 #[test]
-fn a_program_declares_that_it_runs_hooks() {
+fn hooks_option_enables_the_capability() {
     let options = |more: &[(&str, Value)]| {
         let base = [("program", json!("./p"))];
         let all = base.iter().chain(more);
         all.map(|(key, value)| ((*key).to_owned(), value.clone())).collect()
     };
     let plain = ExecFactory.capabilities(&options(&[]));
-    let able = ExecFactory.capabilities(&options(&[("hooks", json!(true))]));
-    assert!(!plain.hooks && able.hooks);
-    assert!(!plain.digest_text().contains("hooks"), "without hooks the digest is as it was");
-    assert!(able.digest_text().ends_with(" hooks=true"));
+    let enabled = ExecFactory.capabilities(&options(&[("hooks", json!(true))]));
+    assert!(!plain.hooks && enabled.hooks);
+    assert!(!plain.digest_text().contains("hooks"), "without hooks the digest is unchanged");
+    assert!(enabled.digest_text().ends_with(" hooks=true"));
     let problems = ExecFactory.validate(&options(&[("hooks", json!("yes"))]));
     assert_eq!(problems.len(), 1);
     assert_eq!((problems[0].key.as_str(), problems[0].hint.is_some()), ("hooks", true));

@@ -1,4 +1,4 @@
-//! What an exec provider accepts as options: every problem at once, each with its key.
+//! Validation of the exec provider's options.
 
 use executor::{
     plugin::{BuildError, Fencing, ProviderEnv, ProviderFactory, ProviderOptions, Rate},
@@ -12,7 +12,7 @@ fn options(value: &Value) -> ProviderOptions {
 }
 
 #[test]
-fn every_problem_is_told_at_once_by_its_key() {
+fn all_problems_are_reported_with_their_keys() {
     let wrong = options(&json!({
         "program": [],
         "timeout_ms": 0,
@@ -48,7 +48,7 @@ fn every_problem_is_told_at_once_by_its_key() {
 }
 
 #[test]
-fn a_missing_program_is_a_problem_and_no_provider() {
+fn missing_program_fails_validation_and_build() {
     let none = ProviderOptions::new();
     let problems = ExecFactory.validate(&none);
     assert_eq!(problems.len(), 1);

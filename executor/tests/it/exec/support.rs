@@ -1,4 +1,4 @@
-//! An exec provider over a small script, and the calls that the laws make.
+//! An exec provider that runs a small shell script, with shorthands for its calls.
 
 use std::{
     fs,
@@ -22,7 +22,7 @@ use crate::support::fake::{FENCE, RUN, attempt, request, slot};
 
 pub(crate) const LEASED: &str = r#"{"ok": {"lease": {"id": "vm-1", "handle": {"zone": "a"}}}}"#;
 
-/// A provider over a small script, in a directory of its own.
+/// A provider and its script, in a temporary directory.
 pub(crate) struct Fixture {
     pub(crate) provider: Arc<dyn Provider>,
     pub(crate) provider_env: ProviderEnv,
@@ -85,6 +85,6 @@ pub(crate) fn context(fence: Fence) -> EffectContext {
     }
 }
 
-pub(crate) fn responding(answer: &str) -> String {
-    format!("cat > request.json\ncat <<'END'\n{answer}\nEND\n")
+pub(crate) fn responding(response: &str) -> String {
+    format!("cat > request.json\ncat <<'END'\n{response}\nEND\n")
 }

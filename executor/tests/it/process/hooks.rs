@@ -1,4 +1,4 @@
-//! Hooks of process nodes: where they run, how they end, and what is known of them after their driver died.
+//! Hooks of process nodes: their environment, their failures, and their state after a driver crash.
 
 use std::{fs, time::Duration};
 
@@ -29,7 +29,7 @@ fn context(sandbox: &Sandbox, node: &Node, detail: &str) -> EffectContext {
     EffectContext { key, ..sandbox.context(node, kind, "") }
 }
 
-/// Runs a shell script as a hook; the shell is the test's own choice of program.
+/// Runs a shell script as a hook.
 async fn hook(
     sandbox: &Sandbox,
     node: &Node,
@@ -50,7 +50,7 @@ async fn hook(
 }
 
 async fn hook_evidence(sandbox: &Sandbox, node: &Node) -> HookSight {
-    match sandbox.look(node, None).await {
+    match sandbox.inspect(node, None).await {
         Inspection::Present { hook, .. } => hook,
         inspection @ (Inspection::Absent | Inspection::Unknown { .. }) => {
             panic!("the lease is gone: {inspection:?}")
@@ -60,14 +60,13 @@ async fn hook_evidence(sandbox: &Sandbox, node: &Node) -> HookSight {
 
 fn state(hook_evidence: HookSight) -> HookState {
     let HookSight::Begun { state, .. } = hook_evidence else {
-        panic!("one was begun: {hook_evidence:?}")
+        panic!("expected a started hook: {hook_evidence:?}")
     };
     state
 }
 
-/// A hook gets the environment of its node and its ports filled in, and writes into a file of its own.
 #[tokio::test]
-async fn a_hook_runs_as_its_node_would() {
+async fn hook_gets_the_environment_and_ports_of_its_node() {
     let sandbox = Sandbox::new();
     let boot = BootSpec {
         env: env(&[("GREETING", "hello {slot}")]),
@@ -76,23 +75,21 @@ async fn a_hook_runs_as_its_node_would() {
     };
     let node = sandbox.node(0, boot);
     let (leased, _workload) = sandbox.up(&node).await;
-    let assert_fails_with =
-        "echo $GREETING $LEVELHEAD_HOOK {port:http} $PORT $LEVELHEAD_ORDINAL; pwd >&2";
-    hook(&sandbox, &node, &leased, assert_fails_with, 5_000).await.unwrap();
+    let script = "echo $GREETING $LEVELHEAD_HOOK {port:http} $PORT $LEVELHEAD_ORDINAL; pwd >&2";
+    hook(&sandbox, &node, &leased, script, 5_000).await.unwrap();
     let port = leased.endpoint.as_ref().unwrap().ports["http"];
     let dir = sandbox.dir(&node);
-    let said = sandbox.read_output(&node, "hook-post-start.log").await;
+    let output = sandbox.read_output(&node, "hook-post-start.log").await;
     let want =
         format!("hello web-0 post-start {port} {port} 1\n{}\n", sandbox.data(&node).display());
-    assert_eq!(said, want);
+    assert_eq!(output, want);
     let logs = ProcessProvider::log_paths(&sandbox.provider_env.state_dir, &node.slot);
     assert!(logs.contains(&dir.join("hook-post-start.log")), "{logs:?}");
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// A hook that fails says how and with which last words; the workload goes on.
 #[tokio::test]
-async fn a_failed_hook_says_how() {
+async fn failed_hook_reports_its_status_and_output() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -103,14 +100,13 @@ async fn a_failed_hook_says_how() {
     let tail = "no route".into();
     let ended = HookState::Ended { status: ExitStatus::Code(4), tail };
     assert_eq!(state(hook_evidence(&sandbox, &node).await), ended);
-    // Asked for again, it runs again: nothing of it has completed.
+    // A failed hook can be run again.
     hook(&sandbox, &node, &leased, "true", 5_000).await.unwrap();
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// A program that is not there has run nothing, and a look says so.
 #[tokio::test]
-async fn a_hook_that_cannot_start_was_not_begun() {
+async fn hook_that_cannot_start_is_reported_as_not_run() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, _workload) = sandbox.up(&node).await;
@@ -131,9 +127,8 @@ async fn a_hook_that_cannot_start_was_not_begun() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// A hook over its time is ended with all that it started, and has failed.
 #[tokio::test]
-async fn a_hook_over_its_time_is_ended() {
+async fn timed_out_hook_is_killed_with_its_children() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, _workload) = sandbox.up(&node).await;
@@ -145,9 +140,8 @@ async fn a_hook_over_its_time_is_ended() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// D7: a hook that completed never runs again under its key, whoever asks.
 #[tokio::test]
-async fn a_completed_hook_does_not_run_again() {
+async fn completed_hook_does_not_run_again() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, _workload) = sandbox.up(&node).await;
@@ -161,9 +155,9 @@ async fn a_completed_hook_does_not_run_again() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// D7, P6: what a driver that died in between left behind, step by step of the record.
+/// Edits the record to simulate a driver crash at each stage.
 #[tokio::test]
-async fn a_look_tells_how_far_a_hook_came() {
+async fn inspection_reports_how_far_an_interrupted_hook_got() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, _workload) = sandbox.up(&node).await;
@@ -172,15 +166,15 @@ async fn a_look_tells_how_far_a_hook_came() {
     let record = sandbox.dir(&node).join("hook.json");
     let log = sandbox.dir(&node).join("hook-post-start.log");
     let unknown = HookState::Ended { status: ExitStatus::Unknown, tail: "".into() };
-    // The process was recorded and its end was not: it is gone, and nobody saw how.
+    // The process was recorded but its exit was not, so the status is unknown.
     tamper(&record, |json| json["status"] = json!(null));
     assert_eq!(state(hook_evidence(&sandbox, &node).await), unknown);
     let again = hook(&sandbox, &node, &leased, "echo twice > twice", 5_000).await.unwrap_err();
-    assert_eq!(again.certainty, Certainty::Ambiguous, "it is not repeated blind");
-    // It was spawned, as its output file says, and the record of the process was not written any more.
+    assert_eq!(again.certainty, Certainty::Ambiguous, "it may have run, so it is not repeated");
+    // The output file shows that it was spawned, but the process was not recorded.
     tamper(&record, |json| json["process"] = json!(null));
     assert_eq!(state(hook_evidence(&sandbox, &node).await), unknown);
-    // It was marked and not spawned: as if it had never been begun.
+    // It was marked but never spawned, which counts as not run.
     fs::remove_file(&log).unwrap();
     assert_eq!(hook_evidence(&sandbox, &node).await, HookSight::Nothing);
     hook(&sandbox, &node, &leased, "echo once > once", 5_000).await.unwrap();
@@ -189,9 +183,8 @@ async fn a_look_tells_how_far_a_hook_came() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// Another driver sees a hook that still runs, and ends it with its node.
 #[tokio::test]
-async fn a_hook_that_was_left_is_ended_with_its_node() {
+async fn hook_of_an_earlier_driver_is_killed_with_its_node() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -212,9 +205,8 @@ async fn a_hook_that_was_left_is_ended_with_its_node() {
     next.destroy(&node, &leased).await.unwrap();
 }
 
-/// A cancel overtakes a hook that runs: the hook is ended, and has failed.
 #[tokio::test]
-async fn a_cancel_breaks_a_hook_off() {
+async fn cancel_interrupts_a_running_hook() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;

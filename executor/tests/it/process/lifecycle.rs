@@ -1,4 +1,4 @@
-//! The process provider: conformance, leases, ends of workloads, ownership.
+//! The process provider: conformance, leases, exits, ports, logs and ownership.
 
 use std::{fs, sync::Arc, time::Duration};
 
@@ -20,9 +20,8 @@ fn sigkill(pid: i32) {
     kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
 }
 
-/// R75: the battery passes, and leaves nothing.
 #[tokio::test]
-async fn the_battery_passes_for_processes() {
+async fn process_provider_passes_the_conformance_suite() {
     let sandbox = Sandbox::new();
     let (provider, group) = ("process".parse().unwrap(), "trial".parse().unwrap());
     let mut options = SuiteOptions::new(provider, group, sandbox.run);
@@ -38,9 +37,8 @@ async fn the_battery_passes_for_processes() {
     .await;
 }
 
-/// D6: a pidfd proves the end of a killed node, with its status, and a restart still knows it.
 #[tokio::test]
-async fn a_killed_node_is_noticed_and_its_status_is_kept() {
+async fn killed_node_is_noticed_and_its_status_survives_a_restart() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -56,9 +54,9 @@ async fn a_killed_node_is_noticed_and_its_status_is_kept() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// Two who notice one end both get its status: it is recorded before the process is reaped.
+/// The status is recorded before the process is reaped.
 #[tokio::test]
-async fn everyone_who_notices_an_end_gets_its_status() {
+async fn every_watcher_gets_the_exit_status() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, script("read line < go; exit 7"));
     let leased = sandbox.create(&node).await.unwrap();
@@ -75,9 +73,8 @@ async fn everyone_who_notices_an_end_gets_its_status() {
     assert_eq!(sandbox.exited(&node).await.0, ExitStatus::Code(7));
 }
 
-/// An end right after the start gives status and last lines, cleaned of secrets and of what moves a cursor.
 #[tokio::test]
-async fn an_exit_at_once_gives_status_and_cleaned_last_lines() {
+async fn immediate_exit_gives_status_and_redacted_output() {
     let sandbox = Sandbox::new();
     let text =
         r"printf 'ready\n'; printf 'api_token=hunter2 \033[31mred\a\nno such host\n' >&2; exit 3";
@@ -88,9 +85,8 @@ async fn an_exit_at_once_gives_status_and_cleaned_last_lines() {
     assert_eq!(tail, "api_token=[redacted] [31mred no such host");
 }
 
-/// R150: a lease of somebody else at our place is neither adopted nor changed nor removed.
 #[tokio::test]
-async fn a_foreign_lease_is_never_touched() {
+async fn foreign_lease_is_never_touched() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -117,9 +113,8 @@ async fn a_foreign_lease_is_never_touched() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// C17: one garbled owner file hides no other lease, and keeps the listing from vouching for itself.
 #[tokio::test]
-async fn a_garbled_owner_file_makes_the_listing_partial() {
+async fn malformed_owner_file_makes_the_listing_partial() {
     let sandbox = Sandbox::new();
     let (good, bad) = (sandbox.node(0, sleeper()), sandbox.node(1, sleeper()));
     sandbox.create(&good).await.unwrap();
@@ -133,9 +128,8 @@ async fn a_garbled_owner_file_makes_the_listing_partial() {
     assert!(matches!(sandbox.inspect(&bad, None).await, Inspection::Unknown { .. }));
 }
 
-/// D11, C16: the fence is shared by drivers that know nothing of each other.
 #[tokio::test]
-async fn a_newer_driver_shuts_an_older_one_out() {
+async fn newer_driver_fences_out_an_older_one() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -162,31 +156,29 @@ async fn a_newer_driver_shuts_an_older_one_out() {
     assert_eq!(sandbox.fence, Fence::new(6));
 }
 
-/// A polite end is waited for, and one that ignores it is ended by force, with its whole group.
 #[tokio::test]
-async fn stopping_is_polite_first_and_reaches_the_whole_group() {
+async fn stop_sends_sigterm_then_sigkill_to_the_whole_group() {
     let sandbox = Sandbox::new();
-    let polite =
+    let graceful =
         script("trap 'echo bye > bye; exit 0' TERM; echo up > up; while :; do sleep 0.01; done");
-    let polite = sandbox.node(0, polite);
-    let (leased, workload) = sandbox.up(&polite).await;
-    sandbox.read_output(&polite, "up").await;
-    sandbox.cancel(&polite, &leased, &workload, TIMEOUT).await.unwrap();
-    assert_eq!(sandbox.read_output(&polite, "bye").await, "bye\n");
-    assert_eq!(sandbox.exited(&polite).await.0, ExitStatus::Code(0));
+    let graceful = sandbox.node(0, graceful);
+    let (leased, workload) = sandbox.up(&graceful).await;
+    sandbox.read_output(&graceful, "up").await;
+    sandbox.cancel(&graceful, &leased, &workload, TIMEOUT).await.unwrap();
+    assert_eq!(sandbox.read_output(&graceful, "bye").await, "bye\n");
+    assert_eq!(sandbox.exited(&graceful).await.0, ExitStatus::Code(0));
 
-    let deaf = "trap '' TERM; sleep 120 & echo $! > member; wait; sleep 120";
-    let deaf = sandbox.node(1, script(deaf));
-    let (leased, workload) = sandbox.up(&deaf).await;
-    let member: i32 = sandbox.read_output(&deaf, "member").await.trim().parse().unwrap();
-    sandbox.cancel(&deaf, &leased, &workload, Duration::from_millis(50)).await.unwrap();
-    assert_eq!(sandbox.exited(&deaf).await.0, ExitStatus::Signal(9));
+    let stubborn = "trap '' TERM; sleep 120 & echo $! > member; wait; sleep 120";
+    let stubborn = sandbox.node(1, script(stubborn));
+    let (leased, workload) = sandbox.up(&stubborn).await;
+    let member: i32 = sandbox.read_output(&stubborn, "member").await.trim().parse().unwrap();
+    sandbox.cancel(&stubborn, &leased, &workload, Duration::from_millis(50)).await.unwrap();
+    assert_eq!(sandbox.exited(&stubborn).await.0, ExitStatus::Signal(9));
     until("the member of the group is gone", || !is_alive(member)).await;
 }
 
-/// What a leader left in its session is ended with the lease, although its leader is long gone.
 #[tokio::test]
-async fn members_that_outlive_their_leader_are_ended() {
+async fn processes_that_outlive_their_leader_are_killed() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, script("sleep 120 & echo $! > member; exit 0"));
     let (leased, _) = sandbox.up(&node).await;
@@ -197,12 +189,12 @@ async fn members_that_outlive_their_leader_are_ended() {
     until("the member is gone", || !is_alive(member)).await;
 }
 
-/// Ports are reserved while the lease stands and free afterwards; `owner.json` keeps them over a restart.
+/// `owner.json` keeps the ports across a restart.
 #[tokio::test]
-async fn ports_are_reserved_and_filled_in() {
+async fn ports_are_reserved_and_expanded() {
     let mut sandbox = Sandbox::new();
     let text =
-        "echo {slot} {index} {group} {port} {port:admin} $LEVELHEAD_SLOT $LISTEN > said; sleep 120";
+        "echo {slot} {index} {group} {port} {port:admin} $LEVELHEAD_SLOT $LISTEN > out; sleep 120";
     let mut boot = script(text);
     boot.ports = argv(&["http", "admin"]);
     boot.env = crate::support::sandbox::env(&[("LISTEN", "127.0.0.1:{port:http}")]);
@@ -212,7 +204,7 @@ async fn ports_are_reserved_and_filled_in() {
     let (http, admin) = (ports["http"], ports["admin"]);
     assert_ne!(http, admin);
     let want = format!("web-3 3 web {http} {admin} web-3 127.0.0.1:{http}\n");
-    assert_eq!(sandbox.read_output(&node, "said").await, want);
+    assert_eq!(sandbox.read_output(&node, "out").await, want);
     sandbox.restart();
     assert_eq!(sandbox.create(&node).await.unwrap(), leased);
 
@@ -221,19 +213,17 @@ async fn ports_are_reserved_and_filled_in() {
     assert_eq!((refused.certainty, refused.class), (Certainty::Definite, FailureClass::Invalid));
 }
 
-/// A spec that only says `{port}` gets one port, which the node also finds in `PORT`.
 #[tokio::test]
-async fn one_port_is_given_for_a_bare_placeholder() {
+async fn bare_port_placeholder_gets_one_port() {
     let sandbox = Sandbox::new();
-    let node = sandbox.node(0, script("echo {port} $PORT > said; sleep 120"));
+    let node = sandbox.node(0, script("echo {port} $PORT > out; sleep 120"));
     let (leased, _) = sandbox.up(&node).await;
     let port = leased.endpoint.unwrap().ports["main"];
-    assert_eq!(sandbox.read_output(&node, "said").await, format!("{port} {port}\n"));
+    assert_eq!(sandbox.read_output(&node, "out").await, format!("{port} {port}\n"));
 }
 
-/// A node starts with a small clean environment, default signals, no descriptor but three, its own session.
 #[tokio::test]
-async fn a_node_inherits_little() {
+async fn node_starts_with_clean_environment_signals_and_descriptors() {
     let sandbox = Sandbox::new();
     let text = "env > env; ls /proc/self/fd | wc -l > fds; cat /proc/self/status > status; \
                 echo up > up; sleep 120";
@@ -243,18 +233,17 @@ async fn a_node_inherits_little() {
     let env = sandbox.read_output(&node, "env").await;
     assert!(!env.contains("CARGO"), "{env}");
     assert!(env.contains(&format!("LEVELHEAD_ATTEMPT={}", node.attempt.uuid)), "{env}");
-    // Three, and the one by which `ls` reads the directory.
+    // The three standard streams, plus the one with which `ls` reads the directory.
     assert_eq!(sandbox.read_output(&node, "fds").await.trim(), "4");
     let status = sandbox.read_output(&node, "status").await;
     let field = |name: &str| status.lines().find(|line| line.starts_with(name)).unwrap();
     assert!(field("SigBlk:").ends_with("0000000000000000"), "{status}");
-    // The C library keeps two real-time signals for itself, and ignores them in what it spawns.
+    // The C library reserves two real-time signals, and leaves them ignored in spawned processes.
     let ignored = field("SigIgn:").split_whitespace().last().unwrap();
     assert_eq!(u64::from_str_radix(ignored, 16).unwrap() & 0x7fff_ffff, 0, "{status}");
     assert_eq!(field("NSsid:").split_whitespace().last().unwrap(), workload.get("pid").unwrap());
 }
 
-/// Output over the cap moves aside, and what is left is the newest.
 #[tokio::test]
 async fn output_is_rotated_by_size() {
     let sandbox = Sandbox::with_log_cap(4096);
@@ -274,9 +263,9 @@ async fn output_is_rotated_by_size() {
     assert_eq!(names, ["stdout.log.1", "stdout.log", "stderr.log"]);
 }
 
-/// The output of the last three attempts outlives their leases, until the slot is gone.
+/// The output outlives the leases, until the slot is removed.
 #[tokio::test]
-async fn the_output_of_the_last_three_attempts_is_kept() {
+async fn output_of_the_last_three_attempts_is_kept() {
     let sandbox = Sandbox::with_log_cap(4096);
     let slot = sandbox.node(0, sleeper()).slot;
     let kept = || {
@@ -309,9 +298,8 @@ async fn the_output_of_the_last_three_attempts_is_kept() {
     assert_eq!(kept(), "");
 }
 
-/// R69: what is absent is ended and given back already.
 #[tokio::test]
-async fn ending_what_is_absent_succeeds_and_writes_nothing() {
+async fn stopping_and_destroying_an_absent_lease_succeeds_and_writes_nothing() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let other = Sandbox::new();
@@ -332,9 +320,8 @@ fn options_are_checked_all_at_once() {
     assert_eq!(keys, ["colour", "log_max_bytes"]);
 }
 
-/// R150, R163: a lease says which revision it was made of, and who asks for another one does not get it.
 #[tokio::test]
-async fn a_lease_is_of_the_revision_that_it_was_made_of() {
+async fn lease_is_not_adopted_for_another_revision() {
     let mut sandbox = Sandbox::new();
     let (node, other) = (sandbox.node(0, sleeper()), sandbox.node(0, script("exit 7")));
     let leased = sandbox.create(&node).await.unwrap();

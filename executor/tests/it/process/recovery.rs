@@ -1,4 +1,4 @@
-//! What a driver's death, a tampered record or a removed directory may leave, and that none of it is believed.
+//! Recovery from a driver crash, a modified record or a removed directory.
 
 use std::{
     fs,
@@ -18,9 +18,8 @@ use crate::support::sandbox::{
     Node, Sandbox, TIMEOUT, is_alive, pid_of, sleeper, start_of, tamper, until, verifying,
 };
 
-/// SP10: the next driver finds the node, watches it and ends it.
 #[tokio::test]
-async fn a_node_is_adopted_after_a_restart() {
+async fn node_is_adopted_after_a_restart() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -38,7 +37,7 @@ async fn a_node_is_adopted_after_a_restart() {
     assert_eq!(exit.status, ExitStatus::Signal(15));
 }
 
-/// Starts `sleep` as nobody's child but init's, with the identity of `node` in its environment.
+/// Starts `sleep` as a child of init, with the attempt UUID of `node` in its environment.
 async fn orphan(node: &Node) -> i32 {
     let out = Command::new("setsid")
         .args(["-f", "sh", "-c", "echo $$; exec sleep 120 > /dev/null 2>&1"])
@@ -48,16 +47,16 @@ async fn orphan(node: &Node) -> i32 {
         .output()
         .unwrap();
     let pid: i32 = String::from_utf8(out.stdout).unwrap().trim().parse().unwrap();
-    // The output ends before the `exec`, in the middle of which a process shows no environment.
+    // The output closes before the `exec`, during which the process has no readable environment.
     let read = |name: &str| fs::read(format!("/proc/{pid}/{name}")).unwrap_or_default();
     until("it sleeps", || read("cmdline").starts_with(b"sleep") && !read("environ").is_empty())
         .await;
     pid
 }
 
-/// A node whose driver died is no child of the next one: its end is noticed, its status nobody can know.
+/// The process is not a child of the provider, so its exit status cannot be read.
 #[tokio::test]
-async fn the_end_of_an_adopted_node_is_noticed_without_a_status() {
+async fn exit_of_an_adopted_node_is_noticed_without_a_status() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, first) = sandbox.up(&node).await;
@@ -77,9 +76,8 @@ async fn the_end_of_an_adopted_node_is_noticed_without_a_status() {
     assert!(!is_alive(pid));
 }
 
-/// A process that only has the recorded id is another process: never ours, never signalled.
 #[tokio::test]
-async fn a_reused_process_id_is_not_the_node() {
+async fn reused_pid_is_not_mistaken_for_the_node() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -87,7 +85,7 @@ async fn a_reused_process_id_is_not_the_node() {
     let bystander = Bystander(orphan(&sandbox.node(1, sleeper())).await);
     let record = sandbox.dir(&node).join("process.json");
     let text = fs::read_to_string(&record).unwrap();
-    // Another start, another boot, and last nothing but the environment that tells them apart.
+    // First the start time differs, then the boot ID, and finally only the environment.
     for (start_off, boot) in [(1, None), (0, Some("another")), (0, None)] {
         fs::write(&record, &text).unwrap();
         tamper(&record, |json| {
@@ -107,9 +105,8 @@ async fn a_reused_process_id_is_not_the_node() {
     assert!(is_alive(bystander.0));
 }
 
-/// A record that was rewritten to somebody else's process hides no node: it is found by what it carries.
 #[tokio::test]
-async fn a_rewritten_record_leaves_no_node_behind() {
+async fn node_is_destroyed_even_if_its_record_names_another_process() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -124,7 +121,7 @@ async fn a_rewritten_record_leaves_no_node_behind() {
     assert!(is_alive(bystander.0));
 }
 
-/// A process of the test that the provider must leave alone.
+/// An unrelated process that the provider must not touch.
 struct Bystander(i32);
 
 impl Drop for Bystander {
@@ -133,9 +130,10 @@ impl Drop for Bystander {
     }
 }
 
-/// The driver died between spawn and record: the UUID in the environment closes the gap.
+/// The driver crashed between the spawn and the record. The UUID in the environment identifies the
+/// process.
 #[tokio::test]
-async fn an_unrecorded_workload_is_found_and_adopted() {
+async fn unrecorded_workload_is_found_and_adopted() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -153,9 +151,8 @@ async fn an_unrecorded_workload_is_found_and_adopted() {
     assert!(!is_alive(pid_of(&workload)));
 }
 
-/// The record of a workload was lost: it is found by its mark, not made a second time, and ends with its lease (C2).
 #[tokio::test]
-async fn a_workload_without_its_record_is_found_and_ended() {
+async fn workload_with_a_lost_record_is_found_and_destroyed() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -169,9 +166,9 @@ async fn a_workload_without_its_record_is_found_and_ended() {
     assert!(!is_alive(pid_of(&workload)));
 }
 
-/// Another state directory with the same run, and so the same UUIDs, is not this one's business (R150).
+/// Both directories have the same run, and so the same attempt UUIDs.
 #[tokio::test]
-async fn a_workload_of_another_place_is_neither_found_nor_ended() {
+async fn workload_of_another_state_directory_is_ignored() {
     let here = Sandbox::new();
     let mut there = Sandbox::new();
     there.run = here.run;
@@ -184,9 +181,8 @@ async fn a_workload_of_another_place_is_neither_found_nor_ended() {
     assert!(is_alive(pid_of(&workload)));
 }
 
-/// What was found in the gap is complete as it is: a session that is closed on it ends well (P2).
 #[tokio::test]
-async fn the_session_of_an_unrecorded_workload_can_be_closed() {
+async fn session_of_an_unrecorded_workload_can_be_completed() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -201,9 +197,8 @@ async fn the_session_of_an_unrecorded_workload_can_be_closed() {
     assert!(failure.is_ok(), "of something absent: {failure:?}");
 }
 
-/// The driver died while it verified: what it ran is cleared away, and the session starts anew.
 #[tokio::test]
-async fn a_start_that_never_came_to_its_workload_is_done_again() {
+async fn start_interrupted_before_the_spawn_is_repeated() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, verifying(&[(&["true"], 5_000)]));
     let leased = sandbox.create(&node).await.unwrap();
@@ -213,9 +208,8 @@ async fn a_start_that_never_came_to_its_workload_is_done_again() {
     assert!(is_alive(pid_of(&workload)));
 }
 
-/// The workload was spawned, not recorded, and ended unseen: nobody claims to know, and nothing runs twice.
 #[tokio::test]
-async fn an_end_that_nobody_saw_is_unknown_and_not_repeated() {
+async fn unobserved_exit_is_unknown_and_not_rerun() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let leased = sandbox.create(&node).await.unwrap();
@@ -228,9 +222,8 @@ async fn an_end_that_nobody_saw_is_unknown_and_not_repeated() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// P1: a directory that somebody removed is no proof that its node is gone; destroying ends the node.
 #[tokio::test]
-async fn a_removed_directory_does_not_hide_a_running_node() {
+async fn removed_directory_does_not_hide_a_running_node() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -242,9 +235,8 @@ async fn a_removed_directory_does_not_hide_a_running_node() {
     assert!(!is_alive(pid_of(&workload)));
 }
 
-/// C1: a place that vanished while it was in use is unknown, not empty.
 #[tokio::test]
-async fn a_vanished_place_is_unknown() {
+async fn removed_state_directory_gives_an_unknown_listing() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -254,9 +246,8 @@ async fn a_vanished_place_is_unknown() {
     assert!(!is_alive(pid_of(&workload)));
 }
 
-/// A destroy or create that was broken off is finished by the next listing.
 #[tokio::test]
-async fn rests_of_broken_off_effects_are_cleared() {
+async fn leftovers_of_interrupted_effects_are_removed() {
     let mut sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     sandbox.create(&node).await.unwrap();
@@ -265,22 +256,21 @@ async fn rests_of_broken_off_effects_are_cleared() {
     fs::create_dir_all(gone.join("work")).unwrap();
     fs::create_dir_all(half.join("work")).unwrap();
     sandbox.provider.list_owned(sandbox.run).await;
-    until("the given back lease is removed", || !gone.exists()).await;
+    until("the destroyed lease is removed", || !gone.exists()).await;
     assert!(half.exists(), "a create of this fence may be under way");
     sandbox.restart();
     sandbox.provider.list_owned(sandbox.run).await;
-    assert!(half.exists(), "nobody is in charge under a newer fence yet");
+    assert!(half.exists(), "no effect has used a newer fence yet");
     let leased = sandbox.create(&node).await.unwrap();
     until("the first effect of the next driver clears it", || !half.exists()).await;
     fs::create_dir_all(half.join("work")).unwrap();
     sandbox.provider.list_owned(sandbox.run).await;
-    until("so does each of its listings", || !half.exists()).await;
+    until("a listing clears it too", || !half.exists()).await;
     sandbox.cancel(&node, &leased, &ProviderMetadata::default(), Duration::ZERO).await.unwrap();
 }
 
-/// C17, P6: a lease whose owner file is garbled can be neither ended nor given back, and says so with the file.
 #[tokio::test]
-async fn a_garbled_owner_is_told_with_its_file() {
+async fn malformed_owner_file_blocks_teardown_and_is_named() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -298,7 +288,7 @@ async fn a_garbled_owner_is_told_with_its_file() {
         );
         assert!(failure.message.as_str().contains(&path), "{failure:?}");
     }
-    assert!(is_alive(pid_of(&workload)), "whose it is cannot be proven, so it is left alone");
+    assert!(is_alive(pid_of(&workload)), "a process of unproven ownership is left alone");
     fs::write(&owner, text).unwrap();
     sandbox.cancel(&node, &leased, &workload, Duration::ZERO).await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! The bootstrap session of the process provider: verify commands, failures to start, repeats.
+//! Bootstrap sessions of the process provider: verify commands, failed starts and repeated starts.
 
 use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
 
@@ -12,12 +12,11 @@ use crate::support::sandbox::{
     Sandbox, TIMEOUT, argv, is_alive, pid_of, script, sleeper, until, verifying,
 };
 
-/// Spec B 1.4: verify commands run first and in order, and each is reported.
 #[tokio::test]
 async fn verify_commands_run_before_the_workload() {
     let sandbox = Sandbox::new();
     let boot = BootSpec {
-        command: argv(&["sh", "-c", "cat first second > said; sleep 120"]),
+        command: argv(&["sh", "-c", "cat first second > out; sleep 120"]),
         ..verifying(&[
             (&["sh", "-c", "echo 1 > first"], 5_000),
             (&["sh", "-c", "test -f first && echo {index} > second"], 5_000),
@@ -25,7 +24,7 @@ async fn verify_commands_run_before_the_workload() {
     };
     let node = sandbox.node(2, boot);
     sandbox.up(&node).await;
-    assert_eq!(sandbox.read_output(&node, "said").await, "1\n2\n");
+    assert_eq!(sandbox.read_output(&node, "out").await, "1\n2\n");
     assert_eq!(
         sandbox.stages(),
         [
@@ -39,10 +38,8 @@ async fn verify_commands_run_before_the_workload() {
     );
 }
 
-/// The output of a busy node is rotated although nobody lists or looks, to no more than the cap, also where it writes
-/// meanwhile.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_busy_node_is_rotated_between_listings() {
+async fn log_of_a_busy_node_is_rotated_between_listings() {
     let sandbox = Sandbox::with_log_cap(4096);
     let node = sandbox.node(0, script("while :; do head -c 500 /dev/zero; sleep 0.005; done"));
     let (leased, workload) = sandbox.up(&node).await;
@@ -58,9 +55,8 @@ async fn a_busy_node_is_rotated_between_listings() {
     sandbox.destroy(&node, &leased).await.unwrap();
 }
 
-/// A verify command that fails stops the session, and says how and with which last words.
 #[tokio::test]
-async fn a_failing_verify_command_stops_the_session() {
+async fn failed_verify_command_stops_the_session() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, verifying(&[(&["sh", "-c", "echo no disk; exit 4"], 5_000)]));
     let leased = sandbox.create(&node).await.unwrap();
@@ -71,9 +67,8 @@ async fn a_failing_verify_command_stops_the_session() {
     assert_eq!(sandbox.workload(&node).await, WorkloadState::Absent);
 }
 
-/// A verify command over its time is ended with all that it started.
 #[tokio::test]
-async fn a_verify_command_over_its_time_is_ended() {
+async fn timed_out_verify_command_is_killed_with_its_children() {
     let sandbox = Sandbox::new();
     let hangs: &[&str] = &["sh", "-c", "sleep 120 & echo $! > member; wait"];
     let node = sandbox.node(0, verifying(&[(hangs, 3_000)]));
@@ -84,9 +79,8 @@ async fn a_verify_command_over_its_time_is_ended() {
     until("its child is gone", || !is_alive(member)).await;
 }
 
-/// A cancel overtakes a session that is still verifying.
 #[tokio::test]
-async fn a_cancel_breaks_a_verifying_session_off() {
+async fn cancel_interrupts_a_verify_command() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, verifying(&[(&["sh", "-c", "echo up > up; sleep 120"], 60_000)]));
     let leased = sandbox.create(&node).await.unwrap();
@@ -103,9 +97,8 @@ async fn a_cancel_breaks_a_verifying_session_off() {
     assert_eq!(sandbox.workload(&node).await, WorkloadState::Absent);
 }
 
-/// A program that cannot run is told apart from one that fails, and leaves no trace of a start.
 #[tokio::test]
-async fn a_program_that_cannot_run_is_named() {
+async fn program_that_cannot_run_is_explained() {
     let sandbox = Sandbox::new();
     let plain = sandbox.provider_env.base_dir.join("plain");
     fs::write(&plain, "no program\n").unwrap();
@@ -130,9 +123,9 @@ async fn a_program_that_cannot_run_is_named() {
     }
 }
 
-/// D7: a repeat of a start whose workload ended gets that end; only a new session starts anew.
+/// Only a new session starts the workload again.
 #[tokio::test]
-async fn a_repeated_start_never_runs_twice() {
+async fn repeated_start_does_not_run_the_workload_twice() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, script("echo ran >> runs; exit 0"));
     let (leased, first) = sandbox.up(&node).await;
@@ -145,7 +138,6 @@ async fn a_repeated_start_never_runs_twice() {
     assert_eq!(fs::read_to_string(sandbox.data(&node).join("runs")).unwrap(), "ran\nran\n");
 }
 
-/// The session of a workload that is gone cannot be closed as if it had joined.
 #[tokio::test]
 async fn completing_needs_a_running_workload() {
     let sandbox = Sandbox::new();

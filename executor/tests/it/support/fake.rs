@@ -1,4 +1,4 @@
-//! A provider that follows a script, counts what reaches it, and a dispatcher around it.
+//! A scripted provider that counts its calls, and a dispatcher around it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,7 +38,7 @@ use tokio::sync::mpsc;
 pub(crate) const RUN: Uuid = Uuid::from_bytes([7; 16]);
 pub(crate) const FENCE: Fence = Fence::new(3);
 
-/// What the next effects do.
+/// The behaviour of the next effects.
 #[derive(Clone)]
 pub(crate) enum Behaviour {
     Succeed,
@@ -54,8 +54,8 @@ pub(crate) struct Fake {
     pub(crate) effects: AtomicUsize,
     pub(crate) finished: AtomicUsize,
     pub(crate) listings: AtomicUsize,
-    under_way: AtomicUsize,
-    pub(crate) most_under_way: AtomicUsize,
+    in_flight: AtomicUsize,
+    pub(crate) max_in_flight: AtomicUsize,
     pub(crate) order: Mutex<Vec<LogicalNodeId>>,
 }
 
@@ -81,8 +81,8 @@ impl Fake {
             effects: AtomicUsize::new(0),
             finished: AtomicUsize::new(0),
             listings: AtomicUsize::new(0),
-            under_way: AtomicUsize::new(0),
-            most_under_way: AtomicUsize::new(0),
+            in_flight: AtomicUsize::new(0),
+            max_in_flight: AtomicUsize::new(0),
             order: Mutex::default(),
         })
     }
@@ -92,15 +92,15 @@ impl Fake {
     }
 
     pub(crate) fn behave(&self, behaviour: Behaviour) {
-        *self.behaviour.lock().expect("nobody panicked with it") = behaviour;
+        *self.behaviour.lock().expect("the lock is not poisoned") = behaviour;
     }
 
     async fn act(&self, slot: &LogicalNodeId) -> Result<(), EffectFailure> {
         self.effects.fetch_add(1, Ordering::SeqCst);
-        self.order.lock().expect("nobody panicked with it").push(slot.clone());
-        let now = self.under_way.fetch_add(1, Ordering::SeqCst) + 1;
-        self.most_under_way.fetch_max(now, Ordering::SeqCst);
-        let behaviour = self.behaviour.lock().expect("nobody panicked with it").clone();
+        self.order.lock().expect("the lock is not poisoned").push(slot.clone());
+        let now = self.in_flight.fetch_add(1, Ordering::SeqCst) + 1;
+        self.max_in_flight.fetch_max(now, Ordering::SeqCst);
+        let behaviour = self.behaviour.lock().expect("the lock is not poisoned").clone();
         let result = match behaviour {
             Behaviour::Succeed => Ok(()),
             Behaviour::Fail(failure) => Err(failure),
@@ -108,9 +108,9 @@ impl Fake {
                 tokio::time::sleep(time).await;
                 Ok(())
             }
-            Behaviour::Panic => panic!("the script says so"),
+            Behaviour::Panic => panic!("scripted panic"),
         };
-        self.under_way.fetch_sub(1, Ordering::SeqCst);
+        self.in_flight.fetch_sub(1, Ordering::SeqCst);
         self.finished.fetch_add(1, Ordering::SeqCst);
         result
     }
@@ -210,7 +210,7 @@ impl Provider for Fake {
     }
 }
 
-/// A dispatcher over one fake provider, with the fence in our hand and the reports in a queue.
+/// A dispatcher with a fence that the test controls and a queue of its reports.
 pub(crate) struct Fixture {
     pub(crate) dispatcher: Dispatcher,
     pub(crate) reports: mpsc::UnboundedReceiver<Report>,
@@ -230,7 +230,7 @@ impl Fixture {
         Self::with_callback(providers, parallelism, || {})
     }
 
-    /// One that calls `hears` in the very moment of each report.
+    /// A dispatcher that calls `on_report` synchronously for each report.
     pub(crate) fn with_callback(
         providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
         parallelism: usize,
@@ -274,15 +274,15 @@ impl Fixture {
         within(Duration::from_mins(10), self.reports.recv()).await.expect("a report")
     }
 
-    /// True if no report comes, however long one waits.
+    /// True if no report arrives within an hour of paused time.
     pub(crate) async fn is_silent(&mut self) -> bool {
         tokio::time::timeout(Duration::from_hours(1), self.reports.recv()).await.is_err()
     }
 }
 
-/// Waits for `work`, but not forever.
+/// Awaits `work`, and panics after `bound`.
 pub(crate) async fn within<T>(bound: Duration, work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(bound, work).await.expect("within its bound")
+    tokio::time::timeout(bound, work).await.expect("timed out")
 }
 
 pub(crate) fn name(text: &str) -> ProviderName {
@@ -335,7 +335,7 @@ pub(crate) fn destroy() -> NodeManagerCommand {
     NodeManagerCommand::DestroyLease(lease())
 }
 
-/// An intent of step `step`, as the journal gives it out.
+/// A sealed intent for `step`, as the journal would return it.
 pub(crate) fn durable(
     step: u64,
     slot: &LogicalNodeId,

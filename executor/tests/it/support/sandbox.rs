@@ -1,4 +1,4 @@
-//! A ward for process nodes: a place of its own, calls in one line, and nothing left behind when it ends.
+//! A process provider in a temporary directory, which kills its nodes when it is dropped.
 
 use std::{
     collections::BTreeMap,
@@ -32,10 +32,10 @@ use reconciler_core::{
 use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 
-/// No wait of a test is longer.
+/// Timeout for every wait.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A place, a provider in it, and a node to try things on.
+/// A process provider with its own state directory and run.
 pub(crate) struct Sandbox {
     pub(crate) provider_env: ProviderEnv,
     pub(crate) provider: Arc<ProcessProvider>,
@@ -46,7 +46,7 @@ pub(crate) struct Sandbox {
     _dir: TempDir,
 }
 
-/// One attempt and what it runs.
+/// One attempt and its request.
 #[derive(Clone)]
 pub(crate) struct Node {
     pub(crate) slot: LogicalNodeId,
@@ -58,12 +58,12 @@ pub(crate) fn argv(words: &[&str]) -> Vec<String> {
     words.iter().map(|&word| word.to_owned()).collect()
 }
 
-/// A boot spec that runs a shell script; the shell is the test's own choice of program.
+/// A boot spec that runs a shell script.
 pub(crate) fn script(text: &str) -> BootSpec {
     BootSpec { command: argv(&["sh", "-c", text]), ..BootSpec::default() }
 }
 
-/// A boot spec that goes on for longer than any test.
+/// A boot spec that runs for longer than any test.
 pub(crate) fn sleeper() -> BootSpec {
     BootSpec { command: argv(&["sleep", "120"]), ..BootSpec::default() }
 }
@@ -98,7 +98,7 @@ impl Sandbox {
         }
     }
 
-    /// The provider as the next driver would have it.
+    /// Replaces the provider and raises the fence, as a driver restart does.
     pub(crate) fn restart(&mut self) {
         let cap = 10 * 1024 * 1024;
         self.provider = Arc::new(ProcessProvider::new(self.provider_env.clone(), cap));
@@ -109,7 +109,7 @@ impl Sandbox {
         self.attempt(index, 1, boot)
     }
 
-    /// A later attempt of a slot.
+    /// A node with the given attempt ordinal.
     pub(crate) fn attempt(&self, index: u32, ordinal: u64, boot: BootSpec) -> Node {
         let slot = LogicalNodeId::new("web".parse().unwrap(), index);
         let attempt =
@@ -177,7 +177,7 @@ impl Sandbox {
         result
     }
 
-    /// A lease with its workload running.
+    /// Creates a lease and starts its workload.
     pub(crate) async fn up(&self, node: &Node) -> (Leased, ProviderMetadata) {
         let leased = self.create(node).await.unwrap();
         let workload = self.start(node, &leased, 1).await.unwrap();
@@ -217,7 +217,7 @@ impl Sandbox {
     }
 
     pub(crate) async fn workload(&self, node: &Node) -> WorkloadState {
-        match self.look(node, None).await {
+        match self.inspect(node, None).await {
             Inspection::Present { workload, .. } => workload,
             inspection @ (Inspection::Absent | Inspection::Unknown { .. }) => {
                 panic!("the lease is gone: {inspection:?}")
@@ -225,7 +225,7 @@ impl Sandbox {
         }
     }
 
-    /// Looks until the workload ended.
+    /// Polls until the workload has exited, and returns its status and last output.
     pub(crate) async fn exited(&self, node: &Node) -> (ExitStatus, String) {
         let end = Instant::now() + TIMEOUT;
         loop {
@@ -237,7 +237,7 @@ impl Sandbox {
         }
     }
 
-    /// The stages of the last session; their numbers must count from 1.
+    /// The stages that the last session reported. Asserts that they are numbered from 1.
     pub(crate) fn stages(&self) -> Vec<SessionStage> {
         let reports = self.reports.lock().unwrap();
         assert!(reports.iter().map(|report| report.seq).eq((1..).take(reports.len())));
@@ -255,7 +255,8 @@ impl Sandbox {
         dir
     }
 
-    /// Waits until a log of the lease, or a file in the working directory, has some content, and returns it.
+    /// Waits until a log of the lease, or a file in the working directory, has some content, and
+    /// returns it.
     pub(crate) async fn read_output(&self, node: &Node, file: &str) -> String {
         let dir = if file.contains(".log") { self.dir(node) } else { self.data(node) };
         let path = dir.join(file);
@@ -281,7 +282,7 @@ impl Drop for Sandbox {
     }
 }
 
-/// A run that no other test has: an attempt's UUID derives from it, and processes are found by that.
+/// A unique run UUID. Attempt UUIDs derive from it, and processes are found by those.
 fn fresh_run() -> Uuid {
     static COUNT: AtomicU64 = AtomicU64::new(1);
     let count = COUNT.fetch_add(1, Ordering::Relaxed);
@@ -291,7 +292,7 @@ fn fresh_run() -> Uuid {
     Uuid::from_bytes(digest.as_bytes()[..16].try_into().unwrap())
 }
 
-/// The start time of a process that runs.
+/// The start time of a process, or `None` if it has exited.
 pub(crate) fn start_of(pid: i32) -> Option<u64> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let rest = text.get(text.rfind(')')? + 2..)?;
@@ -310,12 +311,12 @@ pub(crate) fn is_alive(pid: i32) -> bool {
 pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let end = Instant::now() + TIMEOUT;
     while !holds() {
-        assert!(Instant::now() < end, "never came true: {what}");
+        assert!(Instant::now() < end, "timed out waiting until: {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
-/// Changes one field of a JSON file.
+/// Edits the JSON value on the first line of a file.
 pub(crate) fn tamper(path: &Path, change: impl FnOnce(&mut serde_json::Value)) {
     let text = fs::read_to_string(path).unwrap();
     let (first, rest) = text.split_once('\n').unwrap_or((&text, ""));

@@ -16,7 +16,7 @@ use crate::support::sandbox::{
 };
 
 #[tokio::test]
-async fn a_stop_ends_a_process_that_escaped_and_leaves_other_nodes_alone() {
+async fn stop_kills_an_escaped_process_and_leaves_other_nodes_alone() {
     let sandbox = Sandbox::new();
     let nodes =
         [0, 1].map(|index| sandbox.node(index, script(&format!("{ESCAPE}; exec sleep 120"))));
@@ -33,7 +33,7 @@ async fn a_stop_ends_a_process_that_escaped_and_leaves_other_nodes_alone() {
 }
 
 #[tokio::test]
-async fn a_program_that_daemonizes_gets_a_hint_and_leaves_no_copy() {
+async fn program_that_daemonizes_gets_a_hint_and_leaves_no_copy() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, script(ESCAPE));
     let (leased, _) = sandbox.up(&node).await;
@@ -50,7 +50,7 @@ async fn a_program_that_daemonizes_gets_a_hint_and_leaves_no_copy() {
 }
 
 #[tokio::test]
-async fn a_verify_command_leaves_no_process() {
+async fn verify_command_leaves_no_process() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, verifying(&[(&["sh", "-c", ESCAPE], 20_000)]));
     let (leased, workload) = sandbox.up(&node).await;
@@ -60,7 +60,7 @@ async fn a_verify_command_leaves_no_process() {
 }
 
 #[tokio::test]
-async fn a_child_that_ignores_the_signal_is_killed_and_reported() {
+async fn child_that_ignores_the_signal_is_killed_and_reported() {
     let sandbox = Sandbox::new();
     let text = "setsid sh -c 'trap \"\" TERM; echo $$ > child; exec sleep 120' & exec sleep 120";
     let node = sandbox.node(0, script(text));
@@ -72,7 +72,7 @@ async fn a_child_that_ignores_the_signal_is_killed_and_reported() {
 
 /// Release 0.1 started its nodes directly, with their log files as output and no tag or cgroup.
 #[tokio::test]
-async fn the_workers_of_a_node_from_release_0_1_are_ended_after_their_master_died() {
+async fn workers_of_a_node_from_release_0_1_are_killed_after_their_master_died() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let leased = sandbox.create(&node).await.unwrap();

@@ -10,7 +10,7 @@ use super::support::{configured, stop};
 use crate::support::sandbox::{Sandbox, TIMEOUT, pid_of, script, sleeper};
 
 #[tokio::test]
-async fn the_next_driver_uses_the_declared_stop_signal() {
+async fn next_driver_uses_the_declared_stop_signal() {
     let mut sandbox = Sandbox::new();
     for (index, name, number) in [(0, "INT", 2), (1, "SIGRTMIN+3", 37)] {
         let node = configured(sandbox.node(index, sleeper()), |it| {
@@ -38,7 +38,7 @@ async fn with_target_main_a_worker_is_stopped_by_its_parent() {
 }
 
 #[tokio::test]
-async fn an_open_stdin_blocks_and_a_closed_one_ends() {
+async fn open_stdin_blocks_and_a_closed_one_ends() {
     let sandbox = Sandbox::new();
     for (index, open, want) in [(0, true, "124\n"), (1, false, "0\n")] {
         let time = if open { "0.3" } else { "15" };
@@ -50,7 +50,7 @@ async fn an_open_stdin_blocks_and_a_closed_one_ends() {
 }
 
 #[tokio::test]
-async fn a_node_knows_its_user_and_an_unknown_user_is_refused() {
+async fn node_knows_its_user_and_an_unknown_user_is_refused() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, script("echo $USER $LOGNAME $(id -un) > names; exec sleep 120"));
     let (_, workload) = sandbox.up(&node).await;

@@ -17,7 +17,7 @@ async fn writing_to_dev_stderr_erases_nothing() {
 }
 
 #[tokio::test]
-async fn the_shim_exits_with_its_last_node() {
+async fn shim_exits_with_its_last_node() {
     let sandbox = Sandbox::new();
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
@@ -35,7 +35,7 @@ async fn the_shim_exits_with_its_last_node() {
 
 /// The node writes more than a pipe holds, so it finishes only if a new shim reads its output.
 #[tokio::test]
-async fn a_killed_shim_is_replaced_and_its_node_keeps_running_and_logging() {
+async fn killed_shim_is_replaced_and_its_node_keeps_running_and_logging() {
     let sandbox = Sandbox::new();
     let text =
         format!("{ESCAPE}; until [ -e go ]; do sleep 0.01; done; seq 100000; exec sleep 120");

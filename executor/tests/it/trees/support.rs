@@ -8,7 +8,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::sandbox::{Node, Sandbox, is_alive, until};
 
-/// Starts a process that has left its parent, session, environment and output, and writes its id to `escaped`.
+/// Starts a process that has left its parent, session, environment and output, and writes its id to
+/// `escaped`.
 pub(super) const ESCAPE: &str = "rm -f escaped; \
     (setsid env -i /bin/sh -c 'echo $$ > escaped; exec /bin/sleep 120' > /dev/null 2>&1 &); \
     until [ -s escaped ]; do sleep 0.01; done";

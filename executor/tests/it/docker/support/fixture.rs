@@ -1,4 +1,4 @@
-//! A docker provider on the engine of this machine, and the calls that the laws make.
+//! A Docker provider on the local engine, with shorthands for its calls.
 
 use std::{
     collections::BTreeMap,
@@ -32,10 +32,10 @@ use super::mock::Mock;
 use crate::docker::engine::{IMAGE, containers, engine, remove};
 
 pub(crate) const FENCE: Fence = Fence::new(5);
-/// How long anything may take on a busy machine.
+/// Timeout for every wait, long enough for a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A provider of a run of its own.
+/// A provider with its own run.
 pub(crate) struct Fixture {
     pub(crate) docker: Docker,
     pub(crate) provider: Arc<dyn Provider>,
@@ -46,32 +46,32 @@ pub(crate) struct Fixture {
     _home: TempDir,
 }
 
-/// The options of a test: no network, unless it needs one, because that is what takes longest.
+/// Provider options. Networking is off by default, because it is the slowest part of a start.
 pub(crate) fn options(more: &[(&str, Value)]) -> ProviderOptions {
     let mut options = ProviderOptions::from([("networks".to_owned(), json!(["none"]))]);
     options.extend(more.iter().map(|(key, value)| ((*key).to_owned(), value.clone())));
     options
 }
 
-/// A run that nobody else has.
+/// A random run UUID.
 pub(crate) fn fresh_run() -> Uuid {
     let mut bytes = [0; 16];
-    rustix_random(&mut bytes);
+    fill_random(&mut bytes);
     Uuid::from_bytes(bytes)
 }
 
-fn rustix_random(bytes: &mut [u8]) {
+fn fill_random(bytes: &mut [u8]) {
     use std::io::Read as _;
     std::fs::File::open("/dev/urandom").unwrap().read_exact(bytes).unwrap();
 }
 
 impl Fixture {
-    /// A rig for the law called `test`; `None` where there is no engine.
+    /// Returns `None` if there is no engine.
     pub(crate) async fn new(more: &[(&str, Value)]) -> Option<Self> {
         Some(Self::on(engine().await?, more))
     }
 
-    /// A rig on a mock engine.
+    /// A fixture on a mock engine.
     pub(crate) fn mocked(mock: &Mock, more: &[(&str, Value)]) -> Self {
         let host = mock.host();
         let docker = Docker::connect_with_host(host.1.as_str().unwrap()).unwrap();
@@ -99,7 +99,7 @@ impl Fixture {
         Self { docker, provider, run: fresh_run(), slot, spec, provider_env, _home: home }
     }
 
-    /// The same provider in another process: it remembers nothing.
+    /// The same provider with no in-memory state, as after a driver restart.
     pub(crate) fn another(&self, more: &[(&str, Value)]) -> Arc<dyn Provider> {
         DockerFactory.build(&options(more), &self.provider_env).unwrap()
     }
@@ -179,14 +179,14 @@ impl Fixture {
         self.provider.inspect(self.run, &self.slot, self.attempt(), lease).await
     }
 
-    /// What a look says of the workload.
+    /// Inspects the lease and returns the state of its workload.
     pub(crate) async fn workload(&self, lease: &LeaseFacts) -> WorkloadState {
         let inspection = self.inspect(Some(lease)).await;
         let Inspection::Present { workload, .. } = inspection else { panic!("{inspection:?}") };
         workload
     }
 
-    /// Takes away whatever is left of the run.
+    /// Removes all remaining containers of the run.
     pub(crate) async fn clean(self) {
         self.provider.close().await;
         for one in containers(&self.docker, &self.run.to_string()).await {

@@ -27,7 +27,8 @@ pub(crate) struct Mock {
 }
 
 impl Mock {
-    /// Responds by `script`. Where that returns `None`, the engine has every image and no container.
+    /// Responds by `script`. Where that returns `None`, the engine has every image and no
+    /// container.
     pub(crate) fn new(
         script: impl Fn(&Request) -> Option<(u16, Value)> + Send + Sync + 'static,
     ) -> Self {

@@ -1,4 +1,4 @@
-//! A door before the engine of this machine: all pass, and what is asked is noted with the status of its answer.
+//! A proxy in front of the local engine, which records each request and its response status.
 
 use std::{
     path::{Path, PathBuf},
@@ -15,62 +15,63 @@ use tokio::{
 
 const SOCKET: &str = "/var/run/docker.sock";
 
-/// The door, which is open while this lives.
+/// The proxy, which listens until it is dropped.
 pub(crate) struct Proxy {
     dir: TempDir,
     log: Arc<Log>,
-    _passing: JoinSet<()>,
+    _serving: JoinSet<()>,
 }
 
-/// What was asked, each with the status of its answer once there is one.
+/// The requests, each with its response status once that has arrived.
 #[derive(Default)]
 struct Log(Mutex<Vec<(String, Option<u16>)>>);
 
 impl Proxy {
-    /// Opens it; nothing, with its reason, where no engine is behind it.
+    /// Starts the proxy. Skips the test and returns `None` if there is no local engine.
     pub(crate) fn open() -> Option<Self> {
         if !Path::new(SOCKET).exists() {
             crate::skip::because("needs a local Docker socket");
             return None;
         }
         let dir = TempDir::new().unwrap();
-        let listener = UnixListener::bind(dir.path().join("door")).unwrap();
-        let (mut passing, log) = (JoinSet::new(), Arc::new(Log::default()));
-        let noted = Arc::clone(&log);
-        passing.spawn(async move {
+        let listener = UnixListener::bind(dir.path().join("proxy")).unwrap();
+        let (mut serving, log) = (JoinSet::new(), Arc::new(Log::default()));
+        let recorded = Arc::clone(&log);
+        serving.spawn(async move {
             let mut all = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                all.spawn(pass(stream, Arc::clone(&noted)));
+                all.spawn(forward(stream, Arc::clone(&recorded)));
             }
         });
-        Some(Self { dir, log, _passing: passing })
+        Some(Self { dir, log, _serving: serving })
     }
 
-    /// The option of a provider that comes through it.
+    /// The `host` option for a provider that uses this proxy.
     pub(crate) fn host(&self) -> (&'static str, Value) {
-        let path: PathBuf = self.dir.path().join("door");
+        let path: PathBuf = self.dir.path().join("proxy");
         ("host", json!(format!("unix://{}", path.display())))
     }
 
-    /// What was asked so far, such as `POST /containers/ID/stop 204`, of paths that begin with `below`.
-    pub(crate) fn asked(&self, below: &str) -> Vec<String> {
+    /// The requests so far whose path starts with `prefix`, such as `POST /containers/ID/stop 204`.
+    pub(crate) fn requests(&self, prefix: &str) -> Vec<String> {
         let log = self.log.0.lock().unwrap();
-        let told = log.iter().map(|(what, status)| {
+        let lines = log.iter().map(|(what, status)| {
             format!("{what} {}", status.map_or_else(|| "-".to_owned(), |status| status.to_string()))
         });
-        told.filter(|line| line.split(' ').nth(1).is_some_and(|path| path.starts_with(below)))
+        lines
+            .filter(|line| line.split(' ').nth(1).is_some_and(|path| path.starts_with(prefix)))
             .collect()
     }
 
-    /// Forgets what was asked before.
-    pub(crate) fn forget(&self) {
+    /// Clears the recorded requests.
+    pub(crate) fn clear(&self) {
         self.log.0.lock().unwrap().clear();
     }
 }
 
 impl Log {
-    /// Notes a request if `bytes` begin one.
-    fn ask(&self, bytes: &[u8]) -> Option<usize> {
+    /// Records a request if `bytes` start one, and returns its index.
+    fn request(&self, bytes: &[u8]) -> Option<usize> {
         let text = String::from_utf8_lossy(bytes);
         let mut words = text.split(' ');
         let (method, path) = (words.next()?, words.next()?);
@@ -86,35 +87,36 @@ impl Log {
         Some(log.len() - 1)
     }
 
-    /// Notes the status of the answer to the request with the number `nth`.
-    fn answer(&self, nth: usize, bytes: &[u8]) {
+    /// Records the response status of request `nth`.
+    fn response(&self, nth: usize, bytes: &[u8]) {
         let status = bytes.strip_prefix(b"HTTP/1.1 ").and_then(|rest| rest.get(..3));
         let status = status.and_then(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
-        if let Some((_, noted)) = self.0.lock().unwrap().get_mut(nth) {
-            *noted = noted.or(status);
+        if let Some((_, recorded)) = self.0.lock().unwrap().get_mut(nth) {
+            *recorded = recorded.or(status);
         }
     }
 }
 
-/// Passes one connection on, which asks one thing at a time.
-async fn pass(client: UnixStream, log: Arc<Log>) {
+/// Forwards one connection. Assumes that requests are not pipelined.
+async fn forward(client: UnixStream, log: Arc<Log>) {
     let Ok(engine) = UnixStream::connect(SOCKET).await else { return };
-    let ((mut from, mut back), (mut answers, mut to)) = (client.into_split(), engine.into_split());
+    let ((mut from, mut back), (mut responses, mut to)) =
+        (client.into_split(), engine.into_split());
     let last = Mutex::new(None);
-    let ask = copy(&mut from, &mut to, |bytes| {
-        if let Some(nth) = log.ask(bytes) {
+    let request = copy(&mut from, &mut to, |bytes| {
+        if let Some(nth) = log.request(bytes) {
             *last.lock().unwrap() = Some(nth);
         }
     });
-    let answer = copy(&mut answers, &mut back, |bytes| {
+    let response = copy(&mut responses, &mut back, |bytes| {
         if let Some(nth) = *last.lock().unwrap() {
-            log.answer(nth, bytes);
+            log.response(nth, bytes);
         }
     });
-    // Whoever hangs up ends both ways.
+    // Close both directions when either side disconnects.
     tokio::select! {
-        () = ask => {}
-        () = answer => {}
+        () = request => {}
+        () = response => {}
     }
 }
 

@@ -1,4 +1,4 @@
-//! A registry of a test's own on the loopback address, which an engine of this machine asks without TLS.
+//! A minimal image registry on the loopback address, which a local engine uses without TLS.
 
 use std::{
     collections::BTreeMap,
@@ -25,59 +25,59 @@ const MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
 const CONFIG: &str = "application/vnd.docker.container.image.v1+json";
 const LAYER: &str = "application/vnd.docker.image.rootfs.diff.tar.gzip";
 
-/// The registry, which is open while this lives.
+/// The registry, which listens until it is dropped.
 pub(crate) struct Registry {
     address: SocketAddr,
-    shelf: Arc<Shelf>,
+    contents: Arc<Contents>,
     _serving: JoinSet<()>,
 }
 
-/// What it holds: one image, and what that consists of.
-struct Shelf {
+/// The manifest and blobs of the registry's only image.
+struct Contents {
     manifest: Vec<u8>,
     blobs: BTreeMap<String, Vec<u8>>,
-    asked: AtomicUsize,
+    manifest_requests: AtomicUsize,
 }
 
 impl Registry {
-    /// Opens it, with one image in it: a busybox that sleeps.
+    /// Starts a registry with one busybox image.
     pub(crate) async fn open() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let shelf = Arc::new(Shelf::filled(&address.to_string()));
-        let (mut serving, held) = (JoinSet::new(), Arc::clone(&shelf));
+        let contents = Arc::new(Contents::filled(&address.to_string()));
+        let (mut serving, held) = (JoinSet::new(), Arc::clone(&contents));
         serving.spawn(async move {
-            let mut talks = JoinSet::new();
+            let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                talks.spawn(answer(stream, Arc::clone(&held)));
+                connections.spawn(serve(stream, Arc::clone(&held)));
             }
         });
-        Self { address, shelf, _serving: serving }
+        Self { address, contents, _serving: serving }
     }
 
-    /// The image that it has.
+    /// The name of that image.
     pub(crate) fn image(&self) -> String {
         format!("{}/levelhead-test/pulled:1", self.address)
     }
 
-    /// An image that it does not have.
+    /// The name of an image that does not exist.
     pub(crate) fn missing(&self) -> String {
         format!("{}/levelhead-test/missing:1", self.address)
     }
 
-    /// An image of which it never says whether it has it.
+    /// The name of an image whose requests never get a response.
     pub(crate) fn slow(&self) -> String {
         format!("{}/levelhead-test/slow:1", self.address)
     }
 
-    /// How often it was asked for its image.
-    pub(crate) fn asked(&self) -> usize {
-        self.shelf.asked.load(Ordering::SeqCst)
+    /// The number of requests for the image's manifest.
+    pub(crate) fn manifest_requests(&self) -> usize {
+        self.contents.manifest_requests.load(Ordering::SeqCst)
     }
 }
 
-impl Shelf {
-    /// `mark` makes the image another than any before.
+impl Contents {
+    /// `mark` makes the image unique, so that the engine has not cached it.
     fn filled(mark: &str) -> Self {
         let root = tempfile::tempdir().unwrap();
         fs::create_dir(root.path().join("bin")).unwrap();
@@ -90,10 +90,10 @@ impl Shelf {
             "architecture": if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" },
             "os": "linux",
             "config": { "Env": ["PATH=/bin"] },
-            "rootfs": { "type": "layers", "diff_ids": [named(&layer)] },
+            "rootfs": { "type": "layers", "diff_ids": [digest_of(&layer)] },
         });
         let config = serde_json::to_vec(&config).unwrap();
-        let part = |kind: &str, bytes: &[u8]| json!({ "mediaType": kind, "size": bytes.len(), "digest": named(bytes) });
+        let part = |kind: &str, bytes: &[u8]| json!({ "mediaType": kind, "size": bytes.len(), "digest": digest_of(bytes) });
         let manifest = json!({
             "schemaVersion": 2,
             "mediaType": MANIFEST,
@@ -101,11 +101,11 @@ impl Shelf {
             "layers": [part(LAYER, &layer)],
         });
         let manifest = serde_json::to_vec(&manifest).unwrap();
-        let blobs = [config, layer].into_iter().map(|bytes| (named(&bytes), bytes)).collect();
-        Self { manifest, blobs, asked: AtomicUsize::new(0) }
+        let blobs = [config, layer].into_iter().map(|bytes| (digest_of(&bytes), bytes)).collect();
+        Self { manifest, blobs, manifest_requests: AtomicUsize::new(0) }
     }
 
-    /// The status, kind and bytes of what stands at `path`; nothing where that is never said.
+    /// The status, content type and body for `path`, or `None` if the request should hang.
     fn at(&self, path: &str) -> Option<(u16, &str, &[u8])> {
         if path == "/v2/" {
             return Some((200, "application/json", b"{}"));
@@ -118,7 +118,7 @@ impl Shelf {
             return Some((200, "application/octet-stream", bytes));
         }
         if path.starts_with("/v2/levelhead-test/pulled/manifests/") {
-            self.asked.fetch_add(1, Ordering::SeqCst);
+            self.manifest_requests.fetch_add(1, Ordering::SeqCst);
             return Some((200, MANIFEST, &self.manifest));
         }
         let unknown = br#"{"errors":[{"code":"MANIFEST_UNKNOWN","message":"manifest unknown"}]}"#;
@@ -126,8 +126,8 @@ impl Shelf {
     }
 }
 
-/// The name of some content.
-fn named(bytes: &[u8]) -> String {
+/// The content digest of `bytes`.
+fn digest_of(bytes: &[u8]) -> String {
     let mut hex = String::new();
     for byte in digest(&SHA256, bytes).as_ref() {
         write!(hex, "{byte:02x}").unwrap();
@@ -135,8 +135,9 @@ fn named(bytes: &[u8]) -> String {
     format!("sha256:{hex}")
 }
 
-/// Answers one request; an engine that tries TLS first hears at once that it is not understood.
-async fn answer(mut stream: TcpStream, shelf: Arc<Shelf>) {
+/// Serves one request. A TLS handshake is rejected immediately, so that the engine falls back to
+/// HTTP.
+async fn serve(mut stream: TcpStream, contents: Arc<Contents>) {
     let mut head: Vec<u8> = Vec::new();
     while !head.windows(4).any(|four| four == b"\r\n\r\n") {
         if head.first().is_some_and(|first| !first.is_ascii_uppercase()) {
@@ -150,20 +151,20 @@ async fn answer(mut stream: TcpStream, shelf: Arc<Shelf>) {
     let mut words = head.split(' ');
     let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let (status, kind, bytes) = match method {
-        "GET" | "HEAD" => match shelf.at(path) {
+        "GET" | "HEAD" => match contents.at(path) {
             Some(found) => found,
-            // Whoever asks goes away, or is asked to.
+            // Hang until the client disconnects or the registry is dropped.
             None => return std::future::pending().await,
         },
         _ => (400, "text/plain", b"this is not understood".as_slice()),
     };
-    let said = format!(
-        "HTTP/1.1 {status} As it is\r\nContent-Type: {kind}\r\nContent-Length: {}\r\n\
+    let response_head = format!(
+        "HTTP/1.1 {status} X\r\nContent-Type: {kind}\r\nContent-Length: {}\r\n\
          Docker-Content-Digest: {}\r\nConnection: close\r\n\r\n",
         bytes.len(),
-        named(bytes),
+        digest_of(bytes),
     );
     let body = if method == "HEAD" { &[] } else { bytes };
-    // Whoever hung up has no use for it.
-    drop(stream.write_all(&[said.as_bytes(), body].concat()).await);
+    // The client may have disconnected.
+    drop(stream.write_all(&[response_head.as_bytes(), body].concat()).await);
 }
