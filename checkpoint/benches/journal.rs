@@ -40,7 +40,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 use rustix::time::{ClockId, clock_gettime};
-use world::{asked, event, first_commit, home, intent, keep, open, opened, pass, put};
+use world::{asked, event, first_commit, home, intent, open, opened, pass, persist, put};
 
 const STEPS: u64 = 10;
 const WIDTH: u64 = 64;
@@ -213,11 +213,11 @@ fn chains(dir: &Path, width: u64) -> Measured {
         let operation = round + 1;
         let base = round * STEPS * width;
         let open = Commit { operations: vec![opened(operation)], ..Commit::default() };
-        keep(&mut journal, open).unwrap();
+        persist(&mut journal, open).unwrap();
         let (start, before) = (Instant::now(), journal.stats().syncs);
         for wave in 0..=STEPS {
             let commit = wave_commit(&journal, operation, wave, width, base);
-            keep(&mut journal, commit).unwrap();
+            persist(&mut journal, commit).unwrap();
         }
         times.push(start.elapsed());
         syncs += journal.stats().syncs - before;
@@ -232,11 +232,11 @@ fn chains_after(dir: &Path, first: u64) -> Duration {
     for round in 0..ROUNDS {
         let operation = recovered.next_operation.get() + round;
         let open = Commit { operations: vec![opened(operation)], ..Commit::default() };
-        keep(&mut journal, open).unwrap();
+        persist(&mut journal, open).unwrap();
         let start = Instant::now();
         for wave in 0..=STEPS {
             let commit = wave_commit(&journal, operation, wave, 1, first + round * STEPS);
-            keep(&mut journal, commit).unwrap();
+            persist(&mut journal, commit).unwrap();
         }
         times.push(start.elapsed());
     }
@@ -254,7 +254,7 @@ fn wave(dir: &Path) -> Measured {
 /// Submits one-intent commits without waiting, so that the writer batches them.
 fn queue(dir: &Path) -> Measured {
     let (mut journal, recovered) = open(dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     let mut times = Vec::new();
     let before = journal.stats().syncs;
     for round in 0..ROUNDS {
@@ -276,9 +276,9 @@ fn queue(dir: &Path) -> Measured {
 /// Measures opening a journal with many records, and one with a large open operation.
 fn recovery(dir: &Path) {
     let (mut journal, recovered) = open(dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     let records = (0..RECORDS).map(|index| put(index, 1)).collect();
-    keep(&mut journal, Commit { records, ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { records, ..Commit::default() }).unwrap();
     drop(journal);
     let size = std::fs::metadata(dir.join("journal.db")).unwrap().len() / 1_024;
     let (took, busy) = reopen(dir);
@@ -289,7 +289,7 @@ fn recovery(dir: &Path) {
         let next = |index| intent(step(index), 1, index, journal.fence());
         let commit = Commit { intents: (0..RECORDS).map(next).collect(), ..Commit::default() };
         let start = Instant::now();
-        keep(&mut journal, commit).unwrap();
+        persist(&mut journal, commit).unwrap();
         println!("one pass with {RECORDS} intents               {:>9.1?}", start.elapsed());
     }
     drop(journal);

@@ -18,7 +18,7 @@ use reconciler_core::{id::OperationId, time::Timestamp};
 
 use super::{
     chain, median, verified, wave_commit,
-    world::{intent, keep, open, opened, put},
+    world::{intent, open, opened, persist, put},
 };
 
 /// The default number of earlier steps: enough to show a trend, and quick to run.
@@ -58,7 +58,7 @@ fn fill(journal: &mut Journal) -> u64 {
             ..Commit::default()
         };
         for commit in [begun, ended] {
-            keep(journal, commit).unwrap();
+            persist(journal, commit).unwrap();
         }
         done += NODES;
     }
@@ -143,11 +143,11 @@ fn stalls(dir: &Path, first: u64) -> (Vec<Duration>, Vec<Duration>) {
     for round in 0..CHAINS {
         let operation = recovered.next_operation.get() + round;
         let open = Commit { operations: vec![opened(operation)], ..Commit::default() };
-        keep(&mut journal, open).unwrap();
+        persist(&mut journal, open).unwrap();
         for wave in 0..=super::STEPS {
             let commit = wave_commit(&journal, operation, wave, 1, first + round * super::STEPS);
             let start = Instant::now();
-            keep(&mut journal, commit).unwrap();
+            persist(&mut journal, commit).unwrap();
             waits.push(start.elapsed());
         }
         for _ in 0..=super::STEPS {
@@ -167,7 +167,7 @@ pub(crate) fn bytes_per_step(dir: &Path) {
     const STEPS: u64 = 20_000;
     let size = |dir: &Path| fs::metadata(dir.join("journal.db")).unwrap().len();
     let (mut journal, _) = open(dir);
-    keep(&mut journal, Commit { operations: vec![opened(1)], ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { operations: vec![opened(1)], ..Commit::default() }).unwrap();
     let fence = journal.fence();
     drop(journal);
     let before = size(dir);

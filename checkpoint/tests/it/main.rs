@@ -1,4 +1,4 @@
-//! The journal's laws, proved on real files.
+//! Tests of the journal on real files.
 
 #[cfg(test)]
 mod durability;

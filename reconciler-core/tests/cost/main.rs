@@ -1,6 +1,7 @@
-//! What passes and plans allocate: counts and how they grow, which say the same on every machine (SR6, SC1).
+//! Allocation counts of passes and plans, and how they scale. Unlike timings, the counts are the
+//! same on every machine.
 //!
-//! A binary of its own, because it counts every allocation of its process; for the same reason it is one test.
+//! The allocator counts for the whole process, so this is a separate binary with a single test.
 
 use std::{alloc::System, collections::BTreeMap};
 
@@ -32,7 +33,7 @@ fn shape(n: u32, image: &str) -> ClusterShape {
     shape_under(n, image, &Policy::default())
 }
 
-/// A policy under which all nodes give way at once.
+/// A policy that replaces all nodes at once.
 fn at_once() -> Policy {
     let update = UpdatePolicy { max_unavailable: Amount::Percent(100), ..UpdatePolicy::default() };
     Policy { update, ..Policy::default() }
@@ -92,7 +93,7 @@ fn allocations(run: impl FnOnce()) -> usize {
     region.change().allocations
 }
 
-fn of_a_plan(observed: &ClusterState, base: &ClusterShape, target: &ClusterShape) -> usize {
+fn plan_allocations(observed: &ClusterState, base: &ClusterShape, target: &ClusterShape) -> usize {
     let input = PlanInput {
         base,
         target,
@@ -104,8 +105,8 @@ fn of_a_plan(observed: &ClusterState, base: &ClusterShape, target: &ClusterShape
     allocations(|| drop(project(observed, &input, Scope::All, NOW).expect("a plan that settles")))
 }
 
-/// One changed node: folded, decided, published.
-fn of_a_change(shape: &ClusterShape) -> usize {
+/// Counts the allocations to fold, decide and publish a change to one node.
+fn change_allocations(shape: &ClusterShape) -> usize {
     let mut state = settled(shape);
     let published = state.snapshot();
     let slot: LogicalNodeId = "group0000-17".parse().expect("a slot");
@@ -127,33 +128,39 @@ fn of_a_change(shape: &ClusterShape) -> usize {
     n
 }
 
-/// SR6, SC1: a steady pass allocates nothing, a change costs the same in a large fleet, and plans grow in a line.
+/// A steady pass allocates nothing, the cost of a change does not depend on the fleet's size, and
+/// plans scale linearly.
 #[test]
-fn allocations_follow_the_law() {
+fn allocations_stay_within_budget() {
     let (small, large) = (shape(1_000, "v1"), shape(16_000, "v1"));
     let (one, many) = (settled(&small), settled(&large));
     assert_eq!(allocations(|| drop(reconcile(&one, &small, NOW))), 0);
     assert_eq!(allocations(|| drop(reconcile(&many, &large, NOW))), 0);
 
-    let (few, most) = (of_a_change(&small), of_a_change(&large));
+    let (few, most) = (change_allocations(&small), change_allocations(&large));
     assert!(most <= few + 2 && few < 40, "{few} in a small fleet, {most} in a large one");
 
     let none = ClusterState::default();
-    let (few, most) = (of_a_plan(&none, &small, &small), of_a_plan(&none, &large, &large));
+    let (few, most) =
+        (plan_allocations(&none, &small, &small), plan_allocations(&none, &large, &large));
     assert!(few <= 5 * 1_000, "{few} for a plan of 1000 new nodes");
     assert!(most <= few * 16 + few / 10, "{few} for 1000 new nodes, {most} for 16000");
 
     let policy = at_once();
     let newer = shape_under(1_000, "v2", &policy);
     let newest = shape_under(16_000, "v2", &policy);
-    let (few, most) = (of_a_plan(&one, &small, &newer), of_a_plan(&many, &large, &newest));
+    let (few, most) =
+        (plan_allocations(&one, &small, &newer), plan_allocations(&many, &large, &newest));
     assert!(few <= 7 * 1_000, "{few} for a plan of 1000 replacements");
     assert!(most <= few * 16 + few / 10, "{few} for 1000 replacements, {most} for 16000");
 
-    // One at a time: a round is for one node of each group, and costs that alone.
+    // In a rolling update, each round pays only for the one node per group that it replaces.
     let (four, large) = (settled(&shape(4_000, "v1")), shape(4_000, "v1"));
-    let few = of_a_plan(&one, &small, &shape(1_000, "v2"));
-    let most = of_a_plan(&four, &large, &shape(4_000, "v2"));
-    assert!(few <= 60 * 1_000, "{few} for a plan of 1000 nodes in turn");
-    assert!(most <= few * 4 + few / 10, "{few} for 1000 nodes in turn, {most} for 4000");
+    let few = plan_allocations(&one, &small, &shape(1_000, "v2"));
+    let most = plan_allocations(&four, &large, &shape(4_000, "v2"));
+    assert!(few <= 60 * 1_000, "{few} for a rolling update of 1000 nodes");
+    assert!(
+        most <= few * 4 + few / 10,
+        "{few} for a rolling update of 1000 nodes, {most} for 4000"
+    );
 }

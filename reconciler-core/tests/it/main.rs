@@ -1,4 +1,4 @@
-//! The laws and tables of the pure part, proved from outside by its public surface alone.
+//! Tests of the reconciler core through its public API.
 
 mod desired;
 mod drift;

@@ -1,25 +1,24 @@
-//! One bad row never hides the others.
+//! One unreadable row never hides the others.
 
 use checkpoint::{model::unreadable::RowKind, sqlite::reader::Reader, store::Commit};
 use reconciler_core::checkpoint::CheckpointError;
 use rusqlite::Connection;
 
-use crate::support::builders::{first_commit, home, keep, open, put, slot, step_commit};
+use crate::support::builders::{first_commit, home, open, persist, put, slot, step_commit};
 
-/// C17: one of a thousand records has an unknown stage; 999 load, one is named.
 #[test]
 fn one_bad_record_is_reported_and_the_others_load() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
     let records = (0..1_000).map(|index| put(index, 5)).collect();
-    keep(&mut journal, Commit { records, ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { records, ..Commit::default() }).unwrap();
     drop(journal);
     let db = Connection::open(dir.join("journal.db")).unwrap();
-    let spoil = "UPDATE record SET record = \
+    let corrupt = "UPDATE record SET record = \
                  CAST(replace(CAST(record AS TEXT), '\"new\"', '\"molten\"') AS BLOB), sum = NULL \
                  WHERE slot = 'web-437'";
-    assert_eq!(db.execute(spoil, []).unwrap(), 1);
+    assert_eq!(db.execute(corrupt, []).unwrap(), 1);
     drop(db);
     let (_journal, recovered) = open(&dir);
     assert_eq!(recovered.records.len(), 999);
@@ -28,14 +27,13 @@ fn one_bad_record_is_reported_and_the_others_load() {
     assert!(bad.why.as_str().contains("molten"), "{bad:?}");
 }
 
-/// A record under another slot's name, or under no slot's name, is not believed either.
 #[test]
-fn a_record_under_a_wrong_name_is_reported() {
+fn record_under_a_wrong_slot_name_is_reported() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
     let records = (0..3).map(|index| put(index, 5)).collect();
-    keep(&mut journal, Commit { records, ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { records, ..Commit::default() }).unwrap();
     drop(journal);
     let db = Connection::open(dir.join("journal.db")).unwrap();
     db.execute("UPDATE record SET slot = 'db-9' WHERE slot = 'web-0'", []).unwrap();
@@ -49,16 +47,15 @@ fn a_record_under_a_wrong_name_is_reported() {
     assert_eq!(recovered.records[0].slot, slot(2));
 }
 
-/// R120: an unknown checkpoint comes back as an error beside its step, never as a guess.
 #[test]
-fn an_unknown_checkpoint_is_an_error_of_its_step() {
+fn unknown_checkpoint_is_an_error_of_its_step() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     for n in 1..=3 {
         let index = u32::try_from(n).unwrap();
-        keep(&mut journal, step_commit(n, 1, index, recovered.fence)).unwrap();
+        persist(&mut journal, step_commit(n, 1, index, recovered.fence)).unwrap();
     }
     drop(journal);
     let db = Connection::open(dir.join("journal.db")).unwrap();

@@ -1,4 +1,4 @@
-//! A journal that is broken, foreign or newer is refused and left exactly as it is.
+//! A damaged, foreign or newer journal is refused and left unchanged.
 
 use std::{fs, path::Path};
 
@@ -19,16 +19,16 @@ use checkpoint::{
 use reconciler_core::time::Timestamp;
 use rusqlite::Connection;
 
-use crate::support::builders::{claim, first_commit, home, keep, open, step_commit};
+use crate::support::builders::{claim, first_commit, home, open, persist, step_commit};
 
-/// A run with something in it, closed.
-fn some_run(dir: &Path) {
+/// Creates a non-empty journal and closes it.
+fn create_journal(dir: &Path) {
     let (mut journal, recovered) = open(dir);
-    keep(&mut journal, first_commit()).unwrap();
-    keep(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
 }
 
-/// Both a driver and a reader refuse, and the file keeps its bytes.
+/// Asserts that both a driver and a reader refuse the journal, and that the file is unchanged.
 fn check(dir: &Path, expect: impl Fn(&OpenError) -> bool) {
     let path = dir.join("journal.db");
     let before = fs::read(&path).unwrap();
@@ -44,7 +44,7 @@ fn is_damaged(error: &OpenError) -> bool {
 }
 
 #[test]
-fn rubbish_is_not_replaced() {
+fn garbage_file_is_refused_and_kept() {
     let home = home();
     fs::write(home.path().join("journal.db"), "this is a letter, not a database".repeat(300))
         .unwrap();
@@ -52,10 +52,10 @@ fn rubbish_is_not_replaced() {
 }
 
 #[test]
-fn a_broken_page_is_damage() {
+fn corrupt_page_is_damage() {
     let home = home();
     let dir = home.path().join("run");
-    some_run(&dir);
+    create_journal(&dir);
     let path = dir.join("journal.db");
     let mut bytes = fs::read(&path).unwrap();
     bytes[4_096..].fill(0x5a);
@@ -63,24 +63,23 @@ fn a_broken_page_is_damage() {
     check(&dir, is_damaged);
 }
 
-/// C15: state that was lost does not pass for a run that never was, whoever looks and with whatever beside it.
 #[test]
-fn a_journal_that_was_lost_is_told_alike_by_all_who_need_one() {
+fn lost_journal_is_not_mistaken_for_a_new_run() {
     for (why, lose) in [
         ("it is missing", (|path| fs::remove_file(path).unwrap()) as fn(&Path)),
         ("it is empty", |path| fs::write(path, b"").unwrap()),
     ] {
         let home = home();
         let dir = home.path().join("run");
-        some_run(&dir);
+        create_journal(&dir);
         lose(&dir.join("journal.db"));
-        let told = format!("{why}, although this directory had a journal");
+        let expected = format!("{why}, although this directory had a journal");
         let left = || fs::read(dir.join("journal.db")).ok();
         let before = left();
         for asked in 0..2 {
             let report = verify::journal(&dir).unwrap();
             assert_eq!(report.integrity, Integrity::Unrecoverable);
-            assert!(report.findings[0].what.as_str().contains(&told), "{report:?}");
+            assert!(report.findings[0].what.as_str().contains(&expected), "{report:?}");
             let refusals = [
                 Journal::open(&dir, &claim(), Box::new(|| {})).err().unwrap(),
                 Reader::open(&dir).err().unwrap(),
@@ -88,20 +87,20 @@ fn a_journal_that_was_lost_is_told_alike_by_all_who_need_one() {
             ];
             for refused in refusals {
                 assert!(is_damaged(&refused), "{refused:?}, asked {asked}");
-                assert!(refused.to_string().contains(&told), "{refused}");
+                assert!(refused.to_string().contains(&expected), "{refused}");
             }
             let copy = backup::make(&dir, &home.path().join("copy.db"), Timestamp::default());
-            assert!(copy.unwrap_err().to_string().contains(&told));
-            assert_eq!(left(), before, "it is left as it is");
+            assert!(copy.unwrap_err().to_string().contains(&expected));
+            assert_eq!(left(), before, "the directory is unchanged");
         }
-        // What was lost with its lock, or never was, is a run that begins.
+        // Without the lock file as well, this is a new run.
         fs::remove_file(dir.join("lock")).unwrap();
         assert!(matches!(Reader::open(&dir), Err(OpenError::Missing { .. })));
     }
 }
 
 #[test]
-fn somebody_elses_database_is_refused() {
+fn foreign_database_is_refused() {
     let home = home();
     let db = Connection::open(home.path().join("journal.db")).unwrap();
     db.execute_batch("CREATE TABLE songs (title TEXT)").unwrap();
@@ -116,12 +115,11 @@ fn somebody_elses_database_is_refused() {
     assert_eq!(tables, 1);
 }
 
-/// Section 8: a newer schema is refused by drivers and readers alike.
 #[test]
-fn a_newer_schema_is_refused() {
+fn newer_schema_is_refused() {
     let home = home();
     let dir = home.path().join("run");
-    some_run(&dir);
+    create_journal(&dir);
     let db = Connection::open(dir.join("journal.db")).unwrap();
     db.pragma_update(None, "user_version", 99).unwrap();
     db.execute("INSERT INTO migration VALUES (99, 'from the future')", []).unwrap();
@@ -130,22 +128,21 @@ fn a_newer_schema_is_refused() {
 }
 
 #[test]
-fn a_changed_migration_history_is_refused() {
+fn changed_migration_history_is_refused() {
     let home = home();
     let dir = home.path().join("run");
-    some_run(&dir);
+    create_journal(&dir);
     let db = Connection::open(dir.join("journal.db")).unwrap();
     db.execute("UPDATE migration SET digest = 'other' WHERE version = 1", []).unwrap();
     drop(db);
     check(&dir, is_damaged);
 }
 
-/// A shape that cannot be read leaves nothing to decide with.
 #[test]
-fn an_unreadable_shape_is_damage() {
+fn unreadable_shape_is_damage() {
     let home = home();
     let dir = home.path().join("run");
-    some_run(&dir);
+    create_journal(&dir);
     let db = Connection::open(dir.join("journal.db")).unwrap();
     db.execute("UPDATE shape SET shape = x'7b7d'", []).unwrap();
     drop(db);

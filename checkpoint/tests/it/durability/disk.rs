@@ -1,4 +1,4 @@
-//! No room left, and how many syncs a wave costs.
+//! Behaviour on a full disk, and the number of syncs per commit.
 
 use checkpoint::{
     sqlite::{Journal, JournalLimits},
@@ -6,31 +6,31 @@ use checkpoint::{
 };
 use reconciler_core::id::Fence;
 
-use crate::support::builders::{claim, first_commit, home, keep, open, put, step_commit};
+use crate::support::builders::{claim, first_commit, home, open, persist, put, step_commit};
 
-/// C15: on a full disk no intent becomes durable, nothing more is taken, and what was kept is whole.
+/// No intent becomes durable, and earlier commits stay intact.
 #[test]
-fn without_room_nothing_is_sealed_and_nothing_more_is_taken() {
+fn full_disk_rejects_all_further_commits() {
     let home = home();
     let dir = home.path().join("run");
     let limits = JournalLimits { pages_max: Some(80) };
     let (mut journal, recovered) =
         Journal::open_with(&dir, &claim(), limits, Box::new(|| {})).unwrap();
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     let mut kept = 0;
     let error = loop {
         let index = u32::try_from(kept).unwrap();
-        match keep(&mut journal, step_commit(kept + 1, 1, index, recovered.fence)) {
+        match persist(&mut journal, step_commit(kept + 1, 1, index, recovered.fence)) {
             Ok(sealed) => assert_eq!(sealed.len(), 1),
             Err(error) => break error,
         }
         kept += 1;
-        assert!(kept < 10_000, "the bound is never reached");
+        assert!(kept < 10_000, "the size limit was never reached");
     };
     assert!(matches!(error, StoreError::Full(_)), "{error:?}");
     assert!(!error.is_refusal());
-    // Even what would fit is not taken any more.
-    let again = keep(&mut journal, Commit { records: vec![put(0, 1)], ..Commit::default() });
+    // Even a commit that would fit is rejected now.
+    let again = persist(&mut journal, Commit { records: vec![put(0, 1)], ..Commit::default() });
     assert_eq!(again.unwrap_err().to_string(), error.to_string());
     drop(journal);
     let (_journal, recovered) = open(&dir);
@@ -39,15 +39,14 @@ fn without_room_nothing_is_sealed_and_nothing_more_is_taken() {
     assert_eq!(recovered.last_pass.get(), kept);
 }
 
-/// SD1: a chain of dependent commits costs one sync each. SD4: what waits together is synced together.
 #[test]
-fn a_wave_costs_few_syncs_and_a_chain_one_each() {
+fn batched_commits_share_syncs_and_sequential_ones_do_not() {
     let home = home();
     let (mut journal, recovered) = open(&home.path().join("run"));
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     let before = journal.stats();
     for step in 1..=10 {
-        keep(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
+        persist(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
     }
     let chain = journal.stats();
     assert_eq!(chain.syncs - before.syncs, 10);
@@ -58,19 +57,18 @@ fn a_wave_costs_few_syncs_and_a_chain_one_each() {
         wave.intents.extend(one.intents);
         wave.records.extend(one.records);
     }
-    assert_eq!(keep(&mut journal, wave).unwrap().len(), 64);
+    assert_eq!(persist(&mut journal, wave).unwrap().len(), 64);
     assert_eq!(journal.stats().syncs - chain.syncs, 1);
 }
 
-/// An empty commit is answered and costs nothing.
 #[test]
-fn nothing_to_write_costs_no_sync() {
+fn empty_commit_needs_no_sync() {
     let home = home();
     let (mut journal, _) = open(&home.path().join("run"));
     assert!(Commit::default().is_empty());
     assert!(!step_commit(1, 1, 0, Fence::new(1)).is_empty());
     let before = journal.stats().syncs;
-    assert!(keep(&mut journal, Commit::default()).unwrap().is_empty());
+    assert!(persist(&mut journal, Commit::default()).unwrap().is_empty());
     assert_eq!(journal.stats().syncs, before);
     assert!(journal.poll().is_none());
 }

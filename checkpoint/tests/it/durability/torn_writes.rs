@@ -1,5 +1,7 @@
-//! R196: the torn-write corpus. Whatever is cut or turned in a journal and its log, it opens to a prefix of what was
-//! acknowledged, with each bad row named, or it is refused with its class; it never panics and is never silently empty.
+//! Truncated and bit-flipped journals.
+//!
+//! A damaged journal either opens to a prefix of the acknowledged commits, with each bad row
+//! reported, or is refused with its integrity class. It never panics or silently opens empty.
 
 use std::{
     cell::Cell,
@@ -18,10 +20,11 @@ use checkpoint::{
 };
 
 use crate::support::builders::{
-    claim, facts, files, first_commit, home, keep, open, opened, put, step_commit,
+    claim, facts, files, first_commit, home, open, opened, persist, put, step_commit,
 };
 
-/// The files of a run with some of its commits moved into the file and the rest in the log, and its state after each.
+/// A journal with some commits in the database file and the rest in the WAL, and its state after
+/// each commit.
 struct Corpus {
     db: Vec<u8>,
     log: Vec<u8>,
@@ -37,10 +40,13 @@ fn corpus(home: &Path) -> Corpus {
         states.push(facts(recovered));
     };
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     for step in 1..=12 {
-        keep(&mut journal, step_commit(step, 1, u32::try_from(step % 6).unwrap(), recovered.fence))
-            .unwrap();
+        persist(
+            &mut journal,
+            step_commit(step, 1, u32::try_from(step % 6).unwrap(), recovered.fence),
+        )
+        .unwrap();
     }
     drop(journal);
     note(&dir);
@@ -49,10 +55,10 @@ fn corpus(home: &Path) -> Corpus {
         let index = u32::try_from(step % 6).unwrap();
         let mut commit = step_commit(step, 1, index, recovered.fence);
         commit.records.push(put(index + 10, step));
-        keep(&mut journal, commit).unwrap();
+        persist(&mut journal, commit).unwrap();
         note(&dir);
     }
-    keep(&mut journal, Commit { operations: vec![opened(2)], ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { operations: vec![opened(2)], ..Commit::default() }).unwrap();
     note(&dir);
     let all = files(&dir);
     drop(journal);
@@ -61,25 +67,26 @@ fn corpus(home: &Path) -> Corpus {
 }
 
 impl Corpus {
-    /// Opens `db` and `log` as a driver does, and checks the law; says whether it opened.
-    fn check(&self, place: &Path, db: &[u8], log: &[u8], what: &str) -> bool {
-        fs::remove_dir_all(place).unwrap_or_default();
-        fs::create_dir(place).unwrap();
-        let name = |end: &str| -> PathBuf { place.join(format!("journal.db{end}")) };
+    /// Opens `db` and `log` like a driver and checks the result. Returns whether the journal
+    /// opened.
+    fn check(&self, scratch: &Path, db: &[u8], log: &[u8], what: &str) -> bool {
+        fs::remove_dir_all(scratch).unwrap_or_default();
+        fs::create_dir(scratch).unwrap();
+        let name = |end: &str| -> PathBuf { scratch.join(format!("journal.db{end}")) };
         fs::write(name(""), db).unwrap();
         fs::write(name("-wal"), log).unwrap();
-        fs::write(place.join("lock"), format!("levelhead {}\n", claim().run)).unwrap();
-        let class = verify::journal(place).map(|report| report.integrity);
-        // Both start from the same scan; a driver syncs as well, which takes its time.
+        fs::write(scratch.join("lock"), format!("levelhead {}\n", claim().run)).unwrap();
+        let class = verify::journal(scratch).map(|report| report.integrity);
+        // Readers and drivers use the same scan, but a driver also syncs, which is slow.
         self.checks.set(self.checks.get() + 1);
         let opened = if self.checks.get().is_multiple_of(16) {
-            Journal::open(place, &claim(), Box::new(|| {})).map(|(_journal, recovered)| recovered)
+            Journal::open(scratch, &claim(), Box::new(|| {})).map(|(_journal, recovered)| recovered)
         } else {
-            Reader::open(place).and_then(|mut reader| reader.recovered())
+            Reader::open(scratch).and_then(|mut reader| reader.recovered())
         };
         match opened {
             Ok(recovered) => {
-                assert!(self.is_prefix(recovered), "{what}: opened to something that never was");
+                assert!(self.is_prefix(recovered), "{what}: opened to a state that never existed");
                 true
             }
             Err(error) => {
@@ -94,13 +101,16 @@ impl Corpus {
                     "{what}: {error:?}"
                 );
                 let refused = matches!(class, Ok(Integrity::Unrecoverable) | Err(_));
-                assert!(refused, "{what}: a driver refuses ({error}) what counts as {class:?}");
+                assert!(
+                    refused,
+                    "{what}: a driver refuses the journal ({error}), but it verifies as {class:?}"
+                );
                 false
             }
         }
     }
 
-    /// True if everything that decides is as it once was, but for rows that are named as bad.
+    /// Whether the state equals an earlier one, apart from rows that are reported as bad.
     fn is_prefix(&self, found: Recovered) -> bool {
         let found = facts(found);
         let bad = |kind: RowKind| found.unreadable.iter().filter(move |row| row.kind == kind);
@@ -118,47 +128,51 @@ impl Corpus {
     }
 }
 
-/// A log that is cut or turned anywhere gives a prefix: each of its frames carries a sum of all before it.
+/// Each WAL frame has a checksum over all earlier frames.
 #[test]
-fn any_fault_in_the_log_gives_a_prefix() {
+fn any_fault_in_the_wal_gives_a_prefix() {
     let home = home();
     let corpus = corpus(home.path());
-    let place = home.path().join("copy");
+    let scratch = home.path().join("copy");
     let len = corpus.log.len();
     for at in (0..len).step_by(1_237) {
-        assert!(corpus.check(&place, &corpus.db, &corpus.log[..at], &format!("log cut at {at}")));
-        let mut turned = corpus.log.clone();
-        turned[at] ^= 0x10;
-        assert!(corpus.check(&place, &corpus.db, &turned, &format!("log turned at {at}")));
+        assert!(corpus.check(&scratch, &corpus.db, &corpus.log[..at], &format!("log cut at {at}")));
+        let mut flipped = corpus.log.clone();
+        flipped[at] ^= 0x10;
+        assert!(corpus.check(&scratch, &corpus.db, &flipped, &format!("log flipped at {at}")));
     }
 }
 
-/// A file that is cut or turned anywhere is refused, or opens to what was, with each bad row named.
 #[test]
-fn any_fault_in_the_file_is_noticed_or_harmless() {
+fn any_fault_in_the_database_is_detected_or_harmless() {
     let home = home();
     let corpus = corpus(home.path());
-    let place = home.path().join("copy");
+    let scratch = home.path().join("copy");
     let (mut refused, mut opened) = (0, 0);
     let mut count = |did_open: bool| if did_open { opened += 1 } else { refused += 1 };
     let len = corpus.db.len();
     for at in (0..len).step_by(1_024) {
-        count(corpus.check(&place, &corpus.db[..at], &[], &format!("file cut at {at}")));
+        count(corpus.check(&scratch, &corpus.db[..at], &[], &format!("file cut at {at}")));
     }
-    // The first bytes of every page say what it holds; the rest is sampled.
+    // Test every page header, and sample the rest.
     let heads = (0..len).step_by(4_096).flat_map(|page| (0..8).map(move |byte| page + byte));
     let samples = (0..len).step_by(577);
     for at in heads.chain(samples) {
         for bits in [0xff, 0x01] {
-            let mut turned = corpus.db.clone();
-            turned[at] ^= bits;
-            count(corpus.check(&place, &turned, &[], &format!("file turned at {at} by {bits:#x}")));
+            let mut flipped = corpus.db.clone();
+            flipped[at] ^= bits;
+            count(corpus.check(
+                &scratch,
+                &flipped,
+                &[],
+                &format!("file flipped at {at} by {bits:#x}"),
+            ));
         }
     }
     for page in (0..len).step_by(4_096) {
         let mut blank = corpus.db.clone();
         blank[page..page + 4_096].fill(0);
-        count(corpus.check(&place, &blank, &[], &format!("page at {page} blank")));
+        count(corpus.check(&scratch, &blank, &[], &format!("page at {page} blank")));
     }
     assert!(refused > 50 && opened > 50, "{refused} refused, {opened} opened");
 }

@@ -1,4 +1,4 @@
-//! R127, R196: a backup is one private file of one moment that vouches for itself, and overwrites nothing.
+//! A backup is a private, consistent, self-verifying file, and never overwrites another file.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
@@ -9,19 +9,20 @@ use checkpoint::{
 use reconciler_core::time::Timestamp;
 use rusqlite::Connection;
 
-use crate::support::builders::{files, first_commit, home, keep, open, some_life, step_commit};
+use crate::support::builders::{
+    files, first_commit, home, open, persist, populate_journal, step_commit,
+};
 
 const NOW: Timestamp = Timestamp::from_millis(1_796_000_000_000);
 
-/// A copy beside a live driver has every commit that was acknowledged before it, and none of them half.
 #[test]
-fn a_backup_beside_a_driver_has_all_that_was_acknowledged() {
+fn backup_of_a_live_journal_has_all_acknowledged_commits() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     for step in 1..=10 {
-        keep(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
+        persist(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
         let target = home.path().join(format!("{step}.db"));
         let manifest = backup::make(&dir, &target, NOW).unwrap();
         assert_eq!((manifest.rows["step"], manifest.fence), (step, recovered.fence));
@@ -35,12 +36,12 @@ fn a_backup_beside_a_driver_has_all_that_was_acknowledged() {
     assert_eq!(left.len(), 13, "{names}: {left:?}");
 }
 
-/// R127: what stands is not overwritten, and what was begun and failed is taken away.
+/// A failed backup leaves no partial file.
 #[test]
-fn a_backup_overwrites_nothing() {
+fn backup_overwrites_nothing() {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let target = home.path().join("copy.db");
     fs::write(&target, "a letter").unwrap();
     let before = files(home.path());
@@ -53,12 +54,12 @@ fn a_backup_overwrites_nothing() {
     assert!(files(home.path()) == before);
 }
 
-/// R196: a journal that a driver would refuse gives no backup, since it would pass for a good one.
+/// Its backup could be mistaken for a good one.
 #[test]
-fn an_unrecoverable_journal_gives_no_backup() {
+fn unrecoverable_journal_is_not_backed_up() {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let db = Connection::open(dir.join("journal.db")).unwrap();
     db.execute("UPDATE shape SET shape = x'7b7d'", []).unwrap();
     drop(db);
@@ -67,12 +68,11 @@ fn an_unrecoverable_journal_gives_no_backup() {
     assert!(!home.path().join("copy.db").exists());
 }
 
-/// R196: a backup of which any byte of a row turned is found out, and so is one that was cut.
 #[test]
-fn a_changed_backup_is_found_out() {
+fn modified_or_truncated_backup_is_detected() {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let target = home.path().join("copy.db");
     backup::make(&dir, &target, NOW).unwrap();
     let whole = fs::read(&target).unwrap();
@@ -93,12 +93,12 @@ fn a_changed_backup_is_found_out() {
     assert!(matches!(verify::backup(&target), Err(OpenError::NewerSchema { found: 99, .. })));
 }
 
-/// A backup in a journal's place would bring an old fence back: it is refused, and the way is named.
+/// That would bring back an old fence. The error says how to restore it.
 #[test]
-fn a_backup_is_no_journal() {
+fn backup_cannot_be_opened_as_a_journal() {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let target = home.path().join("copy.db");
     backup::make(&dir, &target, NOW).unwrap();
     fs::copy(&target, dir.join("journal.db")).unwrap();

@@ -1,4 +1,4 @@
-//! R192: compaction needs a hash and a backup, and touches nothing that recovery needs.
+//! Compaction requires a confirmed hash and a backup, and keeps everything that recovery needs.
 
 use std::fs;
 
@@ -27,17 +27,18 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    event, files, first_commit, home, intent, keep, open, opened, pass, put, slot, step_commit,
+    event, files, first_commit, home, intent, open, opened, pass, persist, put, slot, step_commit,
     used,
 };
 
 const NOW: Timestamp = Timestamp::from_millis(1_796_000_000_000);
 
-/// A run with much history, an operation that is open, and an effect in doubt of one that is closed.
-fn long_life(dir: &std::path::Path) {
+/// Creates a run with a long history, an open operation, and closed operations with unresolved
+/// effects.
+fn create_long_history(dir: &std::path::Path) {
     let (mut journal, recovered) = open(dir);
-    keep(&mut journal, first_commit()).unwrap();
-    keep(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
     for id in 2..=60 {
         let close = OperationWrite::Close {
             id: OperationId::new(id),
@@ -56,7 +57,7 @@ fn long_life(dir: &std::path::Path) {
             pass: Some(pass(id)),
             used_plan: Some(used(id)),
             operations: vec![opened(id), close],
-            // Those of operations 1 and 9 have no answer.
+            // The steps of operations 1 and 9 have no result.
             steps: if id == 2 || id == 10 { Vec::new() } else { vec![ended] },
             intents: vec![intent(id, id, 3, recovered.fence)],
             records: vec![put(3, id)],
@@ -78,10 +79,10 @@ fn needed(recovered: Recovered) -> Recovered {
 }
 
 #[test]
-fn compaction_drops_history_and_nothing_that_recovery_needs() {
+fn compaction_drops_history_and_keeps_recovery_data() {
     let home = home();
     let dir = home.path().join("run");
-    long_life(&dir);
+    create_long_history(&dir);
     let before = Reader::open(&dir).unwrap().recovered().unwrap();
     let whole = verify::journal(&dir).unwrap().manifest.unwrap();
     let untouched = files(&dir);
@@ -103,20 +104,19 @@ fn compaction_drops_history_and_nothing_that_recovery_needs() {
     let (_, dropped) = done.preview.drops[0];
     assert!(dropped > 250, "{:?}", done.preview.drops);
     assert_eq!(reader.events(None, 1).unwrap()[0].kind, "compacted");
-    // The backup has all of it.
+    // The backup has the full history.
     let kept = verify::backup(&done.backup).unwrap();
     assert_eq!((kept.integrity, kept.manifest.unwrap().sha256), (Integrity::Healthy, whole.sha256));
     drop(reader);
     open(&dir);
 }
 
-/// R192: also asked to keep nothing it keeps what recovery needs, and the newest row of each kind: no number, serial or
-/// generation comes twice.
+/// No id, serial or generation can then be reused.
 #[test]
-fn compaction_to_nothing_keeps_every_number() {
+fn full_compaction_keeps_the_newest_row_of_each_kind() {
     let home = home();
     let dir = home.path().join("run");
-    long_life(&dir);
+    create_long_history(&dir);
     let before = needed(Reader::open(&dir).unwrap().recovered().unwrap());
     let all = Compaction { older_than: Millis::new(0), keep: 0, ..compaction(&dir) };
     let hash = all.preview().unwrap().hash;
@@ -133,22 +133,22 @@ fn compaction_to_nothing_keeps_every_number() {
 }
 
 #[test]
-fn compaction_refuses_what_it_must() {
+fn compaction_is_refused_when_unsafe() {
     let home = home();
     let dir = home.path().join("run");
-    long_life(&dir);
+    create_long_history(&dir);
     let preview = compaction(&dir).preview().unwrap();
     let old = home.path().join("old.db");
     backup::make(&dir, &old, NOW).unwrap();
     let (mut journal, recovered) = open(&dir);
     let held = compaction(&dir).confirm(preview.hash).unwrap_err();
     assert!(matches!(held, CompactError::Journal(OpenError::Held { .. })), "{held:?}");
-    keep(&mut journal, step_commit(70, 1, 0, recovered.fence)).unwrap();
+    persist(&mut journal, step_commit(70, 1, 0, recovered.fence)).unwrap();
     drop(journal);
     let before = files(home.path());
     let stale = compaction(&dir).confirm(preview.hash).unwrap_err();
     assert!(matches!(stale, CompactError::Stale { .. }), "{stale:?}");
-    // A backup of the journal as it was is not one of the journal as it is.
+    // A backup of an earlier state does not cover the current journal.
     let hash = compaction(&dir).preview().unwrap().hash;
     let named =
         |path: &std::path::Path| Compaction { backup: Some(path.into()), ..compaction(&dir) };

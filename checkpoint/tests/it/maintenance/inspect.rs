@@ -1,4 +1,4 @@
-//! Rows as JSON: complete, of one moment, readable by programs, and without secrets.
+//! Rows as JSON: complete, consistent and without secrets.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
@@ -18,11 +18,12 @@ use reconciler_core::{
 };
 use serde_json::Value;
 
-use crate::support::builders::{first_commit, home, keep, open, record, some_life, step_commit};
+use crate::support::builders::{
+    first_commit, home, open, persist, populate_journal, record, step_commit,
+};
 
-/// R91: what looks like a secret by its key or by its text is in no row that is shown.
 #[test]
-fn no_secret_is_shown() {
+fn secrets_are_redacted() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
@@ -32,7 +33,7 @@ fn no_secret_is_shown() {
     spec.boot.command.push("--password=canary-two".to_owned());
     record.spec = Arc::new(spec);
     let records = vec![RecordWrite::Put(record.into())];
-    keep(&mut journal, Commit { records, ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { records, ..Commit::default() }).unwrap();
     let file = home.path().join("rows.jsonl");
     inspect::export_to(&dir, &file).unwrap();
     let text = fs::read_to_string(&file).unwrap();
@@ -42,12 +43,11 @@ fn no_secret_is_shown() {
     assert!(!rows[0].to_string().contains("canary"), "{rows:?}");
 }
 
-/// An export has every row, a line each, in a new file that is its owner's alone.
 #[test]
-fn an_export_has_every_row() {
+fn export_writes_every_row_to_a_new_private_file() {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let file = home.path().join("rows.jsonl");
     let count = inspect::export_to(&dir, &file).unwrap();
     let rows = verify::journal(&dir).unwrap().manifest.unwrap().rows;
@@ -58,16 +58,15 @@ fn an_export_has_every_row() {
     for (table, n) in rows {
         assert_eq!(parsed.iter().filter(|row| row["table"] == *table).count() as u64, n, "{table}");
     }
-    assert!(inspect::export_to(&dir, &file).is_err(), "what stands is not overwritten");
+    assert!(inspect::export_to(&dir, &file).is_err(), "an existing file is not overwritten");
     assert_eq!(fs::read_to_string(&file).unwrap(), text);
 }
 
-/// What is asked for comes, the newest first.
 #[test]
-fn what_is_asked_for_is_shown() {
+fn query_returns_matching_rows_newest_first() {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let steps = inspect::rows(&dir, &Which::Newest(Kind::Steps, 3)).unwrap();
     let ids: Vec<_> = steps.iter().map(|row| row["id"].as_u64().unwrap()).collect();
     assert_eq!(ids, [20, 19, 18]);
@@ -76,29 +75,30 @@ fn what_is_asked_for_is_shown() {
     assert_eq!(tables, ["record", "step", "step", "event"]);
 }
 
-/// R122: a failed step says what its failure was, while it is in doubt and when it is seen to have had no effect; one that
-/// was seen to have succeeded has none.
 #[test]
-fn a_step_says_what_its_failure_was_until_it_succeeds() {
+fn step_shows_its_failure_until_it_succeeds() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     for step in 1..=2 {
-        keep(&mut journal, step_commit(step, 1, u32::try_from(step).unwrap(), recovered.fence))
+        persist(&mut journal, step_commit(step, 1, u32::try_from(step).unwrap(), recovered.fence))
             .unwrap();
     }
     let late = FailureKind { class: FailureClass::TimedOut, certainty: Certainty::Ambiguous };
     let mut settle = |step, mark, failure| {
         let (step, result, finished_at) = (StepId::new(step), "said".into(), None);
         let write = StepWrite { step, mark, failure, result, finished_at };
-        keep(&mut journal, Commit { steps: vec![write], ..Commit::default() }).unwrap();
+        persist(&mut journal, Commit { steps: vec![write], ..Commit::default() }).unwrap();
         let rows = inspect::rows(&dir, &Which::Newest(Kind::Steps, 2)).unwrap();
         [1, 0].map(|row: usize| rows[row]["failure"].as_str().map(str::to_owned))
     };
-    let told = Some("timed-out/ambiguous".to_owned());
-    assert_eq!(settle(1, StepMark::AmbiguousEffect, Some(late)), [told.clone(), None]);
-    assert_eq!(settle(2, StepMark::AmbiguousEffect, Some(late)), [told.clone(), told.clone()]);
-    assert_eq!(settle(1, StepMark::CancelledNoEffect, None), [told.clone(), told.clone()]);
-    assert_eq!(settle(2, StepMark::Verified, None), [told, None]);
+    let expected = Some("timed-out/ambiguous".to_owned());
+    assert_eq!(settle(1, StepMark::AmbiguousEffect, Some(late)), [expected.clone(), None]);
+    assert_eq!(
+        settle(2, StepMark::AmbiguousEffect, Some(late)),
+        [expected.clone(), expected.clone()]
+    );
+    assert_eq!(settle(1, StepMark::CancelledNoEffect, None), [expected.clone(), expected.clone()]);
+    assert_eq!(settle(2, StepMark::Verified, None), [expected, None]);
 }

@@ -1,5 +1,7 @@
-//! R196, C15, C16: a backup takes the place of a journal, or an empty one does; nothing is deleted, no fence comes
-//! back, and a process that is killed anywhere leaves the journal of before or of after.
+//! Replacing a journal with a backup or an empty journal.
+//!
+//! Nothing is deleted and no fence is reused. A kill at any point leaves either the old journal or
+//! the new one.
 
 use std::{
     env, fs,
@@ -29,12 +31,12 @@ use reconciler_core::{
 use rustix::process::{Signal, getpid, kill_process};
 
 use crate::support::builders::{
-    RUN, facts, files, first_commit, home, keep, open, some_life, step_commit,
+    RUN, facts, files, first_commit, home, open, persist, populate_journal, step_commit,
 };
 
 const NOW: Timestamp = Timestamp::from_millis(1_796_000_000_000);
 const CHILD_DIR: &str = "LEVELHEAD_TEST_REPLACE_DIR";
-const CHILD_DEED: &str = "LEVELHEAD_TEST_REPLACE_DEED";
+const CHILD_STEP: &str = "LEVELHEAD_TEST_RESTORE_STEP";
 
 fn replacement(dir: &Path, source: Source, seen: u64) -> Replacement<'_> {
     Replacement { dir, source, run: Some(RUN), seen: Fence::new(seen), now: NOW }
@@ -42,26 +44,26 @@ fn replacement(dir: &Path, source: Source, seen: u64) -> Replacement<'_> {
 
 fn replace(replacement: &Replacement<'_>) -> Replaced {
     let preview = replacement.preview().unwrap();
-    replacement.confirm(preview.hash, &mut |_deed| {}).unwrap()
+    replacement.confirm(preview.hash, &mut |_step| {}).unwrap()
 }
 
-/// What a journal says, but for the fence and the events.
-fn said(recovered: Recovered) -> Recovered {
+/// The journal's content without the fence and the events.
+fn content(recovered: Recovered) -> Recovered {
     Recovered { events: Vec::new(), ..facts(recovered) }
 }
 
 fn read(dir: &Path) -> Recovered {
-    said(Reader::open(dir).unwrap().recovered().unwrap())
+    content(Reader::open(dir).unwrap().recovered().unwrap())
 }
 
-/// A run with a backup of it, and a life after the backup; gives both states.
+/// Creates a run, backs it up and commits more. Returns the paths and both states.
 fn with_backup(home: &Path) -> (PathBuf, PathBuf, Recovered, Recovered) {
     let (dir, file) = (home.join("run"), home.join("copy.db"));
-    let then = said(some_life(&dir));
+    let then = content(populate_journal(&dir));
     backup::make(&dir, &file, NOW).unwrap();
     let (mut journal, recovered) = open(&dir);
     for step in 21..=30 {
-        keep(&mut journal, step_commit(step, 2, 2, recovered.fence)).unwrap();
+        persist(&mut journal, step_commit(step, 2, 2, recovered.fence)).unwrap();
     }
     drop(journal);
     let now = read(&dir);
@@ -69,9 +71,9 @@ fn with_backup(home: &Path) -> (PathBuf, PathBuf, Recovered, Recovered) {
     (dir, file, then, now)
 }
 
-/// C16: what was is back, with a fence above the journal's, the backup's and the providers'.
+/// These are the fences of the journal, the backup and the providers.
 #[test]
-fn a_restored_journal_has_a_fence_above_all_that_are_known() {
+fn restored_journal_has_a_fence_above_all_known_ones() {
     for (seen, expected) in [(0, 3), (2, 3), (40, 41)] {
         let home = home();
         let (dir, file, then, _now) = with_backup(home.path());
@@ -81,26 +83,28 @@ fn a_restored_journal_has_a_fence_above_all_that_are_known() {
         assert_eq!(read(&dir), then);
         assert_eq!(verify::journal(&dir).unwrap().integrity, Integrity::Healthy);
         let aside = replaced.aside.unwrap().join("journal.db");
-        assert!(fs::read(aside).unwrap() == old[&dir.join("journal.db")], "set aside as it was");
+        assert!(
+            fs::read(aside).unwrap() == old[&dir.join("journal.db")],
+            "the old journal is quarantined unchanged"
+        );
         let (_journal, recovered) = open(&dir);
         assert_eq!(recovered.fence, Fence::new(expected + 1));
         assert!(recovered.events.iter().any(|event| event.kind == "restored"));
     }
 }
 
-/// A driver that holds the run, another run, and a state that moved since it was shown refuse, and change nothing.
 #[test]
-fn a_restore_refuses_what_it_must() {
+fn restore_is_refused_for_a_live_driver_another_run_or_a_changed_state() {
     let home = home();
     let (dir, file, _then, _now) = with_backup(home.path());
     let restore = replacement(&dir, Source::Backup(file.clone()), 0);
     let shown = restore.preview().unwrap();
     let (mut journal, recovered) = open(&dir);
     assert!(matches!(restore.preview(), Err(ReplaceError::Journal(OpenError::Held { .. }))));
-    keep(&mut journal, step_commit(31, 2, 2, recovered.fence)).unwrap();
+    persist(&mut journal, step_commit(31, 2, 2, recovered.fence)).unwrap();
     drop(journal);
     let before = files(home.path());
-    let refused = restore.confirm(shown.hash, &mut |_deed| {}).unwrap_err();
+    let refused = restore.confirm(shown.hash, &mut |_step| {}).unwrap_err();
     assert!(matches!(refused, ReplaceError::Stale { .. }), "{refused:?}");
     let other = Replacement { run: Some(Uuid::from_bytes([8; 16])), ..restore.clone() };
     let refused = other.preview().unwrap_err();
@@ -126,25 +130,23 @@ fn a_restore_refuses_what_it_must() {
     assert!(files(home.path()) == before);
 }
 
-/// A backup brings a run back where its state directory was lost.
 #[test]
-fn a_backup_restores_into_an_empty_place() {
+fn backup_restores_into_an_empty_directory() {
     let home = home();
     let (_dir, file, then, _now) = with_backup(home.path());
-    let place = home.path().join("fresh");
+    let fresh_dir = home.path().join("fresh");
     let replaced =
-        replace(&Replacement { run: None, ..replacement(&place, Source::Backup(file), 0) });
+        replace(&Replacement { run: None, ..replacement(&fresh_dir, Source::Backup(file), 0) });
     assert_eq!((replaced.aside, replaced.preview.present), (None, None));
-    assert_eq!(read(&place), then);
-    open(&place);
+    assert_eq!(read(&fresh_dir), then);
+    open(&fresh_dir);
 }
 
-/// C15: a damaged journal is set aside with its log and all, and what begins anew keeps the fence rising.
 #[test]
-fn a_damaged_journal_is_set_aside_and_never_deleted() {
+fn damaged_journal_is_quarantined_with_its_wal() {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let journal = dir.join("journal.db");
     fs::write(&journal, b"this is a letter".repeat(900)).unwrap();
     fs::write(dir.join("journal.db-wal"), b"and this is another").unwrap();
@@ -158,40 +160,40 @@ fn a_damaged_journal_is_set_aside_and_never_deleted() {
     assert!(recovered.shape.is_none() && recovered.records.is_empty());
 }
 
-/// Runs only as the child of the next test: restores, and is killed before a deed.
+/// The child process of the next test. It restores a backup and is killed before a given step.
 #[test]
 fn child_that_is_killed_while_it_restores() {
     let Some(home) = env::var_os(CHILD_DIR) else { return };
-    let killed_before: u32 = env::var(CHILD_DEED).unwrap().parse().unwrap();
+    let killed_before: u32 = env::var(CHILD_STEP).unwrap().parse().unwrap();
     let home = Path::new(&home);
     let dir = home.join("run");
     let restore = replacement(&dir, Source::Backup(home.join("copy.db")), 0);
     let hash = restore.preview().unwrap().hash;
-    let mut deeds = 0;
+    let mut steps = 0;
     restore
-        .confirm(hash, &mut |_deed| {
-            if deeds == killed_before {
+        .confirm(hash, &mut |_step| {
+            if steps == killed_before {
                 kill_process(getpid(), Signal::KILL).unwrap();
             }
-            deeds += 1;
+            steps += 1;
         })
         .unwrap();
 }
 
-/// R196: `kill -9` before any deed of a restore leaves the journal of before or of after, for a reader at once and for
-/// the next driver, whether the old journal had a log or not; once it is the new one it stays that.
+/// Readers and the next driver agree, with or without a WAL. Once the new journal is visible, it
+/// stays.
 #[test]
-fn a_killed_restore_leaves_the_old_journal_or_the_new_one() {
+fn killed_restore_leaves_the_old_or_the_new_journal() {
     for with_log in [false, true] {
-        let (mut is_new, mut deed) = (false, 0);
+        let (mut is_new, mut step) = (false, 0);
         loop {
             let home = home();
             let (dir, _file, then, now) = with_backup(home.path());
             let mut before = now;
             if with_log {
-                // A driver that was killed leaves its last commits in the log.
+                // A killed driver leaves its last commits in the WAL.
                 let (mut journal, recovered) = open(&dir);
-                keep(&mut journal, step_commit(31, 2, 3, recovered.fence)).unwrap();
+                persist(&mut journal, step_commit(31, 2, 3, recovered.fence)).unwrap();
                 let left = files(&dir);
                 before = read(&dir);
                 drop(journal);
@@ -203,19 +205,22 @@ fn a_killed_restore_leaves_the_old_journal_or_the_new_one() {
             let killed = Command::new(env::current_exe().unwrap())
                 .args(["--exact", "maintenance::restore::child_that_is_killed_while_it_restores"])
                 .env(CHILD_DIR, home.path())
-                .env(CHILD_DEED, deed.to_string())
+                .env(CHILD_STEP, step.to_string())
                 .output()
                 .unwrap()
                 .status;
             let found = read(&dir);
-            assert!(found == then || found == before, "killed before deed {deed}");
-            assert!(!is_new || found == then, "what was new stays new, deed {deed}");
+            assert!(found == then || found == before, "killed before step {step}");
+            assert!(
+                !is_new || found == then,
+                "the new journal stays once it is visible, step {step}"
+            );
             is_new = found == then;
             let (journal, recovered) = open(&dir);
             assert_eq!(
-                said(recovered.clone()),
+                content(recovered.clone()),
                 found,
-                "a driver sees what a reader saw, deed {deed}"
+                "a driver sees what a reader saw, step {step}"
             );
             assert!(recovered.fence > Fence::new(2));
             drop(journal);
@@ -223,25 +228,30 @@ fn a_killed_restore_leaves_the_old_journal_or_the_new_one() {
             assert_eq!(verify::journal(&dir).unwrap().integrity, Integrity::Healthy);
             if is_new {
                 let aside = fs::read_dir(dir.join("quarantine")).unwrap().count();
-                assert_eq!(aside, 1, "the old journal and its log lie together, deed {deed}");
+                assert_eq!(
+                    aside, 1,
+                    "the old journal and its WAL are quarantined together, step {step}"
+                );
             }
             if killed.success() {
-                assert!(is_new && deed > 8, "{deed} deeds");
+                assert!(is_new && step > 8, "{step} steps");
                 break;
             }
             assert_eq!(killed.signal(), Some(9));
-            deed += 1;
+            step += 1;
         }
     }
 }
 
-/// C15: a driver on a journal that was restored writes as on any other.
 #[test]
-fn a_restored_journal_takes_commits() {
+fn restored_journal_accepts_commits() {
     let home = home();
     let (dir, file, _then, _now) = with_backup(home.path());
     replace(&replacement(&dir, Source::Backup(file), 0));
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, step_commit(21, 2, 1, recovered.fence)).unwrap();
-    assert!(keep(&mut journal, first_commit()).is_err(), "a plan that the backup knows was used");
+    persist(&mut journal, step_commit(21, 2, 1, recovered.fence)).unwrap();
+    assert!(
+        persist(&mut journal, first_commit()).is_err(),
+        "a plan used before the backup cannot be used again"
+    );
 }

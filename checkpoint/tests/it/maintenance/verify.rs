@@ -1,4 +1,4 @@
-//! R196: three classes of integrity, each for its own faults, and a check that writes nothing.
+//! The three integrity classes and the faults that lead to each. Verification never writes.
 
 use std::{fs, path::Path};
 
@@ -18,37 +18,38 @@ use reconciler_core::id::OperationId;
 use rusqlite::Connection;
 
 use crate::support::builders::{
-    claim, facts, files, first_commit, home, keep, open, some_life, step_commit,
+    claim, facts, files, first_commit, home, open, persist, populate_journal, step_commit,
 };
 
-/// A run in which `spoil` was done, checked; it changed no byte.
-fn spoilt(spoil: &str) -> (Report, bool) {
+/// Runs the SQL in `damage` on a journal and verifies it. Asserts that verification changed no
+/// byte.
+fn verify_after(damage: &str) -> (Report, bool) {
     let home = home();
     let dir = home.path().join("run");
-    some_life(&dir);
+    populate_journal(&dir);
     let db = Connection::open(dir.join("journal.db")).unwrap();
-    db.execute_batch(spoil).unwrap();
+    db.execute_batch(damage).unwrap();
     drop(db);
     let before = files(&dir);
     let report = verify::journal(&dir).unwrap();
     assert_eq!(files(&dir).keys().collect::<Vec<_>>(), before.keys().collect::<Vec<_>>());
-    assert!(files(&dir) == before, "a check writes nothing");
+    assert!(files(&dir) == before, "verification writes nothing");
     (report, Journal::open(&dir, &claim(), Box::new(|| {})).is_ok())
 }
 
 #[test]
-fn a_whole_journal_is_healthy() {
-    let (report, opens) = spoilt("SELECT 1");
+fn intact_journal_is_healthy() {
+    let (report, opens) = verify_after("SELECT 1");
     assert_eq!((report.integrity, opens), (Integrity::Healthy, true), "{report:?}");
     let manifest = report.manifest.unwrap();
     assert_eq!((manifest.fence.get(), manifest.generation.get()), (1, 1));
     assert_eq!(manifest.rows["step"], 20);
 }
 
-/// R196: a row that is history, or that is looked for at the providers, is named, and a driver still goes on.
+/// Such a row is history, or can be recovered from the providers. A driver still starts.
 #[test]
-fn a_bad_row_that_nothing_is_decided_on_degrades() {
-    for (spoil, place, key) in [
+fn bad_nonessential_row_degrades_the_journal() {
+    for (damage, table, key) in [
         ("UPDATE record SET record = x'7b7d' WHERE slot = 'web-1'", "record", "web-1"),
         (
             "UPDATE record SET record = CAST(replace(CAST(record AS TEXT), '1', '2') AS BLOB) WHERE slot = 'web-1'",
@@ -61,19 +62,18 @@ fn a_bad_row_that_nothing_is_decided_on_degrades() {
         ("UPDATE operation SET checkpoint = 'dreaming' WHERE id = 1", "operation", "1"),
         ("UPDATE operation SET closed_at = 9 WHERE id = 1", "operation", "1"),
     ] {
-        let (report, opens) = spoilt(spoil);
-        assert_eq!((report.integrity, opens), (Integrity::Degraded, true), "{spoil}: {report:?}");
+        let (report, opens) = verify_after(damage);
+        assert_eq!((report.integrity, opens), (Integrity::Degraded, true), "{damage}: {report:?}");
         assert!(
-            report.findings.iter().all(|found| (found.place, found.key.as_str()) == (place, key)),
-            "{spoil}: {report:?}"
+            report.findings.iter().all(|found| (found.place, found.key.as_str()) == (table, key)),
+            "{damage}: {report:?}"
         );
     }
 }
 
-/// R196: without the owner, the present shape or the plans that were used, nothing may be decided.
 #[test]
-fn what_nothing_can_be_decided_without_is_unrecoverable() {
-    for (spoil, place) in [
+fn bad_owner_shape_or_used_plan_is_unrecoverable() {
+    for (damage, table) in [
         ("UPDATE owner SET fence = 0", "owner"),
         ("UPDATE shape SET shape = x'7b7d'", "shape"),
         ("UPDATE used_plan SET serial = 7", "used_plan"),
@@ -81,34 +81,32 @@ fn what_nothing_can_be_decided_without_is_unrecoverable() {
         ("DROP INDEX operation_open", "schema"),
         ("CREATE TABLE songs (title TEXT)", "schema"),
     ] {
-        let (report, _opens) = spoilt(spoil);
-        assert_eq!(report.integrity, Integrity::Unrecoverable, "{spoil}: {report:?}");
-        assert!(report.findings.iter().any(|found| found.place == place), "{spoil}: {report:?}");
+        let (report, _opens) = verify_after(damage);
+        assert_eq!(report.integrity, Integrity::Unrecoverable, "{damage}: {report:?}");
+        assert!(report.findings.iter().any(|found| found.place == table), "{damage}: {report:?}");
     }
-    // A fence that fell is found by what it was written on, also without a sum.
-    let (report, _opens) = spoilt("UPDATE owner SET fence = 0, sum = NULL");
+    // A lowered fence is detected from the rows written under it, even without a checksum.
+    let (report, _opens) = verify_after("UPDATE owner SET fence = 0, sum = NULL");
     assert_eq!(report.integrity, Integrity::Unrecoverable);
     assert!(report.findings[0].what.as_str().contains("higher fence"), "{report:?}");
 }
 
-/// C15: a check beside a live driver sees one moment, and disturbs nothing.
 #[test]
-fn a_check_beside_a_driver_is_of_one_moment() {
+fn verification_of_a_live_journal_sees_a_consistent_snapshot() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     for step in 1..=20 {
-        keep(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
+        persist(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
         let report = verify::journal(&dir).unwrap();
         assert_eq!(report.integrity, Integrity::Healthy, "{report:?}");
         assert_eq!(report.manifest.unwrap().rows["step"], step);
     }
 }
 
-/// C15: a driver and a reader that refuse a damaged journal leave the directory as they found it, log and all.
 #[test]
-fn a_refusal_changes_nothing_in_the_directory() {
+fn refusal_leaves_the_directory_unchanged() {
     let refused = |dir: &Path| {
         let before = files(dir);
         let driver = Journal::open(dir, &claim(), Box::new(|| {})).err().unwrap();
@@ -126,9 +124,9 @@ fn a_refusal_changes_nothing_in_the_directory() {
     let home = home();
     let dir = home.path().join("log");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
-    keep(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
-    // As a power cut leaves it: the commits stand in the log, and the file was torn.
+    persist(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
+    // As after a power cut: the commits are in the WAL, and the database file is torn.
     let copy = home.path().join("copy");
     fs::create_dir(&copy).unwrap();
     for (path, bytes) in files(&dir) {
@@ -139,9 +137,9 @@ fn a_refusal_changes_nothing_in_the_directory() {
     bytes[..100].fill(0x5a);
     fs::write(copy.join("journal.db"), bytes).unwrap();
     assert!(fs::metadata(copy.join("journal.db-wal")).unwrap().len() > 0);
-    // The log has a good first page, so that the file is read through it.
-    for spoil in [Some(0x00), None] {
-        if let Some(byte) = spoil {
+    // The WAL has a good first page, so the database is read through it.
+    for damage in [Some(0x00), None] {
+        if let Some(byte) = damage {
             let mut log = fs::read(copy.join("journal.db-wal")).unwrap();
             log[..32].fill(byte);
             fs::write(copy.join("journal.db-wal"), log).unwrap();
@@ -150,18 +148,18 @@ fn a_refusal_changes_nothing_in_the_directory() {
         }
         refused(&copy);
     }
-    // A bad shape, known only after the whole file was read.
+    // A bad shape, which is detected only after the whole file has been read.
     let db = Connection::open(dir.join("journal.db")).unwrap();
     db.execute("UPDATE shape SET shape = x'7b7d'", []).unwrap();
     drop(db);
     refused(&dir);
-    // A journal that is gone although one was kept here.
+    // A journal that existed and is now missing.
     fs::remove_file(dir.join("journal.db")).unwrap();
     refused(&dir);
 }
 
-/// A journal of the schema before sums: the same rows, none of them with one.
-fn older(dir: &Path) {
+/// Converts the journal to the schema that had no checksums.
+fn downgrade(dir: &Path) {
     let path = dir.join("journal.db");
     let new = dir.join("new.db");
     fs::rename(&path, &new).unwrap();
@@ -195,20 +193,20 @@ fn older(dir: &Path) {
     fs::remove_file(new).unwrap();
 }
 
-/// R196: an older journal is read by nobody but the next driver, which brings it up and loses nothing.
+/// Only a driver migrates it. Verification refuses it until then.
 #[test]
-fn an_older_journal_is_brought_up_whole() {
+fn older_journal_is_migrated_without_loss() {
     let home = home();
     let dir = home.path().join("run");
-    let mut before = some_life(&dir);
-    // Ways back were not written down yet; inverses are.
+    let mut before = populate_journal(&dir);
+    // That schema stored inverses but not compensations.
     for open in &mut before.open_operations {
         open.row.compensation = None;
     }
-    older(&dir);
+    downgrade(&dir);
     assert!(matches!(verify::journal(&dir), Err(OpenError::OlderSchema { found: 2, .. })));
     let (journal, recovered) = open(&dir);
-    // An older program wrote no leases; this one took them as it opened the journal.
+    // That schema had no leases. The driver took them when it opened the journal.
     let before = Recovered { leases: Vec::new(), ..before };
     assert_eq!(facts(recovered), facts(before));
     drop(journal);
@@ -216,12 +214,11 @@ fn an_older_journal_is_brought_up_whole() {
     assert_eq!(report.integrity, Integrity::Healthy, "{report:?}");
 }
 
-/// R120, R196: an operation that nobody can read is shown as it stands, is closed by its number or with its group, and
-/// after that the journal is whole: what could not be read says no more than is known.
+/// An unreadable operation is shown as stored, and can be closed by id or with its group.
 #[test]
-fn a_journal_is_whole_again_once_a_bad_operation_is_closed() {
+fn journal_is_healthy_again_after_a_bad_operation_is_closed() {
     let long = "x".repeat(300);
-    for spoil in [
+    for damage in [
         "UPDATE operation SET checkpoint = 'dreaming' WHERE id = 2".to_owned(),
         "UPDATE operation SET checkpoint = '' WHERE id = 2".to_owned(),
         format!("UPDATE operation SET checkpoint = '{long}' WHERE id = 2"),
@@ -236,19 +233,19 @@ fn a_journal_is_whole_again_once_a_bad_operation_is_closed() {
         for by_number in [true, false] {
             let home = home();
             let dir = home.path().join("run");
-            some_life(&dir);
+            populate_journal(&dir);
             let (mut journal, recovered) = open(&dir);
-            keep(&mut journal, step_commit(21, 2, 0, recovered.fence)).unwrap();
+            persist(&mut journal, step_commit(21, 2, 0, recovered.fence)).unwrap();
             drop(journal);
             let db = Connection::open(dir.join("journal.db")).unwrap();
-            assert!(db.execute(&spoil, []).unwrap() > 0, "{spoil}");
+            assert!(db.execute(&damage, []).unwrap() > 0, "{damage}");
             drop(db);
             let id = OperationId::new(2);
             let reader = Reader::open(&dir).unwrap();
             let bad = reader.unreadable(id).unwrap();
-            assert!(bad.iter().all(|bad| bad.operation == Some(id)), "{spoil}: {bad:?}");
-            let stands = reader.raw_operation(id).unwrap();
-            assert!(stands.contains(&("node_group", "web".into())), "{spoil}: {stands:?}");
+            assert!(bad.iter().all(|bad| bad.operation == Some(id)), "{damage}: {bad:?}");
+            let current = reader.raw_operation(id).unwrap();
+            assert!(current.contains(&("node_group", "web".into())), "{damage}: {current:?}");
             drop(reader);
             let (mut journal, _) = open(&dir);
             let write = if by_number {
@@ -256,15 +253,15 @@ fn a_journal_is_whole_again_once_a_bad_operation_is_closed() {
             } else {
                 OperationWrite::Abandon { group: "web".parse().unwrap() }
             };
-            keep(&mut journal, Commit { operations: vec![write], ..Commit::default() }).unwrap();
+            persist(&mut journal, Commit { operations: vec![write], ..Commit::default() }).unwrap();
             drop(journal);
-            let row = Reader::open(&dir).unwrap().operation(id).unwrap().expect(&spoil).row;
-            assert_eq!(row.status, OperationStatus::Closed(Outcome::Interrupted), "{spoil}");
-            row.checkpoint.expect(&spoil);
+            let row = Reader::open(&dir).unwrap().operation(id).unwrap().expect(&damage).row;
+            assert_eq!(row.status, OperationStatus::Closed(Outcome::Interrupted), "{damage}");
+            row.checkpoint.expect(&damage);
             let report = verify::journal(&dir).unwrap();
-            assert_eq!(report.integrity, Integrity::Healthy, "{spoil}: {report:?}");
+            assert_eq!(report.integrity, Integrity::Healthy, "{damage}: {report:?}");
             let other = Reader::open(&dir).unwrap().operation(OperationId::new(1)).unwrap();
-            assert_eq!(other.unwrap().row.closed_at.is_none(), by_number, "{spoil}");
+            assert_eq!(other.unwrap().row.closed_at.is_none(), by_number, "{damage}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Handing an operation over: exactly the one that was named, with all that is attached, to one winner.
+//! A handoff moves exactly the named operation, with everything attached to it, to one controller.
 
 use std::{path::Path, sync::Barrier, thread};
 
@@ -22,12 +22,14 @@ use reconciler_core::{
 };
 
 use super::operation_lease::is_locked;
-use crate::support::builders::{claim, files, first_commit, home, keep, open, opened, step_commit};
+use crate::support::builders::{
+    claim, files, first_commit, home, open, opened, persist, step_commit,
+};
 
-/// After every lease of 900 s that the tests' first commits begin.
+/// A time after the 900 s leases of the first commits have expired.
 const LATER: Timestamp = Timestamp::from_millis(10_000_000);
 
-fn stands(dir: &Path) -> LeaseRow {
+fn lease_row(dir: &Path) -> LeaseRow {
     Reader::open(dir).unwrap().leases().unwrap().into_iter().next().unwrap()
 }
 
@@ -46,24 +48,23 @@ fn handoff(dir: &Path, asked: Claimed) -> Handoff<'_> {
     }
 }
 
-/// A run whose driver was stopped with an operation open and two attempts attached to it.
+/// Creates a run whose driver stopped with an open operation that has two attempts attached.
 fn abandoned(dir: &Path) {
     let (mut journal, recovered) = open(dir);
-    keep(&mut journal, first_commit()).unwrap();
-    keep(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
-    keep(&mut journal, step_commit(2, 1, 1, recovered.fence)).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
+    persist(&mut journal, step_commit(2, 1, 1, recovered.fence)).unwrap();
 }
 
-/// R145: the operation, its fence and everything that is attached move together.
 #[test]
-fn a_handoff_moves_the_operation_with_everything_attached() {
+fn handoff_moves_the_operation_and_its_attempts() {
     let home = home();
     let dir = home.path().join("run");
     abandoned(&dir);
-    let before = stands(&dir);
+    let before = lease_row(&dir);
     let HandedOff { lease, attached, .. } = handoff(&dir, before.claimed()).perform().unwrap();
     assert_eq!((attached, lease.fence), (2, Fence::new(2)));
-    let after = stands(&dir);
+    let after = lease_row(&dir);
     assert_eq!((&after.lease, after.target), (&lease, Some(HandoffTarget::Resume)));
     assert_eq!(lease.until, LATER.after(LeaseLength::from_secs(60).unwrap().get()));
     for row in owned(&dir) {
@@ -76,13 +77,12 @@ fn a_handoff_moves_the_operation_with_everything_attached() {
     assert_eq!(Reader::open(&dir).unwrap().events(None, 1).unwrap()[0].kind, "handed-off");
 }
 
-/// R145: each part of what is named counts, and whatever is stale changes not one byte.
 #[test]
-fn a_stale_handoff_changes_nothing() {
+fn stale_handoff_changes_nothing() {
     let home = home();
     let dir = home.path().join("run");
     abandoned(&dir);
-    let right = stands(&dir).claimed();
+    let right = lease_row(&dir).claimed();
     let wrong = [
         (Mismatch::Group, Claimed { group: "other".parse().unwrap(), ..right.clone() }),
         (Mismatch::Plan, Claimed { plan: PlanHash::of(b"other"), ..right.clone() }),
@@ -111,20 +111,19 @@ fn a_stale_handoff_changes_nothing() {
     assert_eq!(journal(files(&dir)), journal(before));
 }
 
-/// R144: of many that take an expired operation at once exactly one gets it; the others are told that it moved.
 #[test]
-fn one_of_many_gets_an_expired_operation() {
+fn exactly_one_rival_gets_an_expired_operation() {
     const RIVALS: usize = 50;
     let home = home();
     let dir = home.path().join("run");
     abandoned(&dir);
-    let asked = stands(&dir).claimed();
+    let asked = lease_row(&dir).claimed();
     let start = Barrier::new(RIVALS);
     let rival = |n: usize| {
         let mut handoff = handoff(&dir, asked.clone());
         handoff.to = format!("op:{n}").parse().unwrap();
         start.wait();
-        // Another's turn at the run is no answer: whoever waits gets one.
+        // Retry while another rival holds the run's lock.
         loop {
             match handoff.perform() {
                 Err(HandoffError::Journal(checkpoint::store::OpenError::Held { .. })) => {}
@@ -138,7 +137,7 @@ fn one_of_many_gets_an_expired_operation() {
     });
     let winners: Vec<_> = answers.iter().filter_map(|answer| answer.as_ref().ok()).collect();
     assert_eq!(winners.len(), 1);
-    assert_eq!(stands(&dir).lease, winners[0].lease);
+    assert_eq!(lease_row(&dir).lease, winners[0].lease);
     assert_eq!(winners[0].lease.fence, Fence::new(2));
     let moved = |answer: &&Result<HandedOff, HandoffError>| {
         matches!(answer, Err(HandoffError::Refused { refusal: HandoffRefusal::Stale(_), .. }))
@@ -146,22 +145,21 @@ fn one_of_many_gets_an_expired_operation() {
     assert_eq!(answers.iter().filter(moved).count(), RIVALS - 1);
 }
 
-/// R141, R142: a handoff waits for effects under way, and who had the operation writes nothing more afterwards.
 #[test]
-fn a_handoff_waits_for_the_evidence_and_fences_who_had_it() {
+fn handoff_waits_for_effects_in_flight_and_fences_the_old_controller() {
     let home = home();
     let dir = home.path().join("run");
     let (mut stale, recovered) = open(&dir);
-    keep(&mut stale, first_commit()).unwrap();
-    keep(&mut stale, step_commit(1, 1, 0, recovered.fence)).unwrap();
-    let asked = stands(&dir).claimed();
-    // Somebody removed the lock file: now two processes can believe that they own the run.
+    persist(&mut stale, first_commit()).unwrap();
+    persist(&mut stale, step_commit(1, 1, 0, recovered.fence)).unwrap();
+    let asked = lease_row(&dir).claimed();
+    // With the lock file removed, two processes can believe that they own the run.
     std::fs::remove_file(dir.join("lock")).unwrap();
     std::fs::write(dir.join("lock"), b"x").unwrap();
     thread::scope(|scope| {
         let waiting = scope.spawn(|| handoff(&dir, asked).perform());
         assert!(is_locked(&dir, 1));
-        assert_eq!(stands(&dir).lease.owner.as_str(), "4711@here");
+        assert_eq!(lease_row(&dir).lease.owner.as_str(), "4711@here");
         let evidence = StepWrite {
             step: StepId::new(1),
             mark: StepMark::Verified,
@@ -169,8 +167,8 @@ fn a_handoff_waits_for_the_evidence_and_fences_who_had_it() {
             result: "ok".into(),
             finished_at: Some(Timestamp::from_millis(2)),
         };
-        // The evidence is written by who made the effect: nothing came between the two.
-        keep(
+        // The controller that sent the effect can still record its result.
+        persist(
             &mut stale,
             Commit { at: Timestamp::from_millis(1), steps: vec![evidence], ..Commit::default() },
         )
@@ -178,27 +176,27 @@ fn a_handoff_waits_for_the_evidence_and_fences_who_had_it() {
         waiting.join().unwrap().unwrap();
     });
     for commit in [step_commit(2, 1, 1, recovered.fence), first_commit()] {
-        let refused = keep(&mut stale, commit).unwrap_err();
+        let refused = persist(&mut stale, commit).unwrap_err();
         assert!(matches!(refused, StoreError::Fenced { .. }), "{refused:?}");
     }
-    // Nor does it give back what is not its own any more.
+    // The stale driver does not release a lease that it no longer owns.
     drop::<Journal>(stale);
-    assert_eq!(stands(&dir).lease.owner.as_str(), "op:ada");
-    assert!(stands(&dir).lease.until > LATER);
+    assert_eq!(lease_row(&dir).lease.owner.as_str(), "op:ada");
+    assert!(lease_row(&dir).lease.until > LATER);
 }
 
-/// R145: what it was handed over for stays in the journal through every start, until it is turned back or goes on.
 #[test]
-fn what_it_was_handed_over_for_stays_until_it_is_done() {
+fn handoff_target_persists_until_it_is_acted_on() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
-    // The second has a way back, the first has none.
-    keep(&mut journal, first_commit()).unwrap();
+    // Only the second operation can be rolled back.
+    persist(&mut journal, first_commit()).unwrap();
     let second = Commit { operations: vec![opened(2)], ..Commit::default() };
-    keep(&mut journal, second).unwrap();
+    persist(&mut journal, second).unwrap();
     drop(journal);
-    // The machine is the same after it was started anew: nobody waits for a lease of who ended with it (ADR 0010).
+    // After a reboot of the same machine, the previous holder is known to be dead, so its lease
+    // need not expire.
     let claim = OwnerClaim { machine: this_machine(), ..claim() };
     let open = |dir: &Path| Journal::open(dir, &claim, Box::new(|| {})).unwrap();
     let of = |n: u64| {
@@ -224,7 +222,7 @@ fn what_it_was_handed_over_for_stays_until_it_is_done() {
             drop(journal);
         }
         let (mut journal, _) = open(&dir);
-        keep(&mut journal, Commit { operations: vec![write], ..Commit::default() }).unwrap();
+        persist(&mut journal, Commit { operations: vec![write], ..Commit::default() }).unwrap();
         drop(journal);
         assert_eq!(of(2).target, None);
     }

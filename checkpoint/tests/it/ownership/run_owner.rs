@@ -1,4 +1,4 @@
-//! One driver per run: the lock, the fence, and what a stale driver may still do, which is nothing.
+//! One driver per run: the lock, the fence, and the rejection of stale drivers.
 
 use std::{
     fs,
@@ -25,7 +25,7 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    RUN, claim, event, first_commit, gone, home, keep, open, opened, put, shape_row, slot,
+    RUN, claim, event, first_commit, gone, home, open, opened, persist, put, shape_row, slot,
     step_commit,
 };
 
@@ -33,9 +33,8 @@ fn refusal(dir: &Path, claim: &OwnerClaim) -> OpenError {
     Journal::open(dir, claim, Box::new(|| {})).err().unwrap()
 }
 
-/// R189: the second driver is refused, and told who drives since when.
 #[test]
-fn a_second_driver_is_refused_with_the_first_ones_pid() {
+fn second_driver_is_refused_with_the_first_ones_pid() {
     let home = home();
     let dir = home.path().join("run");
     let first = OwnerClaim { pid: std::process::id(), ..claim() };
@@ -50,9 +49,8 @@ fn a_second_driver_is_refused_with_the_first_ones_pid() {
     open(&dir);
 }
 
-/// R189: an owner that the lock is not of has ended, and whoever took the lock after it is not called by its name.
 #[test]
-fn a_second_driver_is_not_told_of_an_owner_that_has_ended() {
+fn refusal_does_not_name_an_owner_that_has_exited() {
     let home = home();
     let dir = home.path().join("run");
     let ended = OwnerClaim { pid: u32::MAX, ..claim() };
@@ -65,7 +63,6 @@ fn a_second_driver_is_not_told_of_an_owner_that_has_ended() {
     assert!(!refused.to_string().contains("pid"), "{refused}");
 }
 
-/// D11: every claim gets the next fence and learns who was there before.
 #[test]
 fn each_driver_gets_the_next_fence() {
     let home = home();
@@ -80,9 +77,8 @@ fn each_driver_gets_the_next_fence() {
     }
 }
 
-/// C16, R141: after a takeover a stale driver can neither append, renew, delete, nor end anything.
 #[test]
-fn a_stale_driver_can_write_nothing() {
+fn stale_driver_cannot_write() {
     let freed = GroupWrite { group: slot(0).group, hold: None };
     let negatives: [(&str, Commit); 9] = [
         ("finalize", Commit { records: vec![gone(0, 9)], ..Commit::default() }),
@@ -121,21 +117,21 @@ fn a_stale_driver_can_write_nothing() {
         let home = home();
         let dir = home.path().join("run");
         let (mut stale, recovered) = open(&dir);
-        keep(&mut stale, first_commit()).unwrap();
-        keep(&mut stale, step_commit(1, 1, 0, recovered.fence)).unwrap();
-        // Somebody removed the lock file: now two processes can believe that they own the run.
+        persist(&mut stale, first_commit()).unwrap();
+        persist(&mut stale, step_commit(1, 1, 0, recovered.fence)).unwrap();
+        // With the lock file removed, two processes can believe that they own the run.
         fs::remove_file(dir.join("lock")).unwrap();
         let (mut present, before) = open(&dir);
-        let refused = keep(&mut stale, commit).unwrap_err();
+        let refused = persist(&mut stale, commit).unwrap_err();
         let fences = (Fence::new(1), Fence::new(2));
         let StoreError::Fenced { mine, present: found } = refused else { panic!("{refused:?}") };
         assert_eq!((mine, found), fences, "{what}");
-        // And it stays refused, while the present driver goes on.
-        let again = keep(&mut stale, Commit::default()).unwrap_err();
+        // The stale driver stays rejected while the current one continues.
+        let again = persist(&mut stale, Commit::default()).unwrap_err();
         assert!(matches!(again, StoreError::Fenced { .. }), "{what}");
-        // The stale one has effects of its operation under way: that operation waits for their evidence.
-        keep(&mut present, Commit { operations: vec![opened(2)], ..Commit::default() }).unwrap();
-        keep(&mut present, step_commit(2, 2, 1, Fence::new(2))).unwrap();
+        // The stale driver still has effects in flight, so its operation waits for their results.
+        persist(&mut present, Commit { operations: vec![opened(2)], ..Commit::default() }).unwrap();
+        persist(&mut present, step_commit(2, 2, 1, Fence::new(2))).unwrap();
         drop((stale, present));
         let (_journal, after) = open(&dir);
         assert_eq!(after.records.len(), before.records.len() + 1, "{what}");
@@ -144,9 +140,8 @@ fn a_stale_driver_can_write_nothing() {
     }
 }
 
-/// A state directory of another run is left alone.
 #[test]
-fn another_runs_journal_is_refused_unchanged() {
+fn journal_of_another_run_is_refused_unchanged() {
     let home = home();
     let dir = home.path().join("run");
     drop(open(&dir));
@@ -157,15 +152,15 @@ fn another_runs_journal_is_refused_unchanged() {
     assert_eq!(open(&dir).0.fence(), Fence::new(2));
 }
 
-/// Section 8: directories 0700, files 0600, whatever the umask and whatever was there before.
+/// Directories are 0700 and files 0600, regardless of the umask and of earlier modes.
 #[test]
-fn the_state_is_its_owners_alone() {
+fn state_is_private_to_its_owner() {
     let home = home();
     let dir = home.path().join("state").join("run");
     fs::create_dir_all(&dir).unwrap();
     fs::set_permissions(&dir, fs::Permissions::from_mode(0o755)).unwrap();
     let (mut journal, _) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o7777;
     assert_eq!(mode(&dir), 0o700);
     for name in ["journal.db", "journal.db-wal", "journal.db-shm", "lock"] {
@@ -173,9 +168,8 @@ fn the_state_is_its_owners_alone() {
     }
 }
 
-/// Section 8: rights that the owner took away are not given back, and nothing is written.
 #[test]
-fn what_bars_its_owner_is_refused_and_left_so() {
+fn permissions_removed_by_the_owner_are_not_restored() {
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o7777;
     for (name, narrow) in [("", 0o500), ("journal.db", 0o400), ("lock", 0o400)] {
         let home = home();
@@ -194,7 +188,7 @@ fn what_bars_its_owner_is_refused_and_left_so() {
     }
 }
 
-/// Links could lead a write to somebody else's file; none is followed.
+/// A link could redirect a write to another user's file.
 #[test]
 fn links_are_refused() {
     for name in ["journal.db", "journal.db-wal", "lock"] {

@@ -1,4 +1,4 @@
-//! Events fold their repeats, and history has bounds that recovery does not feel.
+//! Repeated events are merged, and history is pruned without affecting recovery.
 
 use checkpoint::{
     model::{
@@ -17,15 +17,15 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    event, first_commit, home, intent, keep, open, opened, pass, slot, used,
+    event, first_commit, home, intent, open, opened, pass, persist, slot, used,
 };
 
-/// Rows written between two prunings of a small fleet, and those of one batch of commits.
+/// The rows that a small fleet writes between two prunings, plus those of one batch.
 const SLACK: u64 = 256 + 256 * 12;
 
-/// C18: the same failure for a day is one row with a count; something else in between starts a new one.
+/// A different event in between starts a new row.
 #[test]
-fn a_repeated_event_raises_a_count() {
+fn repeated_event_increments_a_count() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
@@ -41,12 +41,12 @@ fn a_repeated_event_raises_a_count() {
         answer.result.unwrap();
     }
     let more = ["no route", "connection refused"].map(|text| event(subject.clone(), text, 9_000));
-    keep(&mut journal, Commit { events: more.to_vec(), ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { events: more.to_vec(), ..Commit::default() }).unwrap();
     let rows = Reader::open(&dir).unwrap().events(None, 100).unwrap();
-    let told: Vec<_> =
+    let logged: Vec<_> =
         rows.iter().map(|row| (row.subject.as_str(), row.text.as_str(), row.count)).collect();
     assert_eq!(
-        told,
+        logged,
         [
             ("web-0", "connection refused", 2_880),
             ("web-1", "unlike the other", 2_880),
@@ -57,7 +57,7 @@ fn a_repeated_event_raises_a_count() {
     assert_eq!((rows[0].first_at.as_millis(), rows[0].at.as_millis()), (0, 2_879));
 }
 
-/// The result of the step that the operation before had.
+/// The result of the previous operation's step.
 fn ended(step: u64) -> StepWrite {
     StepWrite {
         step: StepId::new(step),
@@ -68,15 +68,14 @@ fn ended(step: u64) -> StepWrite {
     }
 }
 
-/// C15: history is bounded; what is open keeps all its rows, and no number comes twice.
 #[test]
-fn history_is_bounded_and_open_work_is_not() {
+fn history_is_bounded_but_open_operations_keep_all_rows() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     let intents = vec![intent(1, 1, 0, recovered.fence), intent(2, 1, 1, recovered.fence)];
-    keep(&mut journal, Commit { intents, ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { intents, ..Commit::default() }).unwrap();
     let last = 3_000;
     for id in 2..=last {
         let close = OperationWrite::Close {
@@ -115,15 +114,14 @@ fn history_is_bounded_and_open_work_is_not() {
     assert_eq!(recovered.next_step.get(), last + 2);
 }
 
-/// R192: what is old goes although it is little, down to the newest few; an effect of unknown outcome keeps its step
-/// and its operation whatever their age.
+/// The newest few rows are always kept.
 #[test]
-fn age_bounds_history_and_spares_what_is_in_doubt() {
+fn old_history_is_pruned_except_for_unresolved_effects() {
     const DAY: u64 = 86_400_000;
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     for id in 2..=40 {
         let close = OperationWrite::Close {
             id: OperationId::new(id),
@@ -134,18 +132,18 @@ fn age_bounds_history_and_spares_what_is_in_doubt() {
             at: Timestamp::from_millis(id),
             pass: Some(pass(id)),
             operations: vec![opened(id), close],
-            // That of operation 2 never had an answer.
+            // The step of operation 2 never gets a result.
             steps: if id > 3 { vec![ended(id - 1)] } else { Vec::new() },
             intents: vec![intent(id, id, 3, recovered.fence)],
             events: vec![event(Subject::Run, &format!("{id}"), id)],
             ..Commit::default()
         };
-        keep(&mut journal, commit).unwrap();
+        persist(&mut journal, commit).unwrap();
     }
-    // Enough for each kind of history to have its turn.
+    // Enough commits for each kind of history to be pruned.
     for n in 0..600 {
         let events = vec![event(Subject::Run, &format!("late {n}"), 200 * DAY)];
-        keep(
+        persist(
             &mut journal,
             Commit { at: Timestamp::from_millis(200 * DAY), events, ..Commit::default() },
         )
@@ -156,7 +154,7 @@ fn age_bounds_history_and_spares_what_is_in_doubt() {
     assert_eq!(
         operations.len() as u64,
         History::Operations.bound().always() + 2,
-        "8, open, in doubt"
+        "8 kept, 1 open and 1 unresolved"
     );
     assert!(operations.iter().any(|row| row.id == OperationId::new(2)));
     let steps = reader.steps(u32::MAX).unwrap();
@@ -170,10 +168,9 @@ fn age_bounds_history_and_spares_what_is_in_doubt() {
     );
 }
 
-/// R192, C14: the table of used plans is bounded, and the serial that the next plan carries never falls: a plan whose
-/// row went can not be made again.
+/// The serial only rises, so a pruned plan cannot be applied again.
 #[test]
-fn used_plans_are_bounded_and_no_serial_is_given_twice() {
+fn used_plans_are_pruned_without_reusing_a_serial() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);

@@ -1,4 +1,4 @@
-//! The journal and the plain model agree, commit for commit, on thousands of random commits.
+//! The journal and the in-memory store agree after each of thousands of random commits.
 
 use checkpoint::{
     memory::MemoryStore,
@@ -24,13 +24,14 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    asked, event, facts, home, intent, keep, open, opened, pass, plan, put, shape_row, slot, used,
+    asked, event, facts, home, intent, open, opened, pass, persist, plan, put, shape_row, slot,
+    used,
 };
 
-/// A small generator (xorshift), so that a seed is a whole story.
-struct Dice(u64);
+/// A small deterministic random generator (xorshift).
+struct Generator(u64);
 
-impl Dice {
+impl Generator {
     fn below(&mut self, n: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -42,7 +43,7 @@ impl Dice {
         self.below(n) == 0
     }
 
-    /// One of `some`; now and then `wrong`, also where there is none.
+    /// Picks one of `some`, or occasionally `wrong`.
     fn pick<T: Copy>(&mut self, some: &[T], wrong: T) -> Option<T> {
         let n = usize::try_from(self.below(64)).unwrap();
         if n == 63 { Some(wrong) } else { some.get(n % some.len().max(1)).copied() }
@@ -53,83 +54,84 @@ impl Dice {
     }
 }
 
-/// A commit that is legal rather more often than not, given what the model holds.
-fn random_commit(dice: &mut Dice, n: u64, model: &MemoryStore) -> Commit {
+/// A random commit that is usually valid for the model's state.
+fn random_commit(rng: &mut Generator, n: u64, model: &MemoryStore) -> Commit {
     let fence = model.fence();
     let known = model.recovered();
     let steps: Vec<_> = model.steps().map(|row| row.step).collect();
     let open: Vec<_> = known.open_operations.iter().map(|open| open.row.id).collect();
     let mut commit = Commit { at: Timestamp::from_millis(n * 20_000), ..Commit::default() };
-    commit.pass = dice.one_in(2).then(|| pass(n));
-    commit.shape = dice.one_in(8).then(|| shape_row(1 + n / 10 + dice.below(3), dice.index()));
-    commit.used_plan = dice.one_in(6).then(|| used(dice.below(40)));
-    if dice.one_in(4) {
-        commit.operations.push(opened(known.next_operation.get() - dice.below(8) / 7));
+    commit.pass = rng.one_in(2).then(|| pass(n));
+    commit.shape = rng.one_in(8).then(|| shape_row(1 + n / 10 + rng.below(3), rng.index()));
+    commit.used_plan = rng.one_in(6).then(|| used(rng.below(40)));
+    if rng.one_in(4) {
+        commit.operations.push(opened(known.next_operation.get() - rng.below(8) / 7));
     }
-    let closed = dice.pick(&open, OperationId::new(1)).filter(|_| dice.one_in(8));
+    let closed = rng.pick(&open, OperationId::new(1)).filter(|_| rng.one_in(8));
     if let Some(id) = closed {
         let outcomes =
             [Outcome::Succeeded, Outcome::Failed, Outcome::Interrupted, Outcome::Compensated];
         commit.operations.push(OperationWrite::Close {
             id,
-            outcome: outcomes[usize::try_from(dice.below(4)).unwrap()],
-            superseded_by: dice.one_in(2).then(|| OperationId::new(99)),
+            outcome: outcomes[usize::try_from(rng.below(4)).unwrap()],
+            superseded_by: rng.one_in(2).then(|| OperationId::new(99)),
         });
     }
-    commit.operations.extend(turned(dice, n, &open));
-    for _ in 0..dice.below(3) {
+    commit.operations.extend(operation_change(rng, n, &open));
+    for _ in 0..rng.below(3) {
         let marks = StepMark::ALL;
-        let Some(step) = dice.pick(&steps, StepId::new(3)) else { continue };
+        let Some(step) = rng.pick(&steps, StepId::new(3)) else { continue };
         commit.steps.push(StepWrite {
             step,
-            mark: marks[usize::try_from(dice.below(marks.len() as u64)).unwrap()],
-            failure: dice.one_in(3).then_some(FailureKind {
+            mark: marks[usize::try_from(rng.below(marks.len() as u64)).unwrap()],
+            failure: rng.one_in(3).then_some(FailureKind {
                 class: FailureClass::TimedOut,
                 certainty: Certainty::Ambiguous,
             }),
             result: "said".into(),
-            finished_at: dice.one_in(2).then(|| Timestamp::from_millis(n)),
+            finished_at: rng.one_in(2).then(|| Timestamp::from_millis(n)),
         });
     }
-    for k in 0..dice.below(3) {
-        let Some(operation) = dice.pick(&open, OperationId::new(1)) else { continue };
-        commit.intents.push(intent(n * 10 + k, operation.get(), dice.index(), fence));
+    for k in 0..rng.below(3) {
+        let Some(operation) = rng.pick(&open, OperationId::new(1)) else { continue };
+        commit.intents.push(intent(n * 10 + k, operation.get(), rng.index(), fence));
     }
-    if dice.one_in(2) {
-        let write = if dice.one_in(2) { asked } else { put };
-        commit.records.push(write(dice.index(), n));
+    if rng.one_in(2) {
+        let write = if rng.one_in(2) { asked } else { put };
+        commit.records.push(write(rng.index(), n));
     }
-    if dice.one_in(4) {
-        commit.records.push(RecordWrite::Remove(slot(dice.index())));
+    if rng.one_in(4) {
+        commit.records.push(RecordWrite::Remove(slot(rng.index())));
     }
-    if dice.one_in(5) {
+    if rng.one_in(5) {
         let text = "too many at once".into();
         let hold = Hold { code: HoldCode::Implausible, text, since: Timestamp::from_millis(n) };
-        let hold = dice.one_in(2).then_some(hold);
+        let hold = rng.one_in(2).then_some(hold);
         commit.groups.push(GroupWrite { group: slot(0).group, hold });
     }
     commit.rollouts.extend(rollout_write(n));
-    for _ in 0..dice.below(3) {
-        let subject = if dice.one_in(2) { Subject::Run } else { Subject::Slot(slot(0)) };
-        commit.events.push(event(subject, ["this", "that"][usize::from(dice.one_in(2))], n));
+    for _ in 0..rng.below(3) {
+        let subject = if rng.one_in(2) { Subject::Run } else { Subject::Slot(slot(0)) };
+        commit.events.push(event(subject, ["this", "that"][usize::from(rng.one_in(2))], n));
     }
     commit
 }
 
-/// Now and then an operation goes back, its health is seen, or all that is open of a group is given up.
-fn turned(dice: &mut Dice, n: u64, open: &[OperationId]) -> Option<OperationWrite> {
-    let id = dice.pick(open, OperationId::new(1))?;
-    match dice.below(16) {
+/// Occasionally rolls an operation back, records its restored health, or abandons a group's open
+/// operations.
+fn operation_change(rng: &mut Generator, n: u64, open: &[OperationId]) -> Option<OperationWrite> {
+    let id = rng.pick(open, OperationId::new(1))?;
+    match rng.below(16) {
         0 => Some(OperationWrite::TurnBack { id, plan: plan(n) }),
-        1 => Some(OperationWrite::Restored { id, proven: dice.one_in(2) }),
-        3 if dice.one_in(3) => Some(OperationWrite::Break { id }),
+        1 => Some(OperationWrite::Restored { id, proven: rng.one_in(2) }),
+        3 if rng.one_in(3) => Some(OperationWrite::Break { id }),
         4 => Some(OperationWrite::GoOn { id }),
-        2 if dice.one_in(3) => Some(OperationWrite::Abandon { group: slot(0).group }),
+        2 if rng.one_in(3) => Some(OperationWrite::Abandon { group: slot(0).group }),
         _ => None,
     }
 }
 
-/// What becomes of an update in every fifth commit.
+/// A change of an update, in every fifth commit.
 fn rollout_write(n: u64) -> Option<RolloutWrite> {
     let rollout = Rollout {
         target: RevisionDigest::of(&n.to_be_bytes()),
@@ -148,7 +150,7 @@ fn rollout_write(n: u64) -> Option<RolloutWrite> {
     n.is_multiple_of(5).then(|| RolloutWrite { group: slot(0).group, rollout })
 }
 
-/// Clarification 2 among the rest: the derived checkpoint of the journal's SQL is the one of core's function.
+/// This also checks that the checkpoint derived in SQL equals the one that the core derives.
 #[test]
 fn journal_and_model_agree_on_random_commits() {
     for seed in 1..=6_u64 {
@@ -157,13 +159,13 @@ fn journal_and_model_agree_on_random_commits() {
         let (mut journal, _) = open(&dir);
         let mut reader = Reader::open(&dir).unwrap();
         let mut model = MemoryStore::new();
-        let mut dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let mut rng = Generator(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let (mut kept, mut refused) = (0, 0);
         for n in 1..=120 {
-            let commit = random_commit(&mut dice, n, &model);
+            let commit = random_commit(&mut rng, n, &model);
             model.submit(commit.clone());
             let expected = model.poll().unwrap().result;
-            let found = keep(&mut journal, commit);
+            let found = persist(&mut journal, commit);
             match (&expected, &found) {
                 (Ok(a), Ok(b)) => {
                     assert_eq!(format!("{a:?}"), format!("{b:?}"), "seed {seed}, commit {n}");
@@ -198,9 +200,9 @@ fn journal_and_model_agree_on_random_commits() {
     }
 }
 
-/// The memory store keeps the seam's laws: answers in order, nothing of what was only submitted.
+/// It also acknowledges commits in order.
 #[test]
-fn the_memory_store_restarts_with_what_was_polled() {
+fn memory_store_restarts_with_only_polled_commits() {
     let mut store = MemoryStore::new();
     let first = store.submit(Commit { records: vec![put(0, 1)], ..Commit::default() });
     let second = store.submit(Commit { records: vec![put(1, 1)], ..Commit::default() });

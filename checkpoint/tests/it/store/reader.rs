@@ -1,4 +1,4 @@
-//! Looking without owning.
+//! Read-only access to a journal.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, time::SystemTime};
 
@@ -10,11 +10,11 @@ use checkpoint::{
 use reconciler_core::id::Fence;
 
 use crate::support::builders::{
-    RUN, claim, facts, first_commit, home, keep, open, plan, step_commit,
+    RUN, claim, facts, first_commit, home, open, persist, plan, step_commit,
 };
 
 #[test]
-fn without_a_journal_there_is_nothing_to_read() {
+fn missing_journal_has_nothing_to_read() {
     let home = home();
     for dir in [home.path().join("nowhere"), home.path().to_owned()] {
         assert!(matches!(Reader::open(&dir), Err(OpenError::Missing { .. })));
@@ -22,20 +22,19 @@ fn without_a_journal_there_is_nothing_to_read() {
     }
 }
 
-/// R101: a reader sees every kept commit beside the live driver, and what it sees is whole.
 #[test]
-fn a_reader_sees_what_is_kept_beside_the_driver() {
+fn reader_sees_whole_commits_of_a_live_driver() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     let mut reader = Reader::open(&dir).unwrap();
     assert!(reader.is_locked().unwrap());
     assert_eq!(reader.owner().unwrap().unwrap().pid, claim().pid);
     assert!(reader.is_used(&plan(1)).unwrap());
     assert!(!reader.is_used(&plan(2)).unwrap());
     for step in 1..=30 {
-        keep(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
+        persist(&mut journal, step_commit(step, 1, 0, recovered.fence)).unwrap();
         let seen = reader.recovered().unwrap();
         assert_eq!(seen.last_pass.get(), step);
         assert_eq!(seen.open_operations[0].steps.len() as u64, step);
@@ -47,14 +46,13 @@ fn a_reader_sees_what_is_kept_beside_the_driver() {
     assert_eq!(reader.recovered().unwrap().last_pass.get(), 30);
 }
 
-/// Reading never writes: no fence moves, no byte of the file changes; also without a log beside it.
 #[test]
 fn reading_changes_nothing() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, recovered) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
-    keep(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
     drop(journal);
     let path = dir.join("journal.db");
     assert!(!dir.join("journal.db-wal").exists());
@@ -69,13 +67,13 @@ fn reading_changes_nothing() {
     assert_eq!(facts(recovered), facts(seen));
 }
 
-/// A directory that cannot be written can still be read. (Root can always write, so there it proves less.)
+/// Root can always write, so this proves less when run as root.
 #[test]
-fn a_read_only_directory_can_be_read() {
+fn read_only_directory_can_be_read() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     drop(journal);
     fs::set_permissions(&dir, fs::Permissions::from_mode(0o500)).unwrap();
     let seen = Reader::open(&dir).and_then(|mut reader| reader.recovered());
@@ -84,7 +82,7 @@ fn a_read_only_directory_can_be_read() {
 }
 
 #[test]
-fn state_stands_where_xdg_says() {
+fn state_directory_follows_xdg() {
     let run = "demo".parse().unwrap();
     let at = |state: Option<&str>, home: Option<&str>| {
         let variable = |name: &str| match name {

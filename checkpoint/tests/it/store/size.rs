@@ -1,4 +1,4 @@
-//! SM4, C15: a fleet that flaps for a week has a journal that is flat and small.
+//! The journal of a fleet that flaps for a week stays small.
 
 use std::{fs, sync::Arc};
 
@@ -20,17 +20,17 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    event, home, intent, keep, open, opened, pass, record, shape_row, slot, used,
+    event, home, intent, open, opened, pass, persist, record, shape_row, slot, used,
 };
 
 const NODES: u32 = 100;
-/// Rounds in which every node fails and is made anew: a week of them, four hours apart.
+/// One week of rounds, four hours apart. In each, every node fails and is replaced.
 const ROUNDS: u64 = 42;
 const HOUR: u64 = 3_600_000;
-/// What a node may cost, in bytes.
+/// The size limit per node, in bytes.
 const PER_NODE: u64 = 4_096;
 
-/// A record as large as that of a node that serves, with its lease, its address and its environment.
+/// A record of realistic size: a ready node with a lease, an endpoint and an environment.
 fn serving(index: u32, at: u64) -> Shared<NodeRecord> {
     let mut record = record(index, at);
     let mut spec = (*record.spec).clone();
@@ -41,7 +41,8 @@ fn serving(index: u32, at: u64) -> Shared<NodeRecord> {
     Shared::new(record)
 }
 
-/// One round: each node ends, is told of, gives its lease back and gets another; an operation for every ten of them.
+/// Simulates the week. In each round every node exits, logs events and gets a new lease, with one
+/// operation per ten nodes.
 struct Week {
     step: u64,
     operation: u64,
@@ -68,9 +69,9 @@ impl Week {
                 }
                 for index in tenth..tenth + 10 {
                     let text = format!("{phase}: the workload exited with status {}", round % 7);
-                    let mut told = event(Subject::Slot(slot(index)), &text, at);
-                    told.pass = PassNumber::new(self.pass);
-                    commit.events.push(told);
+                    let mut entry = event(Subject::Slot(slot(index)), &text, at);
+                    entry.pass = PassNumber::new(self.pass);
+                    commit.events.push(entry);
                     commit.records.push(RecordWrite::Put(serving(index, at)));
                     if phase != "handed-off" {
                         self.step += 1;
@@ -100,24 +101,23 @@ impl Week {
     }
 }
 
-/// The bound of the issue: less than 4 KiB of file for each of 100 nodes after a week of flapping, and no growth from
-/// the second day on.
+/// The file also stops growing after the second day.
 #[test]
-fn a_week_of_flapping_leaves_a_flat_file_below_four_kib_a_node() {
+fn week_of_flapping_stays_below_4_kib_per_node() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
     let records: Vec<RecordWrite> =
         (0..NODES).map(|index| RecordWrite::Put(serving(index, 1))).collect();
     let shape = Some(shape_row(1, NODES));
-    keep(&mut journal, Commit { shape, records, used_plan: Some(used(1)), ..Commit::default() })
+    persist(&mut journal, Commit { shape, records, used_plan: Some(used(1)), ..Commit::default() })
         .unwrap();
     let mut week = Week { step: 0, operation: 0, pass: 0 };
     let mut sizes = Vec::new();
     for round in 0..ROUNDS {
         week.round(&mut journal, round);
         if round % 6 == 5 {
-            // Closing moves the log into the file.
+            // Closing the journal moves the WAL into the database file.
             drop(journal);
             sizes.push(fs::metadata(dir.join("journal.db")).unwrap().len());
             (journal, _) = open(&dir);
@@ -125,5 +125,5 @@ fn a_week_of_flapping_leaves_a_flat_file_below_four_kib_a_node() {
     }
     let (first, last) = (sizes[1], sizes[sizes.len() - 1]);
     assert!(last < PER_NODE * u64::from(NODES), "{last} bytes for {NODES} nodes: {sizes:?}");
-    assert!(last <= first, "it grows: {sizes:?}");
+    assert!(last <= first, "the file keeps growing: {sizes:?}");
 }

@@ -1,4 +1,4 @@
-//! A small run to write about: ids, intents, records and commits.
+//! Builders for the ids, intents, records and commits of a small run.
 
 use std::{
     collections::BTreeMap,
@@ -36,7 +36,7 @@ use tempfile::TempDir;
 
 pub(crate) const RUN: Uuid = Uuid::from_bytes([7; 16]);
 
-/// What all nodes are: made once and shared, as a driver has it.
+/// The group of all nodes. It is created once and shared, as in a driver.
 static WEB: LazyLock<RunNodeGroupSpec> = LazyLock::new(|| group(1));
 
 pub(crate) fn claim() -> OwnerClaim {
@@ -50,7 +50,7 @@ pub(crate) fn claim() -> OwnerClaim {
     }
 }
 
-/// A state directory that does not exist yet, in one that goes away.
+/// A temporary directory to hold the state directory.
 pub(crate) fn home() -> TempDir {
     tempfile::tempdir().unwrap()
 }
@@ -59,8 +59,8 @@ pub(crate) fn open(dir: &Path) -> (Journal, Recovered) {
     Journal::open(dir, &claim(), Box::new(|| {})).unwrap()
 }
 
-/// Submits one commit and waits for its answer.
-pub(crate) fn keep(
+/// Submits one commit and waits for its result.
+pub(crate) fn persist(
     journal: &mut Journal,
     commit: Commit,
 ) -> Result<Vec<Durable<Intent>>, StoreError> {
@@ -109,7 +109,7 @@ pub(crate) fn plan(n: u64) -> PlanHash {
     PlanHash::of(&n.to_be_bytes())
 }
 
-/// The `n`th plan that is used; the first has serial 0.
+/// The `n`th used plan. The first has serial 0.
 pub(crate) fn used(n: u64) -> UsedPlan {
     UsedPlan { hash: plan(n), serial: PlanSerial::new(n.saturating_sub(1)) }
 }
@@ -123,14 +123,14 @@ pub(crate) fn put(index: u32, at: u64) -> RecordWrite {
     RecordWrite::Put(record(index, at).into())
 }
 
-/// A slot whose lease was asked for.
+/// A record whose lease has been requested.
 pub(crate) fn asked(index: u32, at: u64) -> RecordWrite {
     let mut record = record(index, at);
     record.stage = NodeStage::LeaseRequested;
     RecordWrite::Put(record.into())
 }
 
-/// A slot of which nothing is left.
+/// A destroyed record.
 pub(crate) fn gone(index: u32, at: u64) -> RecordWrite {
     let mut record = record(index, at);
     record.stage = NodeStage::Destroyed { at: Timestamp::from_millis(at), failure: None };
@@ -193,7 +193,7 @@ pub(crate) fn pass(n: u64) -> PassRow {
     }
 }
 
-/// A commit as a pass makes it: pass, one intent, the record that waits for it, one event.
+/// A commit like that of a pass: a pass row, an intent, its record and an event.
 pub(crate) fn step_commit(step: u64, operation: u64, index: u32, fence: Fence) -> Commit {
     Commit {
         at: Timestamp::from_millis(step),
@@ -216,7 +216,7 @@ pub(crate) fn first_commit() -> Commit {
     }
 }
 
-/// What two stores must agree on: everything but who owns them.
+/// The state without ownership details, for comparing two stores.
 pub(crate) fn facts(mut recovered: Recovered) -> Recovered {
     recovered.fence = Fence::default();
     recovered.previous_owner = None;
@@ -234,20 +234,21 @@ pub(crate) fn facts(mut recovered: Recovered) -> Recovered {
     recovered
 }
 
-/// A run with something of every kind in it and one operation open, closed; gives what it holds.
-pub(crate) fn some_life(dir: &Path) -> Recovered {
+/// Creates a journal with rows of every kind and one open operation, closes it, and returns its
+/// content.
+pub(crate) fn populate_journal(dir: &Path) -> Recovered {
     let (mut journal, recovered) = open(dir);
-    keep(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, first_commit()).unwrap();
     for step in 1..=20 {
         let index = u32::try_from(step % 4).unwrap();
-        keep(&mut journal, step_commit(step, 1, index, recovered.fence)).unwrap();
+        persist(&mut journal, step_commit(step, 1, index, recovered.fence)).unwrap();
     }
-    keep(&mut journal, Commit { operations: vec![opened(2)], ..Commit::default() }).unwrap();
+    persist(&mut journal, Commit { operations: vec![opened(2)], ..Commit::default() }).unwrap();
     drop(journal);
     Reader::open(dir).unwrap().recovered().unwrap()
 }
 
-/// Every file below `dir` with its bytes, but for shared memory and an empty log, which mean nothing.
+/// The content of every file under `dir`, except the shared-memory file and an empty WAL.
 pub(crate) fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut all = BTreeMap::new();
     for entry in fs::read_dir(dir).unwrap() {

@@ -1,4 +1,5 @@
-//! Revision digests of another version: made anew from the stored spec, so that an upgrade replaces nothing (C13).
+//! Digests from another digest version are recomputed from the stored spec, so that an upgrade
+//! replaces no node.
 
 use reconciler_core::{
     desired::{BootSpec, ClusterShape, NodeSpec, SecretRef, SecretRefError, revision},
@@ -10,26 +11,26 @@ use reconciler_core::{
 
 use crate::support::builders::{T0, group, in_stage, of, shape, shape_with, stage, state};
 
-/// A ready node as a version before this one wrote it: with its digest, and another version number.
-fn written_before(image: &str) -> serde_json::Value {
+/// A ready node as another release stored it, with a different digest and digest version.
+fn legacy_record(image: &str) -> serde_json::Value {
     let born = shape_with(1, &[("web", 1, image)], &reconciler_core::desired::Policy::default());
     let record = in_stage(&born, "web-0", stage(StageName::Dormant));
-    let mut json = serde_json::to_value(&record).expect("a record is written");
+    let mut json = serde_json::to_value(&record).expect("a record serializes");
     json["revision"] = RevisionDigest::of(b"as another version digests it").to_string().into();
     json["revision_version"] = 0.into();
     json
 }
 
-fn taken_back(json: serde_json::Value) -> ClusterState {
-    let record: NodeRecord = serde_json::from_value(json).expect("a record is read");
+fn restored(json: serde_json::Value) -> ClusterState {
+    let record: NodeRecord = serde_json::from_value(json).expect("a record deserializes");
     ClusterState::restore([record], [], T0)
 }
 
-/// The shape of one v1 node as a version before this one wrote it.
-fn shape_before() -> ClusterShape {
-    let mut json = serde_json::to_value(shape(&[("web", 1)])).expect("a shape is written");
+/// A shape of one `v1` node as another release stored it.
+fn legacy_shape() -> ClusterShape {
+    let mut json = serde_json::to_value(shape(&[("web", 1)])).expect("a shape serializes");
     json["groups"]["web"]["revision"] = RevisionDigest::of(b"another version").to_string().into();
-    serde_json::from_value(json).expect("a shape is read")
+    serde_json::from_value(json).expect("a shape deserializes")
 }
 
 fn replaces(plan: &ReconcilePlan) -> bool {
@@ -37,59 +38,55 @@ fn replaces(plan: &ReconcilePlan) -> bool {
     plan.transitions.iter().any(|(_, transition)| *transition == begins)
 }
 
-/// C13: a record of another version whose spec is as wanted is not touched, and is kept in the new form once.
 #[test]
-fn an_upgrade_alone_replaces_nothing() {
-    let mut state = taken_back(written_before("v1"));
-    let plan = reconcile(&state, &shape_before().redigested(), T0);
+fn upgrade_alone_replaces_nothing() {
+    let mut state = restored(legacy_record("v1"));
+    let plan = reconcile(&state, &legacy_shape().redigested(), T0);
     assert!(plan.is_empty() && plan.reasons.is_empty(), "{plan:?}");
     let record = of(&state, "web-0");
     assert_eq!(record.revision_version, revision::VERSION);
     assert_eq!(record.revision, record.spec.revision());
     assert_eq!(state.group(&group("web")).map(|g| g.at_revision(record.revision)), Some(1));
-    assert_eq!(state.take_migrated().len(), 1, "it is journaled in its new form");
+    assert_eq!(state.take_migrated().len(), 1, "the migrated record is journaled");
     assert_eq!(state.take_migrated().len(), 0, "once");
 }
 
-/// C13: a record of another version whose spec did change is replaced.
 #[test]
-fn a_changed_spec_is_replaced_across_versions_too() {
-    let state = taken_back(written_before("v0"));
-    assert!(replaces(&reconcile(&state, &shape_before().redigested(), T0)));
+fn changed_spec_is_replaced_across_digest_versions() {
+    let state = restored(legacy_record("v0"));
+    assert!(replaces(&reconcile(&state, &legacy_shape().redigested(), T0)));
 }
 
-/// C13: without the way over, the same upgrade would replace: the test above tells something.
+/// Control for `upgrade_alone_replaces_nothing`.
 #[test]
-fn a_digest_of_another_version_is_never_compared() {
-    let state = taken_back(written_before("v1"));
-    assert!(replaces(&reconcile(&state, &shape_before(), T0)));
+fn unmigrated_digest_would_replace_the_node() {
+    let state = restored(legacy_record("v1"));
+    assert!(replaces(&reconcile(&state, &legacy_shape(), T0)));
 }
 
-/// A record that was written before versions were is of the first one; one of this version is left as it is.
 #[test]
-fn a_record_without_a_version_is_of_the_first() {
+fn missing_digest_version_defaults_to_the_first() {
     let record = in_stage(&shape(&[("web", 1)]), "web-0", stage(StageName::Dormant));
-    let json = serde_json::to_value(&record).expect("a record is written");
-    let said = json.get("revision_version").is_some();
-    assert_eq!(said, revision::VERSION != 1, "the first goes without saying");
-    let read: NodeRecord = serde_json::from_value(json).expect("a record is read");
+    let json = serde_json::to_value(&record).expect("a record serializes");
+    let is_stored = json.get("revision_version").is_some();
+    assert_eq!(is_stored, revision::VERSION != 1, "the first version is omitted");
+    let read: NodeRecord = serde_json::from_value(json).expect("a record deserializes");
     assert_eq!(read.revision_version, 1);
     let mut later = record.clone();
     later.revision_version = 7;
-    let json = serde_json::to_string(&later).expect("a record is written");
-    let read: NodeRecord = serde_json::from_str(&json).expect("a record is read");
-    assert_eq!(read.revision_version, 7, "any other is said");
+    let json = serde_json::to_string(&later).expect("a record serializes");
+    let read: NodeRecord = serde_json::from_str(&json).expect("a record deserializes");
+    assert_eq!(read.revision_version, 7, "other versions are stored");
     let mut state = state([record.clone()]);
     assert_eq!((state.take_migrated().len(), of(&state, "web-0").revision), (0, record.revision));
 }
 
-/// C13: each record gets the digest of its own spec, whatever stands beside it.
 #[test]
-fn each_record_gets_the_digest_of_its_own_spec() {
+fn each_record_is_migrated_from_its_own_spec() {
     let records = ["v1", "v2", "v2", "v1"].into_iter().enumerate().map(|(n, image)| {
-        let mut json = written_before(image);
+        let mut json = legacy_record(image);
         json["slot"] = format!("web-{n}").into();
-        serde_json::from_value::<NodeRecord>(json).expect("a record is read")
+        serde_json::from_value::<NodeRecord>(json).expect("a record deserializes")
     });
     let state = ClusterState::restore(records, [], T0);
     for record in state.groups().flat_map(|(_, group)| group.records()) {
@@ -97,10 +94,10 @@ fn each_record_gets_the_digest_of_its_own_spec() {
     }
 }
 
-/// C13: a digest of another version is no change of content, so the journal takes the shape under its generation.
+/// The journal therefore accepts the migrated shape under its old generation.
 #[test]
-fn a_digest_is_no_content() {
-    let (before, present) = (shape_before(), shape(&[("web", 1)]));
+fn digest_version_is_not_a_content_change() {
+    let (before, present) = (legacy_shape(), shape(&[("web", 1)]));
     assert_ne!(before, present);
     assert!(before.same_content(&present));
     assert_eq!(before.may_become(&before.redigested()), Ok(()));
@@ -108,9 +105,8 @@ fn a_digest_is_no_content() {
     assert!(others.iter().all(|other| !before.same_content(other)));
 }
 
-/// A shape of this version keeps what it shares.
 #[test]
-fn a_shape_of_this_version_is_the_same() {
+fn current_shape_is_unchanged_by_migration() {
     let present = shape(&[("db", 2), ("web", 1)]);
     let again = present.redigested();
     assert_eq!(again, present);
@@ -125,30 +121,29 @@ fn with_secret(reference: Option<&str>) -> NodeSpec {
     NodeSpec { boot: BootSpec { secret_env: secret.into_iter().collect(), ..spec.boot }, ..spec }
 }
 
-/// C13: secrets changed nothing of what a spec without them is, in its digest and as it is stored.
 #[test]
-fn a_spec_without_secrets_is_as_it_was_before_there_were_any() {
+fn spec_without_secrets_keeps_its_digest_and_stored_form() {
     let plain = with_secret(None);
     assert!(!plain.canon().write().contains("secret"));
-    let stored = serde_json::to_value(&plain).expect("a spec is written");
+    let stored = serde_json::to_value(&plain).expect("a spec serializes");
     assert!(stored["boot"].get("secret_env").is_none());
     assert_eq!(serde_json::from_value::<NodeSpec>(stored).ok(), Some(plain));
 }
 
-/// P8: another reference is another revision; what is stored and hashed is the reference.
+/// The reference is stored and hashed, never the secret's value.
 #[test]
-fn a_reference_is_part_of_what_a_node_is() {
+fn secret_reference_is_part_of_the_revision() {
     let [none, env, file] = [None, Some("env:API_TOKEN"), Some("file:keys/api")].map(with_secret);
     assert!(none.revision() != env.revision() && env.revision() != file.revision());
     assert!(file.canon().write().contains(r#""secret-env":{"API_TOKEN":"file:keys/api"}"#));
-    assert!(!file.canon().redacted().write().contains("keys/api"), "shown without the place");
-    let stored = serde_json::to_string(&env).expect("a spec is written");
+    assert!(!file.canon().redacted().write().contains("keys/api"), "the secret's path is redacted");
+    let stored = serde_json::to_string(&env).expect("a spec serializes");
     assert_eq!(serde_json::from_str::<NodeSpec>(&stored).ok(), Some(env));
 }
 
-/// What is no reference may be the secret itself, and is not repeated.
+/// The invalid text may be the secret itself.
 #[test]
-fn a_text_that_is_no_reference_is_refused_without_being_quoted() {
+fn invalid_secret_reference_is_not_quoted_in_the_error() {
     let rows = [
         ("hunter2-hunter2", SecretRefError::NoScheme),
         ("env:", SecretRefError::BadName),

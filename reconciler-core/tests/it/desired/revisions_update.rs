@@ -1,4 +1,4 @@
-//! An update under way outlives another version of the revision digest (C13).
+//! An update in progress survives a change of the revision digest version.
 
 use reconciler_core::{
     desired::ClusterShape,
@@ -19,7 +19,7 @@ fn wanted(image: &str) -> ClusterShape {
     web(2, 1, image, &policy(1, 0))
 }
 
-/// The digest that another version makes of the same spec.
+/// The digest that another digest version computes for the same spec.
 fn former(digest: RevisionDigest) -> RevisionDigest {
     RevisionDigest::of(digest.to_string().as_bytes())
 }
@@ -38,12 +38,12 @@ fn aged(mut rollout: Rollout) -> Rollout {
 
 fn aged_shape(shape: &ClusterShape) -> ClusterShape {
     let digest = former(shape.group(&group("web")).expect("a group").revision);
-    let mut json = serde_json::to_value(shape).expect("a shape is written");
+    let mut json = serde_json::to_value(shape).expect("a shape serializes");
     json["groups"]["web"]["revision"] = digest.to_string().into();
-    serde_json::from_value(json).expect("a shape is read")
+    serde_json::from_value(json).expect("a shape deserializes")
 }
 
-/// A node of v1 with a candidate of v2, and their paused update.
+/// A `v1` node with a `v2` candidate, and their paused update.
 fn paused() -> (NodeRecord, Rollout) {
     let old = nodes(&[StageName::Dormant], "v1", &policy(1, 0)).remove(0);
     let record = beside(old, &wanted("v2"), 2, stage(StageName::BootstrapRunning));
@@ -55,9 +55,8 @@ fn paused() -> (NodeRecord, Rollout) {
     (record, state.rollout(&web).expect("an update").clone())
 }
 
-/// C13: a paused surge update is what it was, keeps its candidate, and is journaled anew.
 #[test]
-fn a_paused_surge_update_outlives_an_upgrade() {
+fn paused_surge_update_survives_an_upgrade() {
     let (mut record, rollout) = paused();
     let mut same = state([record.clone()])
         .with_rollouts([(group("web"), rollout.clone())], T0)
@@ -75,9 +74,9 @@ fn a_paused_surge_update_outlives_an_upgrade() {
     assert_eq!(state.take_dirty_rollouts(), [group("web")].into());
 }
 
-/// C13: each attempt has a version of its own.
+/// Each attempt has its own digest version.
 #[test]
-fn a_candidate_alone_is_brought_up_and_journaled() {
+fn candidate_is_migrated_independently() {
     let (mut record, _) = paused();
     let same = state([record.clone()]);
     age(&mut record.second.as_mut().expect("a candidate").record);
@@ -86,9 +85,8 @@ fn a_candidate_alone_is_brought_up_and_journaled() {
     assert_eq!(state.take_migrated().len(), 1);
 }
 
-/// C13: a stalled way back of which no attempt exists is known by the stored shape, and by no other one.
 #[test]
-fn a_target_without_an_attempt_is_known_by_its_shape() {
+fn update_target_without_an_attempt_is_migrated_from_the_stored_shape() {
     let (mut record, rollout) = paused();
     record.second = None;
     age(&mut record);

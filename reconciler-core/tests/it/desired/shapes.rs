@@ -1,4 +1,4 @@
-//! Shapes: expansion, refusals, generations, and what of a group makes its revision (R18 to R22, C13).
+//! Shapes: expansion, validation, generations and the fields that make up a revision.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::support::{
     world::World,
 };
 
-fn made(groups: Vec<RunNodeGroupSpec>) -> Result<ClusterShape, ShapeError> {
+fn try_shape(groups: Vec<RunNodeGroupSpec>) -> Result<ClusterShape, ShapeError> {
     let name = "demo".parse().expect("a run name");
     ClusterShape::new(name, RUN, Generation::new(1), groups)
 }
@@ -27,9 +27,8 @@ fn spec(name: &str, count: u32) -> RunNodeGroupSpec {
     RunNodeGroupSpec::new(group(name), count, node_spec("v1"), Policy::default())
 }
 
-/// R18, R34: slots in the order of groups and numbers, the same in every run.
 #[test]
-fn groups_expand_in_order() {
+fn groups_expand_in_name_and_index_order() {
     let expanded = shape(&[("web", 11), ("db", 1)]).expand();
     let slots: Vec<_> = expanded.iter().map(|spec| spec.slot.to_string()).collect();
     let web = (0..11).map(|n| format!("web-{n}"));
@@ -38,33 +37,30 @@ fn groups_expand_in_order() {
     assert_eq!(shape(&[("db", 1), ("web", 11)]).expand(), expanded);
 }
 
-/// R20: duplicates and counts beyond the bounds are refused.
 #[test]
-fn impossible_shapes_are_refused() {
-    let twice = made(vec![spec("web", 1), spec("web", 2)]);
+fn duplicate_groups_and_excessive_counts_are_rejected() {
+    let twice = try_shape(vec![spec("web", 1), spec("web", 2)]);
     assert_eq!(twice, Err(ShapeError::DuplicateGroup(group("web"))));
     let count = limits::GROUP_COUNT_MAX + 1;
-    let huge = made(vec![spec("web", count)]);
+    let huge = try_shape(vec![spec("web", count)]);
     assert_eq!(huge, Err(ShapeError::CountTooLarge { group: group("web"), count }));
     let names = (0..=limits::GROUPS_MAX).map(|n| spec(&format!("g{n}"), 0)).collect();
-    assert_eq!(made(names), Err(ShapeError::TooManyGroups(limits::GROUPS_MAX + 1)));
+    assert_eq!(try_shape(names), Err(ShapeError::TooManyGroups(limits::GROUPS_MAX + 1)));
 }
 
-/// R20: a shape that came from elsewhere is checked as one that is made here.
 #[test]
-fn a_shape_from_elsewhere_is_checked() {
+fn deserialized_shape_is_validated() {
     let fine = shape(&[("web", 2)]);
     assert_eq!(fine.check(), Ok(()));
     let count = limits::GROUP_COUNT_MAX + 1;
-    let text = serde_json::to_string(&fine).expect("a shape is written");
+    let text = serde_json::to_string(&fine).expect("a shape serializes");
     let text = text.replace("\"count\":2", &format!("\"count\":{count}"));
-    let read: ClusterShape = serde_json::from_str(&text).expect("it reads");
+    let read: ClusterShape = serde_json::from_str(&text).expect("the shape deserializes");
     assert_eq!(read.check(), Err(ShapeError::CountTooLarge { group: group("web"), count }));
 }
 
-/// R19, R21: other nodes in a group are another shape, the next generation.
 #[test]
-fn other_nodes_are_the_next_generation() {
+fn changed_node_spec_gives_the_next_generation() {
     let old = shape(&[("db", 1), ("web", 2)]);
     let new = old.with_specs([(group("web"), std::sync::Arc::new(node_spec("v2")))]);
     assert_eq!(new.generation, old.generation.next());
@@ -72,9 +68,9 @@ fn other_nodes_are_the_next_generation() {
     assert_eq!(new.group(&group("db")), old.group(&group("db")));
 }
 
-/// R21, R22: generations only rise, content changes only with them, and a run stays the same run.
+/// The run's identity never changes.
 #[test]
-fn generations_rise_with_content() {
+fn content_changes_only_with_a_higher_generation() {
     let second = shape_with(2, &[("web", 1, "v1")], &Policy::default());
     let changed = shape_with(2, &[("web", 2, "v1")], &Policy::default());
     assert_eq!(second.may_become(&second.clone()), Ok(()));
@@ -91,9 +87,8 @@ fn generations_rise_with_content() {
     assert_eq!(second.may_become(&foreign), Err(wrong));
 }
 
-/// R19: an edit makes another shape as the next generation and leaves the old one alone.
 #[test]
-fn an_edit_is_another_shape() {
+fn edit_returns_the_next_generation_and_keeps_the_original() {
     let before = shape(&[("db", 1), ("web", 1)]);
     let counts = BTreeMap::from([(group("web"), 4)]);
     let after = before.with_counts(&counts).expect("a shape");
@@ -103,9 +98,8 @@ fn an_edit_is_another_shape() {
     assert_eq!((counted(&after), counted(&after.emptied())), (vec![1, 4], vec![0, 0]));
 }
 
-/// C13: the revision follows what a node is, not how many there are or how they are treated.
 #[test]
-fn a_revision_follows_what_a_node_is() {
+fn revision_depends_on_the_node_spec_but_not_on_count_or_policy() {
     let revision = |image, count, policy: &Policy| {
         let shape = shape_with(1, &[("web", count, image)], policy);
         shape.groups().next().expect("a group").revision
@@ -118,9 +112,8 @@ fn a_revision_follows_what_a_node_is() {
     assert_eq!(digest, "0b64b65e07929b9bd74997f82942fdba01a2061016c639dd4c9734f4449fea77");
 }
 
-/// R51: a run has converged when every wanted node is ready and nothing else is there.
 #[test]
-fn a_run_converges_when_all_is_as_wanted() {
+fn run_converges_when_exactly_the_desired_nodes_are_ready() {
     let wanted = shape(&[("web", 2)]);
     let empty = ConvergenceStatus { want: 2, ..ConvergenceStatus::default() };
     assert_eq!(standing(&state([]), &wanted), empty);
@@ -134,9 +127,8 @@ fn a_run_converges_when_all_is_as_wanted() {
     assert!(!standing(&world.state, &shape(&[])).converged, "an undeclared group");
 }
 
-/// Groups that come to be known in any order stand in the order of their names, each with its own records.
 #[test]
-fn groups_stand_in_order_however_they_came() {
+fn groups_are_sorted_by_name_regardless_of_insertion_order() {
     let names: Vec<_> = (0..100).map(|n| format!("g{n:03}")).collect();
     let groups: Vec<_> = names.iter().map(|name| (name.as_str(), 1)).collect();
     let shape = shape(&groups);
@@ -153,10 +145,9 @@ fn groups_stand_in_order_however_they_came() {
     }
 }
 
-/// R23, R24, R90, SR6: a whole fleet is passed over only where every word of its group is as it was: one node more or
-/// less, another policy, another revision and another power each are noticed, and an equal policy is no other one.
+/// A different count, policy, revision or run state is noticed. An equal policy is no change.
 #[test]
-fn a_whole_fleet_is_passed_over_only_where_it_is_as_wanted() {
+fn steady_group_is_skipped_only_while_its_spec_is_unchanged() {
     let wanted = shape(&[("db", 1), ("web", 2)]);
     let slots = ["db-0", "web-0", "web-1"];
     let fleet = state(slots.map(|slot| in_stage(&wanted, slot, stage(StageName::Dormant))));
@@ -167,7 +158,7 @@ fn a_whole_fleet_is_passed_over_only_where_it_is_as_wanted() {
         slots
     };
     assert_eq!(moves(&wanted), [""; 0]);
-    assert_eq!(moves(&shape(&[("db", 1), ("web", 2)])), [""; 0], "its policy is equal");
+    assert_eq!(moves(&shape(&[("db", 1), ("web", 2)])), [""; 0], "an equal policy is no change");
     assert_eq!(moves(&shape(&[("db", 1), ("web", 3)])), ["web-2"]);
     assert_eq!(moves(&shape(&[("db", 1), ("web", 1)])), ["web-1"]);
     assert_eq!(moves(&shape(&[("web", 2)])), ["db-0"]);
@@ -177,7 +168,7 @@ fn a_whole_fleet_is_passed_over_only_where_it_is_as_wanted() {
     let renewed = RunNodeGroupSpec::new(group("db"), 1, node_spec("v2"), Policy::default());
     assert_eq!(moves(&wanted.with_group(renewed).unwrap()), ["db-0"]);
     assert_eq!(moves(&powered(&wanted, "db", |power| power.switched(true))), ["db-0"]);
-    // What is wanted is what its text says, also where it was read back.
+    // A deserialized shape is compared by value too.
     let text = serde_json::to_string(&wanted).unwrap();
     let read: ClusterShape = serde_json::from_str(&text).unwrap();
     assert_eq!((&read, moves(&read).len()), (&wanted, 0));

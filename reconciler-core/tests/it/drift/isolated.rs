@@ -1,4 +1,4 @@
-//! Drifts that are told of one thing and of nothing beside it (R152, R160, R162).
+//! Drift is reported for the affected object only.
 
 use reconciler_core::{
     drift::{DriftKind, DriftSubject, classify},
@@ -19,9 +19,8 @@ fn kinds(state: &ClusterState, counts: &[(&str, u32)]) -> Vec<(String, DriftKind
     drifts.iter().map(|drift| (drift.subject.to_string(), drift.kind)).collect()
 }
 
-/// R162: a provider that nobody uses need not be looked at.
 #[test]
-fn only_a_provider_in_use_is_missed() {
+fn unobserved_provider_is_drift_only_if_it_is_used() {
     let about = |counts: &[(&str, u32)]| {
         let drifts = classify(&state([]), &shape(counts), None);
         drifts.iter().filter(|d| matches!(d.subject, DriftSubject::Provider(_))).count()
@@ -30,9 +29,8 @@ fn only_a_provider_in_use_is_missed() {
     assert_eq!(about(&[("web", 1)]), 1);
 }
 
-/// R152, R160: a thing of another attempt in a slot that is held for its twin is told by itself.
 #[test]
-fn a_stranger_beside_a_twin_is_told_as_well() {
+fn orphan_in_a_slot_with_a_duplicate_lease_is_reported_separately() {
     let one = shape(&[("web", 1)]);
     let mut state = state([in_stage(&one, "web-0", stage(StageName::Dormant))]);
     let own = of(&state, "web-0").attempt;
@@ -45,7 +43,7 @@ fn a_stranger_beside_a_twin_is_told_as_well() {
     let _applied = state.fold(fact, asked_at);
     let hold = state.record(&slot("web-0")).and_then(|record| record.hold.as_ref());
     assert_eq!(hold.map(|hold| hold.code), Some(HoldCode::DuplicateIdentity));
-    let told = kinds(&state, &[("web", 1)]);
-    let of = |kind: DriftKind| told.iter().filter(|(_, known)| *known == kind).count();
-    assert_eq!((of(DriftKind::DuplicateIdentity), of(DriftKind::Unmanaged)), (1, 1), "{told:?}");
+    let found = kinds(&state, &[("web", 1)]);
+    let of = |kind: DriftKind| found.iter().filter(|(_, known)| *known == kind).count();
+    assert_eq!((of(DriftKind::DuplicateIdentity), of(DriftKind::Unmanaged)), (1, 1), "{found:?}");
 }

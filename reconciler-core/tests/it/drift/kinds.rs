@@ -1,4 +1,4 @@
-//! Drift: every case, with its kind, severity, expectation, finding and reason, in one order (R151 to R165).
+//! Every kind of drift, with its severity, expected and observed values, reason and order.
 
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, Policy, RunNodeGroupSpec},
@@ -20,11 +20,11 @@ use crate::support::{
     world::GRACE,
 };
 
-/// What is told of one drift, without its subject.
-type Told<'a> = (DriftKind, &'a str, &'a str);
+/// A drift's kind, expected value and observed value.
+type Summary<'a> = (DriftKind, &'a str, &'a str);
 
-/// A state whose provider was listed in full and showed what the records have.
-fn seen(records: impl IntoIterator<Item = NodeRecord>) -> ClusterState {
+/// A state with a complete listing that matches the records.
+fn observed_state(records: impl IntoIterator<Item = NodeRecord>) -> ClusterState {
     let mut state = state(records);
     let leases = state.groups().flat_map(|(_, group)| group.records()).filter_map(|record| {
         let id = record.stage.lease()?.id.to_string();
@@ -38,7 +38,7 @@ fn seen(records: impl IntoIterator<Item = NodeRecord>) -> ClusterState {
 fn list(state: &mut ClusterState, listing: Listing, now: Timestamp) {
     let (provider, grace) = (provider(), GRACE);
     let fact = Fact::Listed { provider, listing, asked_at: now, grace, fence: FENCE };
-    let _told_once = state.fold(fact, now);
+    let _logged_once = state.fold(fact, now);
 }
 
 fn one_node(stage: NodeStage) -> (ClusterShape, NodeRecord) {
@@ -47,8 +47,8 @@ fn one_node(stage: NodeStage) -> (ClusterShape, NodeRecord) {
     (shape, record)
 }
 
-/// The drifts of web-0 alone.
-fn of_slot(drifts: &[Drift]) -> Vec<Told<'_>> {
+/// The drifts of `web-0`.
+fn of_slot(drifts: &[Drift]) -> Vec<Summary<'_>> {
     let own = drifts.iter().filter(|drift| drift.subject.to_string() == "web-0");
     own.map(|drift| (drift.kind, drift.expected.as_str(), drift.found.as_str())).collect()
 }
@@ -57,32 +57,29 @@ fn kinds(drifts: &[Drift]) -> Vec<DriftKind> {
     drifts.iter().map(|drift| drift.kind).collect()
 }
 
-/// R90: what is as it should be and was looked at has no drift.
 #[test]
-fn a_run_as_it_should_be_has_no_drift() {
+fn converged_and_observed_run_has_no_drift() {
     let (shape, record) = one_node(stage(StageName::Dormant));
-    assert_eq!(classify(&seen([record]), &shape, Some(FENCE)), []);
+    assert_eq!(classify(&observed_state([record]), &shape, Some(FENCE)), []);
 }
 
-/// R151, R163: a wanted slot without a record, and the group that lacks it.
 #[test]
-fn a_missing_node_is_told_with_its_group() {
+fn missing_node_is_reported_for_its_slot_and_its_group() {
     let shape = shape(&[("web", 1)]);
-    let drifts = classify(&seen([]), &shape, None);
+    let drifts = classify(&observed_state([]), &shape, None);
     assert_eq!(kinds(&drifts), [DriftKind::Replicas, DriftKind::Missing]);
     assert_eq!(of_slot(&drifts), [(DriftKind::Missing, "a node", "no record")]);
     assert!(drifts.iter().all(|drift| drift.repair == Repair::Driver));
 }
 
-/// R151 to R155: the stages that are no running node, each as what it is.
 #[test]
-fn stages_are_told_as_what_they_are() {
+fn each_non_running_stage_has_its_drift_kind() {
     let waiting = |name| one_node(stage(name));
     let failed = |class| {
         let remains = Remains::Lease { lease: lease("l-1") };
         one_node(NodeStage::Failed { failure: failure(class), remains })
     };
-    let table: [((ClusterShape, NodeRecord), &[Told<'_>]); 8] = [
+    let table: [((ClusterShape, NodeRecord), &[Summary<'_>]); 8] = [
         (waiting(StageName::New), &[(DriftKind::Missing, "a node", "stage new, no lease")]),
         (
             waiting(StageName::LeaseRequested),
@@ -102,65 +99,62 @@ fn stages_are_told_as_what_they_are() {
         (failed(FailureClass::TimedOut), &[(DriftKind::Failed, "a running node", "it broke")]),
     ];
     for ((shape, record), want) in table {
-        let drifts = classify(&seen([record]), &shape, None);
+        let drifts = classify(&observed_state([record]), &shape, None);
         assert_eq!(of_slot(&drifts), want);
     }
-    assert_eq!(DriftKind::Failed.severity(), Severity::Error, "R154");
-    assert_eq!(DriftKind::Exited.severity(), Severity::Warning, "R153");
+    assert_eq!(DriftKind::Failed.severity(), Severity::Error);
+    assert_eq!(DriftKind::Exited.severity(), Severity::Warning);
 }
 
-/// R154: what a hold stops is left to a person, and says how to go on.
 #[test]
-fn a_held_failure_is_left_to_a_person() {
+fn held_failure_needs_an_operator_and_names_the_command() {
     let (shape, mut record) =
         one_node(NodeStage::Destroyed { at: T0, failure: Some(failure(FailureClass::Workload)) });
     let text = Redacted::new("5 failures in a row");
     record.hold = Some(Box::new(Hold { code: HoldCode::CrashLoop, text, since: T0 }));
-    let drifts = classify(&seen([record]), &shape, None);
+    let drifts = classify(&observed_state([record]), &shape, None);
     let drift = drifts.iter().find(|d| d.kind == DriftKind::Missing).expect("a drift");
     assert_eq!((drift.severity, drift.repair), (Severity::Error, Repair::Person));
     assert_eq!(drift.way_out().as_deref(), Some("levelhead release web-0"));
     assert_eq!(drift.found, "no node; last failure: it broke");
 }
 
-/// P6: a hold is told even where nothing else is amiss, and once where something is.
 #[test]
-fn a_hold_is_told_once() {
+fn hold_is_reported_exactly_once() {
     let hold =
         || Some(Hold { code: HoldCode::CrashLoop, text: Redacted::new("5 failures"), since: T0 });
     let (shape, mut serving) = one_node(stage(StageName::Dormant));
     serving.hold = hold().map(Box::new);
-    let drifts = classify(&seen([serving]), &shape, None);
+    let drifts = classify(&observed_state([serving]), &shape, None);
     let want = (DriftKind::Failed, "no hold", "hold restart.crash-loop");
     assert_eq!(of_slot(&drifts), [want]);
     assert_eq!(drifts[0].repair, Repair::Person);
     let (shape, mut created) = one_node(stage(StageName::EndpointKnown));
     created.hold = hold().map(Box::new);
-    let drifts = classify(&seen([created]), &shape, None);
+    let drifts = classify(&observed_state([created]), &shape, None);
     assert_eq!(kinds(&drifts), [DriftKind::Created]);
 }
 
-/// R155: a listing that lacks a node is told, and the driver looks for proof.
 #[test]
-fn a_reported_missing_node_is_told() {
+fn node_missing_from_a_listing_is_reported() {
     let (shape, record) = one_node(stage(StageName::Dormant));
-    let mut state = seen([record]);
+    let mut state = observed_state([record]);
     list(&mut state, Listing::Complete(Vec::new()), at(GRACE.get()));
     let drifts = classify(&state, &shape, None);
     let want = (DriftKind::ReportedMissing, "lease l-1", "a complete listing without it");
     assert_eq!(of_slot(&drifts), [want]);
 }
 
-/// A group of one node of `spec`.
+/// A group with one node of `spec`.
 fn wanted(spec: NodeSpec) -> ClusterShape {
     let group = RunNodeGroupSpec::new(group("web"), 1, spec, Policy::default());
     let name = "demo".parse().expect("a run name");
     ClusterShape::new(name, RUN, Generation::new(2), [group]).expect("a shape")
 }
 
-/// R156, R157, R163: what of the spec differs, with both sides; ports as the difference of the sets.
+/// Ports are shown as a set difference.
 #[test]
-fn another_revision_says_what_differs() {
+fn revision_drift_shows_what_differs() {
     let mut present = node_spec("v1");
     present.boot.ports = vec!["admin".to_owned(), "http".to_owned()];
     present.boot.env.insert("PASSPHRASE".to_owned(), "hunter2".to_owned());
@@ -177,7 +171,7 @@ fn another_revision_says_what_differs() {
         "web-0",
         NodeStage::Dormant { lease: lease("l-1"), endpoint, member: member(), completed: None },
     );
-    let drifts = classify(&seen([record]), &wanted(next), None);
+    let drifts = classify(&observed_state([record]), &wanted(next), None);
     let want = [
         (DriftKind::Image, "v2", "v1"),
         (DriftKind::Ports, "metrics", "admin"),
@@ -185,36 +179,34 @@ fn another_revision_says_what_differs() {
     ];
     assert_eq!(of_slot(&drifts), want);
     let text = format!("{drifts:?}");
-    assert!(!text.contains("hunter"), "no value of a variable is shown (R91): {text}");
+    assert!(!text.contains("hunter"), "variable values are not shown: {text}");
 }
 
-/// R157: a declared port that the provider did not give.
 #[test]
-fn a_port_that_was_not_given_is_told() {
+fn unpublished_port_is_reported() {
     let mut spec = node_spec("v1");
     spec.boot.ports = vec!["http".to_owned()];
     let shape = wanted(spec);
     let record = in_stage(&shape, "web-0", stage(StageName::Dormant));
-    let drifts = classify(&seen([record]), &shape, None);
+    let drifts = classify(&observed_state([record]), &shape, None);
     assert_eq!(of_slot(&drifts), [(DriftKind::Ports, "http", "no others")]);
 }
 
-/// R163: how a node is treated is no difference of what it is.
 #[test]
-fn a_policy_of_before_is_only_worth_knowing() {
+fn outdated_policy_is_informational() {
     let (_, record) = one_node(stage(StageName::Dormant));
     let other = Policy { max_lost_per_pass: Some(7), ..Policy::default() };
-    let drifts = classify(&seen([record]), &shape_with(2, &[("web", 1, "v1")], &other), None);
+    let drifts =
+        classify(&observed_state([record]), &shape_with(2, &[("web", 1, "v1")], &other), None);
     assert_eq!(kinds(&drifts), [DriftKind::Policy]);
     assert_eq!(drifts[0].severity, Severity::Info);
 }
 
-/// R24, R163: a node beyond the count, and one whose effect has no answer.
 #[test]
-fn what_is_unwanted_or_open_is_told() {
+fn surplus_node_and_unknown_outcome_are_reported() {
     let (shape, mut record) = one_node(stage(StageName::Dormant));
     record.ambiguity = Some(Box::new(ambiguity(CommandKind::StartBootstrap, T0)));
-    let drifts = classify(&seen([record]), &shape.emptied(), None);
+    let drifts = classify(&observed_state([record]), &shape.emptied(), None);
     let want = [
         (DriftKind::Unwanted, "no node", "a record in stage dormant"),
         (DriftKind::OutcomeUnknown, "a known outcome", "no response to StartBootstrap"),
@@ -222,39 +214,37 @@ fn what_is_unwanted_or_open_is_told() {
     assert_eq!(of_slot(&drifts), want);
 }
 
-/// R162: what could not be looked at is told, and nothing is claimed; a part is a part.
 #[test]
-fn a_provider_that_was_not_looked_at_is_told() {
+fn unobserved_or_partly_listed_provider_is_reported() {
     let (shape, record) = one_node(stage(StageName::Dormant));
     let never = classify(&state([record.clone()]), &shape, None);
     assert_eq!(kinds(&never), [DriftKind::Unobserved]);
     let converged =
         |state: &ClusterState| reconciler_core::reconcile::standing(state, &shape).converged;
-    let mut state = seen([record]);
+    let mut state = observed_state([record]);
     assert!(converged(&state));
     list(&mut state, Listing::Unknown(Redacted::new("status 503")), at(1));
     let blind = classify(&state, &shape, None);
     assert_eq!(kinds(&blind), [DriftKind::Unobserved]);
     assert_eq!((blind[0].found.as_str(), blind[0].repair), ("status 503", Repair::Person));
-    assert!(!converged(&state), "no claim about what cannot be seen");
+    assert!(!converged(&state), "an unobserved run is not converged");
     list(&mut state, Listing::Partial(Vec::new(), Redacted::new("page 2 of 3")), at(2));
     assert_eq!(kinds(&classify(&state, &shape, None)), [DriftKind::PartlyObserved]);
     assert!(converged(&state));
 }
 
-/// The web group of one node and one more lease.
+/// One `web` node and one extra lease.
 fn with_orphan(orphan: impl FnOnce(&NodeRecord) -> OwnedLease) -> (ClusterShape, ClusterState) {
     let (shape, record) = one_node(stage(StageName::Dormant));
-    let mut state = seen([record]);
+    let mut state = observed_state([record]);
     let record = of(&state, "web-0");
     let leases = vec![owned("web-0", record.attempt, "l-1"), orphan(&record)];
     list(&mut state, Listing::Complete(leases), at(1));
     (shape, state)
 }
 
-/// R152, R163: a resource that no record accounts for is flagged, counted and left alone.
 #[test]
-fn an_unmanaged_resource_is_only_flagged() {
+fn orphan_is_reported_and_left_alone() {
     let other = |record: &NodeRecord| OwnedLease {
         attempt: Uuid::from_bytes([9; 16]),
         ..owned("web-0", record.attempt, "l-9")
@@ -266,9 +256,8 @@ fn an_unmanaged_resource_is_only_flagged() {
     assert_eq!(refusals(&state, Some(FENCE)), []);
 }
 
-/// R160, R161, R164: what must not be guessed at refuses, and says what leads on.
 #[test]
-fn what_must_not_be_guessed_at_refuses() {
+fn ambiguous_identity_state_or_fence_blocks_and_names_a_command() {
     let twin = |record: &NodeRecord| owned("web-0", record.attempt, "l-2");
     let (shape, state) = with_orphan(twin);
     let mut drifts = classify(&state, &shape, Some(FENCE));
@@ -284,7 +273,7 @@ fn what_must_not_be_guessed_at_refuses() {
     let (_, state) = with_orphan(newer);
     let (at_group, fence) = refusals(&state, Some(FENCE)).remove(0);
     assert_eq!((at_group, fence.kind), (group("web"), DriftKind::Fence));
-    assert_eq!(fence.way_out().as_deref(), Some("levelhead status"), "no hold stands behind it");
+    assert_eq!(fence.way_out().as_deref(), Some("levelhead status"), "there is no hold to release");
     assert_eq!(fence.detail(), "desired=fence 3 at most;observed=fake has l-9, fence 4");
     for (code, kind) in [
         (HoldCode::Unrecognised, DriftKind::UnknownState),
@@ -295,7 +284,7 @@ fn what_must_not_be_guessed_at_refuses() {
         record.hold = Some(Box::new(Hold { code, text: Redacted::new("held"), since: T0 }));
         let state = crate::support::builders::state([record]);
         let drifts = classify(&state, &shape, None);
-        assert_eq!(of_slot(&drifts).len(), 1, "nothing else that it says is relied on");
+        assert_eq!(of_slot(&drifts).len(), 1, "no other drift is derived from the record");
         assert_eq!(drifts.last().map(|drift| drift.kind), Some(kind));
         let way_out = drifts.last().and_then(Drift::way_out).expect("a command");
         assert!(["levelhead release web-0", "levelhead explain web-0"].contains(&way_out.as_str()));
@@ -303,10 +292,9 @@ fn what_must_not_be_guessed_at_refuses() {
     }
 }
 
-/// R160: two leases of one attempt that no record knows are one identity in two places as well; one that is listed
-/// twice is one.
+/// A single lease that is listed twice is not.
 #[test]
-fn orphans_may_be_twins_of_each_other() {
+fn two_orphans_of_one_attempt_are_a_duplicate_identity() {
     let shape = shape(&[("web", 1)]);
     let of = |id: &str| OwnedLease {
         attempt: Uuid::from_bytes([9; 16]),
@@ -325,9 +313,8 @@ fn orphans_may_be_twins_of_each_other() {
     }
 }
 
-/// R165: whatever order the facts came in, the drifts stand in one, each once and each with a reason.
 #[test]
-fn drifts_stand_in_a_stable_order() {
+fn drift_order_does_not_depend_on_fact_order() {
     let shape = shape(&[("db", 2), ("web", 12)]);
     let record = |text: &str, name| in_stage(&shape, text, stage(name));
     let mut records = vec![
@@ -340,47 +327,47 @@ fn drifts_stand_in_a_stable_order() {
     assert_eq!(classify(&state(records), &shape, None), straight);
     assert!(straight.is_sorted_by(|a, b| a.subject <= b.subject));
     let slots: Vec<String> = straight.iter().map(|drift| drift.subject.to_string()).collect();
-    let place = |slot: &str| slots.iter().position(|s| s == slot);
-    assert!(place("web-2") < place("web-10"), "slots are ordered as numbers");
+    let position_of = |slot: &str| slots.iter().position(|s| s == slot);
+    assert!(position_of("web-2") < position_of("web-10"), "slots are ordered as numbers");
     for drift in &straight {
         assert!(!drift.reason.is_empty() && !drift.expected.is_empty() && !drift.found.is_empty());
         assert!(drift.to_string().contains(drift.kind.as_str()));
     }
 }
 
-/// Every kind has a text of its own, and what takes a person is never as light as a remark.
+/// Drift that needs an operator is never merely informational.
 #[test]
-fn every_kind_has_its_own_text() {
+fn each_drift_kind_has_a_unique_name() {
     let mut texts: Vec<&str> = DriftKind::ALL.iter().map(|kind| kind.as_str()).collect();
     texts.sort_unstable();
     texts.dedup();
     assert_eq!(texts.len(), DriftKind::ALL.len());
     assert!(DriftKind::ALL.is_sorted());
     for severity in [Severity::Info, Severity::Warning, Severity::Error, Severity::Blocker] {
-        let json = serde_json::to_string(&severity).expect("a severity is written");
+        let json = serde_json::to_string(&severity).expect("a severity serializes");
         assert_eq!(json, format!("\"{}\"", severity.as_str()));
     }
     for kind in DriftKind::ALL {
         assert!(kind.repair() == Repair::Driver || kind.severity() > Severity::Info, "{kind:?}");
-        let json = serde_json::to_string(&kind).expect("a kind is written");
-        assert_eq!(json, format!("\"{}\"", kind.as_str()), "one text everywhere");
+        let json = serde_json::to_string(&kind).expect("a kind serializes");
+        assert_eq!(json, format!("\"{}\"", kind.as_str()), "JSON and `as_str` agree");
     }
 }
 
-/// R153, D14: what rests because it is off has no drift, with a lease or without; what runs all the same has one.
 #[test]
-fn what_rests_as_asked_has_no_drift() {
+fn stopped_node_drifts_only_if_it_still_runs() {
     let shape = shape(&[("web", 2)]);
     let off = powered(&shape, "web", |power| power.switched(true));
-    let rests = [StageName::EndpointKnown, StageName::New];
-    let rests = ["web-0", "web-1"].iter().zip(rests);
-    let rests = seen(rests.map(|(slot, name)| in_stage(&off, slot, stage(name))));
-    assert_eq!(kinds(&classify(&rests, &off, Some(FENCE))), []);
-    let runs = seen(["web-0", "web-1"].map(|s| in_stage(&off, s, stage(StageName::Dormant))));
+    let stopped = [StageName::EndpointKnown, StageName::New];
+    let stopped = ["web-0", "web-1"].iter().zip(stopped);
+    let stopped = observed_state(stopped.map(|(slot, name)| in_stage(&off, slot, stage(name))));
+    assert_eq!(kinds(&classify(&stopped, &off, Some(FENCE))), []);
+    let runs =
+        observed_state(["web-0", "web-1"].map(|s| in_stage(&off, s, stage(StageName::Dormant))));
     let drifts = classify(&runs, &off, Some(FENCE));
     assert_eq!(of_slot(&drifts), [(DriftKind::Policy, "no workload", "a running workload")]);
-    let anew = powered(&shape, "web", reconciler_core::desired::DesiredRunState::anew);
-    let drifts = classify(&runs, &anew, Some(FENCE));
+    let restarted = powered(&shape, "web", reconciler_core::desired::DesiredRunState::restarted);
+    let drifts = classify(&runs, &restarted, Some(FENCE));
     let asked = (DriftKind::Policy, "a restarted workload", "a running workload");
     assert_eq!(of_slot(&drifts), [asked]);
 }

@@ -1,4 +1,4 @@
-//! Mounts drift as a difference of sets (R158).
+//! Mount drift is reported as a set difference.
 
 use reconciler_core::{
     drift::{DriftKind, classify},
@@ -7,8 +7,8 @@ use reconciler_core::{
 
 use crate::support::builders::{in_stage, provider, shape, stage, state};
 
-/// What is expected and found of a node that was `made` so, where `a` and `b` are mounted now.
-fn told(made: Option<&str>) -> Option<String> {
+/// The drift of a node created with the mounts `made`, when `a` and `b` are declared.
+fn mount_drift(made: Option<&str>) -> Option<String> {
     let (shape, mut stage) = (shape(&[("web", 1)]), stage(StageName::Dormant));
     if let (NodeStage::Dormant { lease, .. }, Some(made)) = (&mut stage, made) {
         lease.handle =
@@ -20,10 +20,10 @@ fn told(made: Option<&str>) -> Option<String> {
     drift.map(|drift| format!("{} / {}", drift.expected, drift.found))
 }
 
-/// R158: each side shows what only it has; order is no difference, and of a lease that says nothing, nothing is said.
+/// Order is ignored, and a lease that records no mounts has no mount drift.
 #[test]
-fn each_side_shows_the_mounts_that_only_it_has() {
-    assert_eq!(told(Some("a\nc")).as_deref(), Some("b / c"));
-    assert_eq!(told(Some("")).as_deref(), Some("a,b / no others"));
-    assert_eq!((told(Some("b\na")), told(None)), (None, None));
+fn each_side_shows_only_its_own_mounts() {
+    assert_eq!(mount_drift(Some("a\nc")).as_deref(), Some("b / c"));
+    assert_eq!(mount_drift(Some("")).as_deref(), Some("a,b / no others"));
+    assert_eq!((mount_drift(Some("b\na")), mount_drift(None)), (None, None));
 }

@@ -1,4 +1,4 @@
-//! Drift of health, dependencies and probes (R159, R163).
+//! Drift of health, dependencies and probes.
 
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, Hook, Policy, ProbeKind},
@@ -12,8 +12,8 @@ use crate::{
     support::builders::{T0, group, in_stage, of, shape_with, stage, state},
 };
 
-/// The drifts of the record's slot, each in a line.
-fn told(record: NodeRecord, shape: &ClusterShape) -> Vec<String> {
+/// The drifts of the record's slot, one line each.
+fn drift_lines(record: NodeRecord, shape: &ClusterShape) -> Vec<String> {
     let drifts = classify(&state([record]), shape, None);
     let own = drifts.iter().filter(|drift| drift.subject.to_string() == "web-0");
     own.map(|d| {
@@ -22,9 +22,9 @@ fn told(record: NodeRecord, shape: &ClusterShape) -> Vec<String> {
     .collect()
 }
 
-/// R159: a failing probe is a warning, one without a verdict is worth knowing, and neither is told unless declared.
+/// A failing probe is a warning. One without a verdict is informational.
 #[test]
-fn health_is_told_where_it_is_wanted() {
+fn health_drift_is_reported_only_for_declared_probes() {
     let (shape, plain) = (web(1, &probed(&[ProbeKind::Liveness])), web(1, &Policy::default()));
     let line = |kind, found| vec![format!("{kind}: a passing liveness probe / {found}")];
     let rows = [
@@ -39,17 +39,17 @@ fn health_is_told_where_it_is_wanted() {
     ];
     for (answers, expected) in rows {
         let mut record = NodeRecord::clone(&of(&answered(&shape, answers), "web-0"));
-        assert_eq!(told(record.clone(), &shape), expected, "{answers}");
+        assert_eq!(drift_lines(record.clone(), &shape), expected, "{answers}");
         record.policy = Policy::default().into();
-        assert_eq!(told(record, &plain), [""; 0], "{answers}");
+        assert_eq!(drift_lines(record, &plain), [""; 0], "{answers}");
     }
 }
 
-/// R159: each probe is told of, and only for a workload that runs and is to stay.
 #[test]
-fn only_what_runs_and_stays_has_a_health() {
+fn health_drift_is_reported_only_for_running_nodes_that_stay() {
     let shape = web(1, &probed(&ProbeKind::ALL));
-    let probes = |record| told(record, &shape).iter().filter(|line| line.contains("probe")).count();
+    let probes =
+        |record| drift_lines(record, &shape).iter().filter(|line| line.contains("probe")).count();
     let running = [
         StageName::BootstrapRunning,
         StageName::SwactorJoined,
@@ -64,9 +64,9 @@ fn only_what_runs_and_stays_has_a_health() {
     }
 }
 
-/// R159: a candidate's probes are told as its own, and those of who gave way are not.
+/// The probes of the attempt that it replaced are not reported.
 #[test]
-fn a_candidate_has_a_health_of_its_own() {
+fn candidate_health_is_reported_separately() {
     let (shape, plain) = (web(1, &probed(&[ProbeKind::Liveness])), web(1, &Policy::default()));
     let line = |kind, found| {
         vec![format!("{kind}: a passing liveness probe on the replacement node / {found}")]
@@ -83,28 +83,26 @@ fn a_candidate_has_a_health_of_its_own() {
         beside.deletion = deletion;
         let mut record = ready(&plain, "web-0");
         record.second = Some(Box::new(SurgeAttempt::new(beside)));
-        assert_eq!(told(record, &plain), expected, "{answers}");
+        assert_eq!(drift_lines(record, &plain), expected, "{answers}");
     }
 }
 
-/// R163: other dependencies are told with both sides, beside another revision too.
 #[test]
-fn dependencies_are_told_with_both_sides() {
+fn dependency_drift_shows_both_sides() {
     let plain = Policy::default();
     let mut record = ready(&web(1, &plain), "web-0");
     let after = [(group("db"), GateCondition::Ready), (group("mq"), GateCondition::Started)];
     record.policy = Policy { after: after.into(), ..Policy::default() }.into();
     let line = "info policy: no dependencies / after db ready, mq started";
-    assert_eq!(told(record.clone(), &web(1, &plain)), [line]);
+    assert_eq!(drift_lines(record.clone(), &web(1, &plain)), [line]);
     assert_eq!(
-        told(record, &shape_with(2, &[("web", 1, "v2")], &plain)),
+        drift_lines(record, &shape_with(2, &[("web", 1, "v2")], &plain)),
         ["warning image: v2 / v1", line]
     );
 }
 
-/// R163: each probe and every other part is named where it differs and only there, beside another revision too.
 #[test]
-fn each_part_that_differs_is_named() {
+fn policy_drift_names_only_the_parts_that_differ() {
     type Change = fn(&mut Policy);
     const ODD: Millis = Millis::new(7_777);
     let rows: [(&str, Change); 14] = [
@@ -127,7 +125,8 @@ fn each_part_that_differs_is_named() {
         let mut policy = Policy::default();
         let record = ready(&web(1, &policy), "web-0");
         change(&mut policy);
-        let under = |image| told(record.clone(), &shape_with(2, &[("web", 1, image)], &policy));
+        let under =
+            |image| drift_lines(record.clone(), &shape_with(2, &[("web", 1, image)], &policy));
         let line = format!("info policy: the declared policy / different {name}");
         assert_eq!(under("v1"), [line.as_str()]);
         assert_eq!(under("v2"), ["warning image: v2 / v1", line.as_str()]);

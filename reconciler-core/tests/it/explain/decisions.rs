@@ -1,6 +1,6 @@
-//! What is decided and why, of one fleet in many circumstances, as text (R17, P7).
+//! Golden test of the decisions and reasons for a range of scenarios.
 //!
-//! The fleet is written as the fleet text; under it stand the lists of the plan and every reason.
+//! Each scenario shows the fleet in the fixture format, then the plan's lists and every reason.
 
 use std::fmt::Write as _;
 
@@ -22,22 +22,24 @@ use crate::support::builders::{
 
 const NOW: u64 = 300;
 
-/// A time as a distance from the one at which is decided.
-fn shown(at_time: Timestamp) -> String {
+/// Formats a time relative to the time of the decision.
+fn relative_time(at_time: Timestamp) -> String {
     let (ahead, behind) = (at_time.since(at(NOW)).get(), at(NOW).since(at_time).get());
     if behind > 0 { format!("-{behind}") } else { format!("+{ahead}") }
 }
 
 fn why(reason: &Reason) -> String {
-    let until = reason.until.map(|until| format!(" until {}", shown(until))).unwrap_or_default();
+    let until =
+        reason.until.map(|until| format!(" until {}", relative_time(until))).unwrap_or_default();
     format!("[{}]{until} {reason}", reason.rung.name())
 }
 
-/// Fleet, plan and reasons of one scene.
-fn told(name: &str, state: &ClusterState, shape: &ClusterShape) -> String {
+/// Renders the fleet, plan and reasons of one scenario.
+fn render(name: &str, state: &ClusterState, shape: &ClusterShape) -> String {
     let plan = reconcile(state, shape, at(NOW));
     let mut text = format!("== {name}\n");
-    let mut line = |line: String| writeln!(text, "{line}").expect("a text takes everything");
+    let mut line =
+        |line: String| writeln!(text, "{line}").expect("writing to a string cannot fail");
     lines(state).into_iter().for_each(&mut line);
     plan.to_start.iter().for_each(|start| line(format!("> start {}", start.slot)));
     plan.to_destroy.iter().for_each(|slot| line(format!("> destroy {slot}")));
@@ -50,20 +52,20 @@ fn told(name: &str, state: &ClusterState, shape: &ClusterShape) -> String {
     plan.looks.iter().for_each(|slot| line(format!("> look {slot}")));
     plan.parked.iter().for_each(|(slot, parking)| line(format!("> park {slot} {parking:?}")));
     plan.rollouts.iter().for_each(|(group, _)| line(format!("> update {group}")));
-    plan.requeue_at.iter().for_each(|due| line(format!("> due {}", shown(*due))));
+    plan.requeue_at.iter().for_each(|due| line(format!("> due {}", relative_time(*due))));
     plan.reasons.iter().for_each(|(slot, reason)| line(format!("{slot} {}", why(reason))));
     text
 }
 
-/// One node in each stage of a life.
-fn life(shape: &ClusterShape) -> Vec<NodeRecord> {
+/// One node in each stage.
+fn one_per_stage(shape: &ClusterShape) -> Vec<NodeRecord> {
     let all = StageName::ALL.into_iter().enumerate();
     let all = all.filter(|(_, name)| *name != StageName::LeaseRequested);
     all.map(|(n, name)| in_stage(shape, &format!("web-{n}"), stage(name))).collect()
 }
 
-/// What is open, due, held and waited for, each at one node.
-fn open(shape: &ClusterShape) -> Vec<NodeRecord> {
+/// One node each that is pending, due, held or waiting.
+fn unsettled(shape: &ClusterShape) -> Vec<NodeRecord> {
     let start = CommandKind::StartBootstrap;
     let text = || Redacted::new("the image was refused");
     let axes: [&dyn Fn(&mut NodeRecord); 7] = [
@@ -93,7 +95,7 @@ fn open(shape: &ClusterShape) -> Vec<NodeRecord> {
     .collect()
 }
 
-/// Nodes that serve, of group `web`.
+/// Ready nodes of the group `web`.
 fn serving(shape: &ClusterShape, count: u32) -> Vec<NodeRecord> {
     (0..count).map(|n| in_stage(shape, &format!("web-{n}"), stage(StageName::Dormant))).collect()
 }
@@ -109,35 +111,38 @@ fn updated(surge: u32) -> ClusterShape {
     ClusterShape::new(old.run.clone(), old.uuid, old.generation, groups).expect("a shape")
 }
 
-/// R17, P7: starts, ends, steps, changes, looks, what is due next, and a reason for whoever is not steady.
 #[test]
-fn every_scene_is_decided_and_explained_as_written() {
+fn decisions_and_reasons_match_the_golden_file() {
     let (ten, three) = (shape(&[("web", 10)]), shape(&[("web", 3)]));
     let after = [("db", GateCondition::Ready)];
     let groups = [("db", 1, GroupKind::Service, &[][..]), ("web", 3, GroupKind::Service, &after)];
     let closed = gated(1, "v1", &groups).expect("a shape");
     let waits = |name: StageName| in_stage(&closed, "web-0", stage(name));
-    let scenes = [
-        told("nothing is there", &state([]), &three),
-        told("one node in each stage", &state(life(&ten)), &ten),
-        told("and none of them is wanted", &state(life(&ten)), &shape(&[("web", 0)])),
-        told("something is open, held or not due", &state(open(&ten)), &shape(&[("web", 7)])),
-        told("two are too many", &state(serving(&ten, 5)), &three),
-        told("another revision, in place", &state(serving(&three, 3)), &updated(0)),
-        told("another revision, beside", &state(serving(&three, 3)), &updated(1)),
-        told(
+    let scenarios = [
+        render("nothing is there", &state([]), &three),
+        render("one node in each stage", &state(one_per_stage(&ten)), &ten),
+        render("and none of them is wanted", &state(one_per_stage(&ten)), &shape(&[("web", 0)])),
+        render(
+            "something is open, held or not due",
+            &state(unsettled(&ten)),
+            &shape(&[("web", 7)]),
+        ),
+        render("two are too many", &state(serving(&ten, 5)), &three),
+        render("another revision, in place", &state(serving(&three, 3)), &updated(0)),
+        render("another revision, beside", &state(serving(&three, 3)), &updated(1)),
+        render(
             "switched off",
             &state(serving(&three, 2)),
             &powered(&three, "web", |p| p.switched(true)),
         ),
-        told(
+        render(
             "to begin anew",
             &state(serving(&three, 3)),
-            &powered(&three, "web", reconciler_core::desired::DesiredRunState::anew),
+            &powered(&three, "web", reconciler_core::desired::DesiredRunState::restarted),
         ),
-        told("the gate is closed", &state([waits(StageName::EndpointKnown)]), &closed),
+        render("the gate is closed", &state([waits(StageName::EndpointKnown)]), &closed),
     ];
-    let text = scenes.join("\n");
+    let text = scenarios.join("\n");
     let golden = include_str!("decisions.golden");
     assert!(text == golden, "{text}");
 }

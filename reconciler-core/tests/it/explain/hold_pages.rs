@@ -1,12 +1,11 @@
-//! Every hold has a page that a person can go by, and no page is of a hold that nothing raises (P6).
+//! Hold codes and the pages in `docs/holds` match one to one.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
 use reconciler_core::hold::HoldCode;
 
-/// One page per code, one code per page.
 #[test]
-fn codes_and_pages_are_paired() {
+fn every_hold_code_has_exactly_one_page() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/holds");
     let name =
         |entry: std::io::Result<fs::DirEntry>| entry.unwrap().file_name().into_string().unwrap();
@@ -19,8 +18,8 @@ fn codes_and_pages_are_paired() {
         assert!(pages.remove(&page), "{code} has no page");
         let text = fs::read_to_string(dir.join(&page)).unwrap();
         assert_eq!(text.lines().next(), Some(&*format!("# `{code}`")));
-        assert!(text.contains("$ levelhead release "), "{page} names no way out");
+        assert!(text.contains("$ levelhead release "), "{page} does not show the release command");
         assert!(index.contains(&format!("[`{code}`]({page})")), "{page} is not in the index");
     }
-    assert_eq!(pages, BTreeSet::new(), "pages of no code");
+    assert_eq!(pages, BTreeSet::new(), "pages without a hold code");
 }

@@ -1,6 +1,6 @@
-//! What is not as it should be, and whether waiting for it is over (P6, P7, C10).
+//! The outlook: the outstanding work, and whether waiting can resolve it.
 //!
-//! That everything that is missing is named is asked in every pass of every trace, in `laws_single`.
+//! `properties::invariants` checks in every pass of every trace that the outlook is complete.
 
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, OnFailure},
@@ -33,11 +33,11 @@ fn seen(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Outlook {
     outlook(state, shape, &reconcile(state, shape, now), now)
 }
 
-fn of_world(world: &World) -> Outlook {
+fn world_outlook(world: &World) -> Outlook {
     seen(&world.state, &world.shape, world.now)
 }
 
-fn told(outlook: &Outlook) -> Vec<(String, u32, WaitsFor, Option<&str>)> {
+fn summaries(outlook: &Outlook) -> Vec<(String, u32, WaitsFor, Option<&str>)> {
     outlook.outstanding.iter().map(row).collect()
 }
 
@@ -46,7 +46,7 @@ fn row(one: &Outstanding) -> (String, u32, WaitsFor, Option<&str>) {
     (format!("{subject}: {}", one.why), one.count, one.waits_for, one.way_out.as_deref())
 }
 
-/// A `db` in this stage, and two of `app` that wait for it to be ready.
+/// One `db` node in the given stage, and two `app` nodes that wait for it to be ready.
 fn behind(
     power: impl FnOnce(&DesiredRunState) -> DesiredRunState,
     db: StageName,
@@ -61,19 +61,17 @@ fn behind(
     (state(records), powered(&shape, "db", power))
 }
 
-/// A group behind one that is switched off waits for a person, who is told the command.
 #[test]
-fn a_gate_on_what_is_off_waits_for_a_person() {
+fn gate_on_a_stopped_group_needs_an_operator() {
     let (state, shape) = behind(|power| power.switched(true), StageName::EndpointKnown);
     let outlook = seen(&state, &shape, at(1));
     let why = "app-0: waiting for db (0 of 1 ready, 1 stopped)".to_owned();
-    assert_eq!(told(&outlook), [(why, 2, WaitsFor::Others, Some("levelhead start db"))]);
+    assert_eq!(summaries(&outlook), [(why, 2, WaitsFor::Others, Some("levelhead start db"))]);
     assert!(outlook.is_stuck());
 }
 
-/// A group behind one that comes up by itself is waited for, whatever keeps that one for a time.
 #[test]
-fn a_gate_on_what_moves_is_waited_for() {
+fn gate_on_a_progressing_group_is_not_stuck() {
     let plain = |power: &DesiredRunState| power.clone();
     for name in [StageName::New, StageName::BootstrapRunning, StageName::Failed] {
         let (state, shape) = behind(plain, name);
@@ -87,13 +85,12 @@ fn a_gate_on_what_moves_is_waited_for() {
     assert!(!seen(&state, &shape, at(1)).is_stuck(), "it backs off");
 }
 
-/// A group behind one that has failed for good: the one that is held names its way out.
 #[test]
-fn a_gate_on_what_is_held_waits_for_a_person() {
+fn gate_on_a_held_group_needs_an_operator() {
     let mut world = World::new(behind(Clone::clone, StageName::New).1, T0);
     run(&mut world, 120, |_, kind| refuse(kind == CommandKind::StartBootstrap));
-    let outlook = of_world(&world);
-    let rows = told(&outlook);
+    let outlook = world_outlook(&world);
+    let rows = summaries(&outlook);
     assert_eq!(rows.len(), 2, "{rows:?}");
     assert!(rows[0].0.starts_with("app-0: waiting for db (0 of 1 ready, 1 held)"), "{rows:?}");
     assert!(rows[1].0.starts_with("db-0: held, restart.crash-loop"), "{rows:?}");
@@ -101,28 +98,26 @@ fn a_gate_on_what_is_held_waits_for_a_person() {
     assert!(outlook.is_stuck());
 }
 
-/// C10: a paused update is waited for until what had begun is there, and then it waits for a person.
 #[test]
-fn a_paused_update_waits_for_a_person() {
+fn paused_update_is_stuck_once_started_nodes_are_up() {
     let mut world = World::new(web(1, 3, "v1", &policy(0, 1)), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
-    assert_eq!(of_world(&world), Outlook::default());
+    assert_eq!(world_outlook(&world), Outlook::default());
     world.reshape(web(2, 3, "v2", &policy(0, 1)));
     run(&mut world, 12, |_, _| Fate::Succeed);
     let _paused = world.state.fold(Fact::Paused(group("web"), true), world.now);
-    assert!(!of_world(&world).is_stuck(), "one is on its way");
+    assert!(!world_outlook(&world).is_stuck(), "a node is still starting");
     run(&mut world, 20, |_, _| Fate::Succeed);
-    let outlook = of_world(&world);
-    let rows = told(&outlook);
+    let outlook = world_outlook(&world);
+    let rows = summaries(&outlook);
     assert_eq!(rows.len(), 1, "{rows:?}");
     assert!(rows[0].0.ends_with(": outdated; the update is paused"), "{rows:?}");
     assert_eq!(rows[0].3, Some("levelhead update web --resume"));
     assert!(outlook.is_stuck());
 }
 
-/// C10: a node that is in bootstrap when its update stalls is waited for, and no longer.
 #[test]
-fn a_stalled_update_waits_for_a_person_once_nothing_is_on_its_way() {
+fn stalled_update_is_stuck_once_nothing_is_in_progress() {
     let policy = with(|update| {
         update.on_failure = OnFailure::Hold;
         update.progress_deadline = Millis::from_secs(60);
@@ -136,35 +131,33 @@ fn a_stalled_update_waits_for_a_person_once_nothing_is_on_its_way() {
     let hold = world.state.group(&group("web")).and_then(|g| g.hold()).map(|hold| hold.code);
     assert_eq!(hold, Some(HoldCode::UpdateStalled));
     assert_eq!(of(&world.state, "web-0").stage.name(), StageName::BootstrapRunning);
-    assert!(!of_world(&world).is_stuck(), "it settles in time");
+    assert!(!world_outlook(&world).is_stuck(), "the starting node will become ready");
     run(&mut world, 60, |_, _| Fate::Succeed);
     assert!(of(&world.state, "web-0").is_ready());
-    let outlook = of_world(&world);
-    let rows = told(&outlook);
+    let outlook = world_outlook(&world);
+    let rows = summaries(&outlook);
     assert_eq!(rows.len(), 1, "{rows:?}");
     assert!(rows[0].0.starts_with("web: update.stalled: "), "{rows:?}");
     assert_eq!(rows[0].3, Some("levelhead release web"));
     assert!(outlook.is_stuck());
 }
 
-/// A new node that is observed before the next one goes is waited for, and so is the next one.
 #[test]
-fn an_update_that_observes_is_waited_for() {
+fn update_in_its_observation_period_is_not_stuck() {
     let policy = with(|update| update.observation = Millis::from_secs(30));
     let mut world = World::new(web(1, 2, "v1", &policy), T0);
     run(&mut world, 60, |_, _| Fate::Succeed);
     world.reshape(web(2, 2, "v2", &policy));
     for _ in 0..200 {
         run(&mut world, 1, |_, _| Fate::Succeed);
-        let outlook = of_world(&world);
+        let outlook = world_outlook(&world);
         assert!(!outlook.is_stuck(), "{outlook:?}");
     }
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// What no record accounts for is for a person to end; that a provider shows nothing may be over soon.
 #[test]
-fn an_orphan_waits_for_a_person_and_a_blind_spot_does_not() {
+fn orphan_needs_an_operator_but_an_unobserved_provider_does_not() {
     let shape = shape(&[("web", 1)]);
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::Dormant))]);
     let mut list = |listing| {
@@ -177,16 +170,16 @@ fn an_orphan_waits_for_a_person_and_a_blind_spot_does_not() {
     let own = owned("web-0", attempt, "l-1");
     let stray = OwnedLease { attempt: Uuid::from_bytes([9; 16]), ..owned("web-3", attempt, "x") };
     let outlook = list(Listing::Complete(vec![own, stray]));
-    let rows = told(&outlook);
+    let rows = summaries(&outlook);
     assert_eq!(rows.len(), 1, "{rows:?}");
     assert!(rows[0].0.contains("web: fake has orphaned resources"), "{rows:?}");
     assert!(outlook.is_stuck());
 
-    let blind = shape_seen_by_nobody();
+    let blind = unobserved_outlook();
     assert!(!blind.outstanding.is_empty() && !blind.is_stuck(), "{blind:?}");
 }
 
-fn shape_seen_by_nobody() -> Outlook {
+fn unobserved_outlook() -> Outlook {
     let shape = shape(&[("web", 1)]);
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::Dormant))]);
     let listing = Listing::Unknown(Redacted::new("no route"));
@@ -196,9 +189,9 @@ fn shape_seen_by_nobody() -> Outlook {
     seen(&state, &shape, at(2))
 }
 
-/// A job that was stopped after it ended well is not counted as ready: it is not wanted to run.
+/// A job that was stopped after it completed does not count as ready.
 #[test]
-fn never_more_are_ready_than_are_wanted() {
+fn ready_count_never_exceeds_the_desired_count() {
     let groups: [Gated<'_>; 2] =
         [("job", 2, GroupKind::Job, &[]), ("web", 1, GroupKind::Service, &[])];
     let shape = gated(1, "v1", &groups).expect("a shape");
@@ -214,17 +207,17 @@ fn never_more_are_ready_than_are_wanted() {
         let _verdict = state.fold(fact, at(1));
     }
     let counts = |shape: &ClusterShape| {
-        let stands = standing(&state, shape);
-        (stands.ready, stands.want)
+        let current = standing(&state, shape);
+        (current.ready, current.want)
     };
     assert_eq!(counts(&shape), (3, 3));
     assert_eq!(counts(&powered(&shape, "job", |power| power.switched(true))), (1, 1));
     assert_eq!(counts(&powered(&shape, "job", |p| p.switched_slot(1, true, 2))), (2, 2));
 }
 
-/// While what becomes of an update is decided and not folded, its group moves by itself; another one does not.
+/// The change is decided but not yet folded. Other groups are unaffected.
 #[test]
-fn a_group_whose_update_is_decided_moves_by_itself() {
+fn group_with_a_pending_update_change_is_not_stuck() {
     let old = shape(&[("db", 1), ("web", 2)]);
     let new = shape_with(2, &[("db", 1, "v1"), ("web", 2, "v2")], &policy(0, 1));
     let text = Redacted::new("five failures");
@@ -246,12 +239,14 @@ fn a_group_whose_update_is_decided_moves_by_itself() {
     for (group, change) in reconcile(&state, &new, at(1)).rollouts {
         let _begun = state.fold(Fact::Rollout { group, change }, at(1));
     }
-    assert!(of_web(&waits(&state)).contains(&WaitsFor::Others), "its turn comes after another's");
+    assert!(
+        of_web(&waits(&state)).contains(&WaitsFor::Others),
+        "it waits for another node's update"
+    );
 }
 
-/// A group of which nothing is wanted is not missed where its provider shows nothing.
 #[test]
-fn nothing_is_missed_where_nothing_is_wanted() {
+fn empty_group_ignores_an_unobserved_provider() {
     let empty = shape(&[("web", 0)]);
     let mut state = state([]);
     let listing = Listing::Unknown(Redacted::new("no route"));
@@ -262,9 +257,8 @@ fn nothing_is_missed_where_nothing_is_wanted() {
     assert_eq!(seen(&state, &shape(&[("web", 1)]), at(2)).outstanding.len(), 2);
 }
 
-/// What is alike is told once, with its number; what differs is told apart, as long as a person reads it.
 #[test]
-fn what_differs_is_told_apart_while_there_is_room() {
+fn equal_entries_are_merged_and_distinct_ones_listed_up_to_a_limit() {
     let most = u32::try_from(limits::OUTSTANDING_MAX).expect("few");
     for count in [2, most, most + 3] {
         let shape = shape(&[("web", count)]);
@@ -281,9 +275,8 @@ fn what_differs_is_told_apart_while_there_is_room() {
     }
 }
 
-/// What a provider holds beyond the records is told once, with its number.
 #[test]
-fn orphans_of_a_provider_are_counted() {
+fn orphans_are_counted_per_provider() {
     let shape = shape(&[("web", 1)]);
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::Dormant))]);
     let attempt = of(&state, "web-0").attempt;
@@ -293,16 +286,15 @@ fn orphans_of_a_provider_are_counted() {
     };
     let listing = Listing::Complete(vec![owned("web-0", attempt, "l-1"), stray(8), stray(9)]);
     let (provider, grace, asked_at) = (provider(), GRACE, at(1));
-    let _told =
+    let _logged =
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(1));
     let counts: Vec<_> =
         seen(&state, &shape, at(2)).outstanding.iter().map(|row| row.count).collect();
     assert_eq!(counts, [2]);
 }
 
-/// A job whose node serves is told once, whether or not it has a reason of its own.
 #[test]
-fn a_job_that_runs_is_told_once() {
+fn running_job_is_listed_once() {
     let job = gated(1, "v1", &[("task", 1, GroupKind::Job, &[])]).expect("a shape");
     for name in [StageName::HandedOff, StageName::Dormant] {
         let state = state([in_stage(&job, "task-0", stage(name))]);
@@ -311,16 +303,16 @@ fn a_job_that_runs_is_told_once() {
     }
 }
 
-/// Who rests as it is to be is not told, also while an update is paused; who is kept at another revision is.
 #[test]
-fn who_rests_in_a_pause_is_told_if_it_is_outdated() {
+fn stopped_node_in_a_paused_update_is_listed_only_if_outdated() {
     let (old, new) = (web(1, 3, "v1", &policy(0, 1)), web(2, 3, "v2", &policy(0, 1)));
     let off = powered(&new, "web", |power| power.switched(true));
     let target = new.group(&group("web")).expect("the group").revision;
     let patience = Millis::from_secs(60);
     let begin = RolloutChange::Begin { target, prior: None, reverts: false, patience };
-    let rests = |shape: &ClusterShape, text| in_stage(shape, text, stage(StageName::EndpointKnown));
-    let mut state = state([rests(&new, "web-0"), rests(&old, "web-1"), rests(&old, "web-2")]);
+    let stopped =
+        |shape: &ClusterShape, text| in_stage(shape, text, stage(StageName::EndpointKnown));
+    let mut state = state([stopped(&new, "web-0"), stopped(&old, "web-1"), stopped(&old, "web-2")]);
     let update = Fact::Rollout { group: group("web"), change: begin };
     for fact in [update, Fact::Paused(group("web"), true)] {
         let _verdict = state.fold(fact, T0);

@@ -1,4 +1,5 @@
-//! Reasons fact by fact: under which name an explanation tells what, with times that no two facts share (P7).
+//! The names and values of the facts in an explanation. Each fact gets a different time, so that a
+//! mix-up is noticed.
 
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind},
@@ -25,13 +26,13 @@ use crate::{
     },
 };
 
-fn told(state: &ClusterState, shape: &ClusterShape, name: &str) -> Explanation {
+fn explanation(state: &ClusterState, shape: &ClusterShape, name: &str) -> Explanation {
     let plan = reconcile(state, shape, at(1));
     let reason = plan.reasons.iter().find(|(s, _)| *s == slot(name)).map(|(_, reason)| reason);
     explain(&slot(name), reason, state, shape, at(1))
 }
 
-/// The facts of these names, in words.
+/// Formats the facts with these names.
 fn facts(explained: &Explanation, names: &[&str]) -> Vec<String> {
     let of = |name: &&str| explained.facts.iter().find(|(known, _)| known == name);
     names.iter().filter_map(of).map(|(name, known)| format!("{name}: {known}")).collect()
@@ -41,10 +42,8 @@ fn ms(after: u64) -> String {
     format!("{} ms", at(after).as_millis())
 }
 
-/// D7: what is not known of an effect is told from its beginning to the next look; what is tried again, with its last
-/// error.
 #[test]
-fn a_doubt_and_a_retry_are_told_in_full() {
+fn unknown_outcome_and_retry_list_their_facts() {
     let one = shape(&[("web", 1)]);
     let node = || in_stage(&one, "web-0", stage(StageName::EndpointKnown));
     let open = Ambiguity {
@@ -54,12 +53,12 @@ fn a_doubt_and_a_retry_are_told_in_full() {
         ..ambiguity(CommandKind::StartBootstrap, at(400))
     };
     let explained =
-        told(&state([with(node(), |r| r.ambiguity = Some(Box::new(open)))]), &one, "web-0");
+        explanation(&state([with(node(), |r| r.ambiguity = Some(Box::new(open)))]), &one, "web-0");
     let names = ["effect", "step", "unknown since", "inconclusive inspections", "next inspection"];
     let want = [
         "effect: StartBootstrap".to_owned(),
         "step: 7".to_owned(),
-        // No time of a record lies ahead of the clock by which it was read.
+        // A record's times are never later than the time at which it was restored.
         format!("unknown since: {}", ms(0)),
         "inconclusive inspections: 3".to_owned(),
         format!("next inspection: {}", ms(400)),
@@ -67,7 +66,7 @@ fn a_doubt_and_a_retry_are_told_in_full() {
     assert_eq!(facts(&explained, &names), want);
     let retry = Retry { tries: 2, at: at(700), message: Redacted::new("no answer") };
     let explained =
-        told(&state([with(node(), |r| r.retry = Some(Box::new(retry)))]), &one, "web-0");
+        explanation(&state([with(node(), |r| r.retry = Some(Box::new(retry)))]), &one, "web-0");
     let want = [
         "tries: 2".to_owned(),
         "last error: no answer".to_owned(),
@@ -76,9 +75,8 @@ fn a_doubt_and_a_retry_are_told_in_full() {
     assert_eq!(facts(&explained, &["tries", "last error", "next try"]), want);
 }
 
-/// R175: who waits in an update is told where that leads, when it fails and what has failed, and who stands beside.
 #[test]
-fn an_update_is_told_in_full() {
+fn update_lists_its_target_deadline_failure_and_candidate() {
     let target = web(2, 3, "v2", &policy(1, 0));
     let old = web(1, 3, "v1", &policy(1, 0));
     let node = |text: &str| in_stage(&old, text, stage(StageName::Dormant));
@@ -105,27 +103,25 @@ fn an_update_is_told_in_full() {
         format!("fails at: {}", ms(900)),
         "failed at: web-2: no such option".to_owned(),
     ];
-    assert_eq!(facts(&told(&state, &target, "web-1"), &names), want);
+    assert_eq!(facts(&explanation(&state, &target, "web-1"), &names), want);
     want.push("surge stage: bootstrap-running".to_owned());
-    assert_eq!(facts(&told(&state, &target, "web-0"), &names), want);
+    assert_eq!(facts(&explanation(&state, &target, "web-0"), &names), want);
 }
 
-/// The first index beyond the count is not wanted, the last one within is.
 #[test]
-fn who_is_wanted_is_told() {
+fn slot_is_desired_only_within_the_count() {
     let one = shape(&[("web", 1)]);
     let state = state(["web-0", "web-1"].map(|text| {
         let two = shape(&[("web", 2)]);
         in_stage(&two, text, stage(StageName::Dormant))
     }));
     for (text, wanted) in [("web-0", "wanted: yes"), ("web-1", "wanted: no")] {
-        assert_eq!(facts(&told(&state, &one, text), &["wanted"]), [wanted]);
+        assert_eq!(facts(&explanation(&state, &one, text), &["wanted"]), [wanted]);
     }
 }
 
-/// P6: what has to come first is named, with a command only where one leads on.
 #[test]
-fn what_has_to_come_first_is_named() {
+fn blockers_include_a_command_only_if_one_helps() {
     let blockers = |explained: &Explanation| {
         explained.blockers.iter().map(ToString::to_string).collect::<Vec<_>>()
     };
@@ -133,8 +129,8 @@ fn what_has_to_come_first_is_named() {
     let mut paused = state([in_stage(&one, "web-0", stage(StageName::New))]);
     let _sent = dispatch(&mut paused, "web-0", CommandKind::CreateLease, 1, at(0));
     let limited = FailureClass::RateLimited { retry_after: Millis::from_secs(30) };
-    let _told = reported(&mut paused, "web-0", 1, Err(definite(limited)), at(0));
-    assert_eq!(blockers(&told(&paused, &one, "web-0")), ["the rate limit of provider fake"]);
+    let _logged = reported(&mut paused, "web-0", 1, Err(definite(limited)), at(0));
+    assert_eq!(blockers(&explanation(&paused, &one, "web-0")), ["the rate limit of provider fake"]);
 
     let groups: [Gated<'_>; 2] = [
         ("db", 1, GroupKind::Service, &[]),
@@ -142,15 +138,14 @@ fn what_has_to_come_first_is_named() {
     ];
     let gate = gated(1, "v1", &groups).expect("a shape");
     let waits = state([in_stage(&gate, "web-0", stage(StageName::New))]);
-    assert_eq!(blockers(&told(&waits, &gate, "web-0")), ["db (0 of 1 ready)"]);
+    assert_eq!(blockers(&explanation(&waits, &gate, "web-0")), ["db (0 of 1 ready)"]);
     let off = powered(&gate, "db", |power: &DesiredRunState| power.switched(true));
     let led = ["db (0 of 1 ready, 1 stopped); levelhead start db"];
-    assert_eq!(blockers(&told(&waits, &off, "web-0")), led);
+    assert_eq!(blockers(&explanation(&waits, &off, "web-0")), led);
 }
 
-/// C4, D10: who takes the places of a group is named, those on their way out only where there are any.
 #[test]
-fn who_takes_the_places_is_named() {
+fn full_group_names_what_uses_its_room() {
     let two = shape(&[("web", 2)]);
     for going in [false, true] {
         let mut first = in_stage(&two, "web-0", stage(StageName::EndpointKnown));
@@ -163,8 +158,8 @@ fn who_takes_the_places_is_named() {
         let (listing, asked_at) = (Listing::Complete(vec![own, stray]), at(1));
         let fact =
             Fact::Listed { provider: provider(), listing, asked_at, grace: GRACE, fence: FENCE };
-        let _told = state.fold(fact, asked_at);
-        let explained = told(&state, &two, "web-1");
+        let _logged = state.fold(fact, asked_at);
+        let explained = explanation(&state, &two, "web-1");
         assert_eq!(explained.rung, "overshoot");
         let named: Vec<_> = explained.blockers.iter().map(ToString::to_string).collect();
         let mut want = vec!["the removal of orphan stray at provider fake".to_owned()];
@@ -173,9 +168,8 @@ fn who_takes_the_places_is_named() {
     }
 }
 
-/// R167: a group is held back by what it waits for while a node of it is still to run, and by nothing afterwards.
 #[test]
-fn a_group_that_runs_is_held_back_by_nothing() {
+fn gate_blocks_a_group_only_until_its_nodes_run() {
     let groups: [Gated<'_>; 2] = [
         ("db", 1, GroupKind::Service, &[]),
         ("web", 2, GroupKind::Service, &[("db", GateCondition::Ready)]),

@@ -1,5 +1,7 @@
-//! Reasons in full: whatever the combination of a record's axes, the explanation names every fact that its rung read
-//! (P7). What each rung must name is written down here by itself, from the record and not from the explanation.
+//! An explanation names every fact that the deciding rule read, for every combination of a record's
+//! fields.
+//!
+//! The expected facts are derived from the record, independently of the explanation.
 
 use std::collections::BTreeSet;
 
@@ -26,20 +28,20 @@ use crate::{
     },
 };
 
-/// A time as an explanation writes it without a face.
+/// Formats a time as an explanation does by default.
 fn ms(at: Timestamp) -> String {
     format!("{} ms", at.as_millis())
 }
 
-/// Everything that the rung read of a record: each must stand in the full text.
-fn read(rung: &Rule, record: &NodeRecord) -> Vec<String> {
+/// The facts that the rule read from the record. Each must appear in the full explanation.
+fn expected_facts(rule: &Rule, record: &NodeRecord) -> Vec<String> {
     let mut facts = vec![record.stage.name().as_str().to_owned(), ms(record.since)];
     facts.extend(record.deletion.map(|deletion| deletion.reason.as_str().to_owned()));
     let pending =
         record.pending.iter().flat_map(|p| [p.command.as_str().to_owned(), ms(p.deadline)]);
     let open = record.ambiguity.iter();
     let open = open.flat_map(|a| [a.command.as_str().to_owned(), ms(a.since), ms(a.look_at)]);
-    match rung {
+    match rule {
         Rule::Expire | Rule::EffectPending(_) => facts.extend(pending),
         Rule::Ambiguous(_) => facts.extend(open),
         Rule::Held(HoldCode::Unrecognised, why) => facts.push(why.to_string()),
@@ -55,7 +57,7 @@ fn read(rung: &Rule, record: &NodeRecord) -> Vec<String> {
         Rule::BeginDelete(DeleteReason::Failed) => facts.push(failed(record)),
         Rule::BeginDelete(DeleteReason::Replaced) => facts.push(record.revision.short()),
         Rule::BeginDelete(DeleteReason::Undesired) => facts.push("count".to_owned()),
-        Rule::Step(command) => facts.extend(of_step(*command, record)),
+        Rule::Step(command) => facts.extend(step_facts(*command, record)),
         Rule::Settle
         | Rule::Settling
         | Rule::Rest
@@ -89,7 +91,7 @@ fn read(rung: &Rule, record: &NodeRecord) -> Vec<String> {
         | Rule::Promote
         | Rule::CameBack(_)
         | Rule::AwaitProbe(..)
-        | Rule::GiveUp(_) => panic!("these need more than one record: {rung:?}"),
+        | Rule::GiveUp(_) => panic!("these need more than one record: {rule:?}"),
     }
     facts
 }
@@ -103,8 +105,8 @@ fn failed(record: &NodeRecord) -> String {
     failure.message.to_string()
 }
 
-/// What a step names: itself, its lease, and for a lease the room that there is.
-fn of_step(command: ActionKind, record: &NodeRecord) -> Vec<String> {
+/// The facts of a step: the step, its lease, and for a create the room in the group.
+fn step_facts(command: ActionKind, record: &NodeRecord) -> Vec<String> {
     let mut facts = vec![command.as_str().to_owned()];
     facts.extend(record.stage.lease().map(|lease| lease.id.to_string()));
     let room = ["count", "managed leases", "orphans"];
@@ -113,7 +115,7 @@ fn of_step(command: ActionKind, record: &NodeRecord) -> Vec<String> {
     facts
 }
 
-/// The times that the stage compares with.
+/// The deadlines that apply in the record's stage.
 fn times(record: &NodeRecord) -> Vec<String> {
     let timeouts = &record.policy.timeouts;
     match &record.stage {
@@ -128,11 +130,16 @@ fn times(record: &NodeRecord) -> Vec<String> {
         | NodeStage::SwactorJoined { .. }
         | NodeStage::Dormant { .. }
         | NodeStage::Failed { .. }
-        | NodeStage::Destroyed { .. } => panic!("nothing is waited for: {record:?}"),
+        | NodeStage::Destroyed { .. } => panic!("the stage has no deadline: {record:?}"),
     }
 }
 
-fn told(state: &ClusterState, shape: &ClusterShape, name: &str, now: Timestamp) -> Explanation {
+fn explanation(
+    state: &ClusterState,
+    shape: &ClusterShape,
+    name: &str,
+    now: Timestamp,
+) -> Explanation {
     let plan = reconcile(state, shape, now);
     let reason = plan.reasons.iter().find(|(s, _)| *s == slot(name)).map(|(_, reason)| reason);
     explain(&slot(name), reason, state, shape, now)
@@ -145,29 +152,28 @@ fn names(explained: &Explanation, facts: &[String]) {
     }
 }
 
-/// P7: over every combination of stage, wish, open effect, due time, retry, hold and deletion.
 #[test]
-fn every_slot_in_every_state_is_explained_in_full() {
-    let mut rungs: BTreeSet<&str> = BTreeSet::new();
+fn every_slot_state_is_fully_explained() {
+    let mut reached: BTreeSet<&str> = BTreeSet::new();
     for row in rows() {
         let (record, shape, now) = (row.record(), row.shape(), row.now());
         let state = state([record.clone()]);
         let plan = reconcile(&state, &shape, now);
         let reason = plan.reasons.first().map(|(_, reason)| reason);
         let explained = explain(&record.slot, reason, &state, &shape, now);
-        let rung = reason.map_or(Rule::Steady, |reason| reason.rung.clone());
-        rungs.insert(explained.rung);
-        assert_eq!(explained.rung, rung.name());
-        assert_eq!(explained.line, rung.to_string(), "the line is the reason's own");
-        names(&explained, &read(&rung, &record));
+        let rule = reason.map_or(Rule::Steady, |reason| reason.rung.clone());
+        reached.insert(explained.rung);
+        assert_eq!(explained.rung, rule.name());
+        assert_eq!(explained.line, rule.to_string(), "the summary line is the rule's text");
+        names(&explained, &expected_facts(&rule, &record));
         if let Some(until) = reason.and_then(|reason| reason.until) {
             assert_eq!(explained.due, Some(until));
             names(&explained, &[format!("due: {}", ms(until))]);
         }
-        let held = matches!(rung, Rule::Held(..));
+        let held = matches!(rule, Rule::Held(..));
         let command =
             explained.blockers.iter().any(|b| b.to_string().contains("levelhead release web-0"));
-        assert_eq!(held, command, "a hold names its way out (P6)");
+        assert_eq!(held, command, "a hold names its release command");
     }
     let many = [
         "ambiguous",
@@ -186,24 +192,22 @@ fn every_slot_in_every_state_is_explained_in_full() {
         "steady",
         "step",
     ];
-    for rung in many {
-        assert!(rungs.contains(rung), "{rung} comes up: {rungs:?}");
+    for rule in many {
+        assert!(reached.contains(rule), "{rule} is never reached: {reached:?}");
     }
 }
 
-/// P7: a slot without a record says what is wanted.
 #[test]
-fn a_slot_without_a_record_is_explained() {
+fn slot_without_a_record_is_explained() {
     let shape = shape(&[("web", 3)]);
-    let explained = told(&state([]), &shape, "web-2", at(0));
+    let explained = explanation(&state([]), &shape, "web-2", at(0));
     let facts = ["wanted: yes", "record: none", "count: 3"].map(str::to_owned);
     assert_eq!(explained.rung, "insert");
     names(&explained, &facts);
 }
 
-/// P7: backoff and waiting for an endpoint, with both of their ends.
 #[test]
-fn waiting_names_its_numbers_and_its_end() {
+fn backoff_and_endpoint_wait_show_their_numbers_and_deadline() {
     let shape = shape(&[("web", 1)]);
     let mut record = in_stage(
         &shape,
@@ -211,8 +215,8 @@ fn waiting_names_its_numbers_and_its_end() {
         NodeStage::Destroyed { at: at(0), failure: Some(failure(FailureClass::Workload)) },
     );
     (record.backoff.failures, record.backoff.not_before) = (2, Some(at(5_000)));
-    let explained = told(&state([record.clone()]), &shape, "web-0", at(1));
-    let mut facts = read(&Rule::Backoff { failures: 2, attempts: 5 }, &record);
+    let explained = explanation(&state([record.clone()]), &shape, "web-0", at(1));
+    let mut facts = expected_facts(&Rule::Backoff { failures: 2, attempts: 5 }, &record);
     facts.push("it broke".to_owned());
     names(&explained, &facts);
     assert_eq!((explained.rung, explained.due), ("backoff", Some(at(5_000))));
@@ -221,23 +225,22 @@ fn waiting_names_its_numbers_and_its_end() {
     if let NodeStage::LeaseCreated { probe_at, .. } = &mut record.stage {
         *probe_at = Some(at(2_000));
     }
-    let explained = told(&state([record.clone()]), &shape, "web-0", at(1));
+    let explained = explanation(&state([record.clone()]), &shape, "web-0", at(1));
     assert_eq!((explained.rung, explained.due), ("await-endpoint", Some(at(2_000))));
-    let mut facts = read(&Rule::AwaitEndpoint, &record);
+    let mut facts = expected_facts(&Rule::AwaitEndpoint, &record);
     facts.push(format!("next inspection: {}", ms(at(2_000))));
     names(&explained, &facts);
 
     let late = at(300_000);
     record.retry =
         Some(Box::new(Retry { tries: 1, at: at(9), message: Redacted::new("no answer") }));
-    let explained = told(&state([record.clone()]), &shape, "web-0", late);
+    let explained = explanation(&state([record.clone()]), &shape, "web-0", late);
     assert_eq!(explained.rung, "time-out");
-    names(&explained, &read(&Rule::TimeOut, &record));
+    names(&explained, &expected_facts(&Rule::TimeOut, &record));
 }
 
-/// P7: what a group, a provider and the width of a pass hold back names them.
 #[test]
-fn what_is_held_back_from_outside_names_it() {
+fn group_provider_and_parallelism_blockers_are_named() {
     let shape = shape(&[("web", 2)]);
     let new = |text: &str| in_stage(&shape, text, stage(StageName::New));
     let hold = Hold {
@@ -246,7 +249,7 @@ fn what_is_held_back_from_outside_names_it() {
         since: at(7),
     };
     let braked = ClusterState::restore([new("web-0")], [(group("web"), hold)], at(9));
-    let explained = told(&braked, &shape, "web-0", at(10));
+    let explained = explanation(&braked, &shape, "web-0", at(10));
     let facts = ["health.mass", "six of ten look broken", &ms(at(7)), "levelhead release web"];
     names(&explained, &facts.map(str::to_owned));
     assert_eq!(explained.rung, "group-held");
@@ -254,8 +257,8 @@ fn what_is_held_back_from_outside_names_it() {
     let mut paused = state([new("web-0")]);
     let _sent = dispatch(&mut paused, "web-0", CommandKind::CreateLease, 1, at(0));
     let limited = FailureClass::RateLimited { retry_after: Millis::from_secs(30) };
-    let _told = reported(&mut paused, "web-0", 1, Err(definite(limited)), at(0));
-    let explained = told(&paused, &shape, "web-0", at(1));
+    let _logged = reported(&mut paused, "web-0", 1, Err(definite(limited)), at(0));
+    let explained = explanation(&paused, &shape, "web-0", at(1));
     assert_eq!((explained.rung, explained.due), ("provider-paused", Some(at(30_000))));
     names(&explained, &["provider: fake".to_owned(), format!("paused until: {}", ms(at(30_000)))]);
 
@@ -268,9 +271,8 @@ fn what_is_held_back_from_outside_names_it() {
     names(&explained, &["provider: fake".to_owned()]);
 }
 
-/// P7, C4: one too many names who takes the place.
 #[test]
-fn an_overshoot_names_who_takes_the_place() {
+fn overshoot_names_the_orphan_that_uses_the_room() {
     let shape = shape(&[("web", 1)]);
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::New))]);
     let other = OwnedLease {
@@ -279,50 +281,52 @@ fn an_overshoot_names_who_takes_the_place() {
     };
     let (provider, grace, asked_at) = (provider(), GRACE, at(1));
     let listing = Listing::Complete(vec![other]);
-    let _told =
+    let _logged =
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(1));
-    let explained = told(&state, &shape, "web-0", at(2));
+    let explained = explanation(&state, &shape, "web-0", at(2));
     assert_eq!(explained.rung, "overshoot");
     let facts = ["count: 1", "managed leases: 0", "orphans: 1", "orphan stray at provider fake"];
     names(&explained, &facts.map(str::to_owned));
 }
 
-/// A retuned and a replaced node say what they are compared with.
 #[test]
-fn a_change_of_the_group_names_both_sides() {
+fn policy_and_revision_changes_show_both_sides() {
     let born = shape(&[("web", 1)]);
     let record = in_stage(&born, "web-0", stage(StageName::Dormant));
     let policy = reconciler_core::desired::Policy::default();
     let other = shape_with(2, &[("web", 1, "v2")], &policy);
-    let explained = told(&state([record.clone()]), &other, "web-0", at(0));
+    let explained = explanation(&state([record.clone()]), &other, "web-0", at(0));
     let wanted = other.group(&group("web")).expect("the group").revision.short();
     names(&explained, &[record.revision.short(), format!("wanted revision: {wanted}")]);
     let patient = reconciler_core::desired::Policy { stable: Millis::from_secs(99), ..policy };
-    let explained =
-        told(&state([record]), &shape_with(2, &[("web", 1, "v1")], &patient), "web-0", at(0));
+    let explained = explanation(
+        &state([record]),
+        &shape_with(2, &[("web", 1, "v1")], &patient),
+        "web-0",
+        at(0),
+    );
     assert_eq!(explained.rung, "retune");
 }
 
-/// P7: what a gate, an order of removal and power hold back names whom it waits for and what leads on.
 #[test]
-fn what_other_groups_hold_back_names_them() {
+fn gate_stop_order_and_run_state_blockers_are_named() {
     let groups: [Gated<'_>; 2] = [
         ("db", 1, GroupKind::Service, &[]),
         ("web", 2, GroupKind::Service, &[("db", GateCondition::Ready)]),
     ];
     let shape = gated(1, "v1", &groups).expect("a shape");
     let held = state([in_stage(&shape, "web-0", stage(StageName::New))]);
-    let explained = told(&held, &shape, "web-0", at(1));
+    let explained = explanation(&held, &shape, "web-0", at(1));
     assert_eq!((explained.rung, explained.due), ("gate", None));
     names(&explained, &["waits for: db (0 of 1 ready)".to_owned()]);
 
     let up = ["db-0", "web-0", "web-1"].map(|s| in_stage(&shape, s, stage(StageName::Dormant)));
-    let explained = told(&state(up.clone()), &shape.emptied(), "db-0", at(1));
+    let explained = explanation(&state(up.clone()), &shape.emptied(), "db-0", at(1));
     assert_eq!(explained.rung, "dependents");
     names(&explained, &["the nodes of web to stop".to_owned()]);
 
-    let anew = powered(&shape, "web", DesiredRunState::anew);
-    let explained = told(&state(up.clone()), &anew, "web-1", at(1));
+    let restarted = powered(&shape, "web", DesiredRunState::restarted);
+    let explained = explanation(&state(up.clone()), &restarted, "web-1", at(1));
     assert_eq!(explained.rung, "turn");
     names(
         &explained,
@@ -330,8 +334,8 @@ fn what_other_groups_hold_back_names_them() {
     );
 
     let off = powered(&shape, "web", |power| power.switched(true));
-    let rests = state([in_stage(&shape, "web-0", stage(StageName::EndpointKnown))]);
-    let explained = told(&rests, &off, "web-0", at(1));
+    let stopped = state([in_stage(&shape, "web-0", stage(StageName::EndpointKnown))]);
+    let explained = explanation(&stopped, &off, "web-0", at(1));
     assert_eq!(explained.rung, "off");
     names(&explained, &["power: off", "levelhead start web-0"].map(str::to_owned));
 }

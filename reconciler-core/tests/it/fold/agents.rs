@@ -1,4 +1,4 @@
-//! Agents: who is let in, what is kept of them, and what their silence decides, which is nothing.
+//! Agent admission and reports. A silent agent never changes a decision.
 
 use reconciler_core::{
     desired::{ClusterShape, HookPoint, JoinMode, NodeSpec, Policy, RunNodeGroupSpec},
@@ -36,7 +36,7 @@ fn record(state: &ClusterState) -> NodeRecord {
     of(state, "web-0").as_ref().clone()
 }
 
-fn hear(state: &mut ClusterState, news: AgentNews) -> Verdict {
+fn agent_event(state: &mut ClusterState, news: AgentNews) -> Verdict {
     let record = record(state);
     let session = record.stage.session().expect("a session");
     let (slot, attempt) = (record.slot, record.attempt);
@@ -50,9 +50,8 @@ fn report(state: &mut ClusterState, seq: u64, how: SessionStage) -> Verdict {
     state.fold(Fact::Session { slot, attempt, session, seq, stage: how }, T0)
 }
 
-/// R57: it joins once its agent was let in, said that the workload runs, and the settle time is over; not before.
 #[test]
-fn who_joins_by_an_agent_waits_for_its_word() {
+fn node_joins_after_its_agent_reports_and_the_settle_time_passes() {
     let shape = shape();
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let waits = |state: &ClusterState| {
@@ -61,72 +60,68 @@ fn who_joins_by_an_agent_waits_for_its_word() {
     };
     assert!(waits(&state));
     assert_eq!(report(&mut state, 1 << 33, SessionStage::Converged), Verdict::Applied);
-    assert!(waits(&state), "the word of nobody that was let in counts for nothing");
-    assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
+    assert!(waits(&state), "a report from an agent that was not admitted is ignored");
+    assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
     let plan = reconcile(&state, &shape, at(60_000));
     let moves: Vec<_> = plan.transitions.into_iter().map(|(_, transition)| transition).collect();
     assert_eq!(moves, [Transition::Settle]);
 }
 
-/// P7: whose agent is waited for is not said to have joined, nor when it will have; it is once that is known.
 #[test]
-fn nobody_says_when_a_node_joins_whose_agent_is_waited_for() {
+fn join_time_is_not_shown_while_the_agent_is_awaited() {
     let shape = shape();
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let names = |state: &ClusterState| {
         let plan = reconcile(state, &shape, T0);
         let reason = plan.reasons.iter().find(|(of, _)| *of == slot("web-0")).map(|(_, why)| why);
-        let told = explain(&slot("web-0"), reason, state, &shape, T0);
-        told.facts.into_iter().map(|(name, _)| name).collect::<Vec<_>>()
+        let reported = explain(&slot("web-0"), reason, state, &shape, T0);
+        reported.facts.into_iter().map(|(name, _)| name).collect::<Vec<_>>()
     };
     assert!(!names(&state).contains(&"joined at") && names(&state).contains(&"times out at"));
-    assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
+    assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
     assert!(!names(&state).contains(&"joined at"));
     assert_eq!(report(&mut state, 1 << 33, SessionStage::Converged), Verdict::Applied);
     assert!(names(&state).contains(&"joined at"));
 }
 
-/// A token lets the first one in that shows it, and nobody else in that session, however often it is shown.
 #[test]
-fn a_token_lets_one_agent_in() {
+fn token_admits_one_agent_per_session() {
     let shape = shape();
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let session = record(&state).stage.session().expect("a session");
     assert_eq!(record(&state).admits(SEAL, None, None), Admission::Welcome(session));
-    assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
+    assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
     for resumed in [None, Some(session)] {
         assert_eq!(record(&state).admits(SEAL, resumed, None), Admission::Welcome(session));
         assert!(matches!(record(&state).admits(OTHER, resumed, None), Admission::Refused(_)));
     }
-    assert_eq!(hear(&mut state, AgentNews::Joined(OTHER)), Verdict::Illegal);
+    assert_eq!(agent_event(&mut state, AgentNews::Joined(OTHER)), Verdict::Illegal);
     let later = SessionId::new(session.get() + 1);
-    // R196: the agent of an adopted workload has its number from a journal that is lost.
+    // The agent of an adopted workload got its session number from a journal that was lost.
     assert_eq!(record(&state).admits(SEAL, Some(later), None), Admission::Welcome(session));
     for (seal, resumed) in [(OTHER, later), (SEAL, SessionId::new(session.get() - 1))] {
         assert!(matches!(record(&state).admits(seal, Some(resumed), None), Admission::Refused(_)));
     }
 }
 
-/// Of two that show one token in the same moment one is let in, before anything of the other was folded.
 #[test]
-fn a_token_lets_one_agent_in_at_once() {
+fn token_admits_one_of_two_concurrent_agents() {
     let shape = shape();
     let state = state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let session = record(&state).stage.session().expect("a session");
-    let seated = Some((session, SEAL));
-    assert_eq!(record(&state).admits(SEAL, None, seated), Admission::Welcome(session));
-    assert!(matches!(record(&state).admits(OTHER, None, seated), Admission::Refused(_)));
+    let accepted = Some((session, SEAL));
+    assert_eq!(record(&state).admits(SEAL, None, accepted), Admission::Welcome(session));
+    assert!(matches!(record(&state).admits(OTHER, None, accepted), Admission::Refused(_)));
     let earlier = Some((SessionId::new(session.get() + 1), SEAL));
     assert_eq!(
         record(&state).admits(OTHER, None, earlier),
         Admission::Welcome(session),
-        "it is over"
+        "the session is over"
     );
 }
 
-/// What joins by no agent, and what has no workload, lets nobody in.
 #[test]
-fn an_attempt_without_a_session_lets_nobody_in() {
+fn attempt_without_an_agent_session_admits_no_agent() {
     let plain = web(1, &Policy::default());
     let running = state([in_stage(&plain, "web-0", stage(StageName::BootstrapRunning))]);
     assert!(matches!(record(&running).admits(SEAL, None, None), Admission::Refused(_)));
@@ -138,22 +133,22 @@ fn an_attempt_without_a_session_lets_nobody_in() {
     }
 }
 
-/// C9: a lost agent is noted once and decides nothing; one that is back is noted as well.
 #[test]
-fn a_lost_agent_decides_nothing() {
+fn lost_agent_is_logged_and_changes_no_decision() {
     let shape = shape();
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::Dormant))]);
-    assert_eq!(hear(&mut state, AgentNews::Lost), Verdict::Stale, "nobody was there");
-    assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
-    assert_eq!(hear(&mut state, AgentNews::Lost), Verdict::Applied);
-    assert_eq!(hear(&mut state, AgentNews::Lost), Verdict::Unchanged);
+    assert_eq!(agent_event(&mut state, AgentNews::Lost), Verdict::Stale, "no agent had joined");
+    assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
+    assert_eq!(agent_event(&mut state, AgentNews::Lost), Verdict::Applied);
+    assert_eq!(agent_event(&mut state, AgentNews::Lost), Verdict::Unchanged);
     let plan = reconcile(&state, &shape, at(3_600_000));
     assert!(plan.is_empty(), "{plan:?}");
-    assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
+    assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
     assert_eq!(record(&state).agent.expect("an agent").lost_since, None);
-    let told: Vec<_> = state.take_notes().into_iter().map(|note| note.what.to_string()).collect();
+    let reported: Vec<_> =
+        state.take_notes().into_iter().map(|note| note.what.to_string()).collect();
     assert_eq!(
-        told,
+        reported,
         [
             "the agent joined",
             "lost contact with the agent; the state of the workload is unknown",
@@ -162,11 +157,11 @@ fn a_lost_agent_decides_nothing() {
     );
 }
 
-/// What is under way, whether a workload that ends then ends because of it, and a record under it.
-type UnderWay = (&'static str, bool, fn(&mut NodeRecord));
+/// A name, whether an exit is expected in that situation, and the setup of the record.
+type Situation = (&'static str, bool, fn(&mut NodeRecord));
 
-/// What may be under way with an attempt whose workload ends.
-fn under_way() -> Vec<UnderWay> {
+/// The operations that may be in progress when a workload exits.
+fn situations() -> Vec<Situation> {
     const PRE_STOP: ActionKind = ActionKind::Hook(HookPoint::PreStop);
     vec![
         ("nothing", false, |_| {}),
@@ -197,21 +192,20 @@ fn under_way() -> Vec<UnderWay> {
     ]
 }
 
-/// R59, R138: the end that an agent tells of counts once, in its own session, of a workload that nobody ends; what it
-/// counts for it counts for as an exit that the provider saw, and what does not count changes nothing.
+/// It counts once, only in its own session, and like an exit that the provider saw.
 #[test]
-fn the_told_end_of_a_workload_counts_unless_it_is_being_stopped() {
+fn exit_reported_by_an_agent_counts_unless_the_workload_is_being_stopped() {
     use StageName::{BootstrapRunning, Dormant, HandedOff, SwactorJoined};
     let (shape, now) = (shape(), at(60_000));
     for name in StageName::ALL {
         let runs = [BootstrapRunning, SwactorJoined, HandedOff, Dormant].contains(&name);
-        for (what, stops, begin) in under_way() {
+        for (what, stops, begin) in situations() {
             let mut record = in_stage(&shape, "web-0", stage(name));
             begin(&mut record);
-            let told = record.exited_workload(SessionId::new(1));
+            let reported = record.exited_workload(SessionId::new(1));
             let counts = runs && !stops;
             assert_eq!(
-                told,
+                reported,
                 counts.then_some(&ProviderMetadata::default()),
                 "{name:?} under {what}"
             );
@@ -231,7 +225,11 @@ fn the_told_end_of_a_workload_counts_unless_it_is_being_stopped() {
             if counts {
                 assert_eq!(verdict, Verdict::Applied, "{name:?} under {what}");
                 assert_eq!(after.stage.name(), StageName::Failed, "{name:?} under {what}");
-                assert_eq!(after.exited_workload(SessionId::new(1)), None, "it is told once");
+                assert_eq!(
+                    after.exited_workload(SessionId::new(1)),
+                    None,
+                    "the exit is reported once"
+                );
             } else {
                 assert_eq!(verdict, Verdict::Unchanged, "{name:?} under {what}");
                 assert_eq!(after, before, "{name:?} under {what}");
@@ -240,13 +238,12 @@ fn the_told_end_of_a_workload_counts_unless_it_is_being_stopped() {
     }
 }
 
-/// D8: while its attempt goes, an agent that was let in may come back, and nobody new is let in.
 #[test]
-fn nobody_new_is_let_in_while_the_attempt_goes() {
+fn attempt_being_deleted_admits_only_its_known_agent() {
     let going = |agent: bool| {
         let mut state = state([in_stage(&shape(), "web-0", stage(StageName::BootstrapRunning))]);
         if agent {
-            assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
+            assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
         }
         let deletion = Some(Deletion { reason: DeleteReason::Undesired, since: T0 });
         with(record(&state), |record| record.deletion = deletion)
@@ -261,16 +258,15 @@ fn nobody_new_is_let_in_while_the_attempt_goes() {
     assert_eq!(going(true).admits(SEAL, Some(session), None), welcome);
 }
 
-/// D2: a plan takes it that every agent joins that is awaited, whether its node is yet to be made, waits for it, or has
-/// heard of it; also of a node that keeps joining by an agent because its update is paused.
+/// This includes a node that keeps its agent join mode because its update is paused.
 #[test]
-fn a_plan_takes_it_that_agents_join() {
+fn plan_assumes_that_agents_join() {
     const RUNS: StageName = StageName::BootstrapRunning;
     let shape = shape();
     let node = |name: StageName, joined: bool| {
         let mut state = state([in_stage(&shape, "web-0", stage(name))]);
         if joined {
-            assert_eq!(hear(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
+            assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
         }
         state
     };
@@ -278,7 +274,7 @@ fn a_plan_takes_it_that_agents_join() {
     let target = other.group(&group("web")).expect("the group").revision;
     let patience = Millis::from_secs(60);
     let begin = RolloutChange::Begin { target, prior: None, reverts: false, patience };
-    // Who waits from the beginning is seen at once, who comes to wait only later.
+    // One node waits for its agent from the start, the other only later in the plan.
     let mut paused = node(StageName::EndpointKnown, false);
     for fact in
         [Fact::Rollout { group: group("web"), change: begin }, Fact::Paused(group("web"), true)]
@@ -299,22 +295,21 @@ fn a_plan_takes_it_that_agents_join() {
     }
 }
 
-/// P7: who does not join in time is told with what it wrote last, if that is of this very session.
 #[test]
-fn who_never_joins_is_quoted() {
+fn join_timeout_quotes_the_last_output_of_its_session() {
     let shape = shape();
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let one = record(&state);
-    let (session, until) = one.awaits_log_tail().expect("nothing is known of what it wrote");
+    let (session, until) = one.awaits_log_tail().expect("its last output is still unknown");
     assert_eq!(until, one.since.after(one.policy.timeouts.bootstrap));
-    let say = |state: &mut ClusterState, session, text: &str| {
+    let log_tail = |state: &mut ClusterState, session, text: &str| {
         let (slot, attempt, tail) = (one.slot.clone(), one.attempt, Redacted::new(text));
         state.fold(Fact::Said { slot, attempt, session, tail }, T0)
     };
-    assert_eq!(say(&mut state, session.next(), "of another one"), Verdict::Stale);
+    assert_eq!(log_tail(&mut state, session.next(), "of another one"), Verdict::Stale);
     let words = "the driver cannot be reached";
-    assert_eq!(say(&mut state, session, words), Verdict::Applied);
-    assert_eq!(say(&mut state, session, words), Verdict::Unchanged);
+    assert_eq!(log_tail(&mut state, session, words), Verdict::Applied);
+    assert_eq!(log_tail(&mut state, session, words), Verdict::Unchanged);
     assert_eq!(record(&state).awaits_log_tail(), None);
     let plan = reconcile(&state, &shape, until);
     assert_eq!(plan.transitions, [(slot("web-0"), Transition::TimeOut)]);
@@ -323,12 +318,11 @@ fn who_never_joins_is_quoted() {
     assert_eq!(state.fold(decided, until), Verdict::Applied);
     let NodeStage::Failed { failure, .. } = record(&state).stage else { panic!("it failed") };
     assert_eq!(failure.message.as_str(), format!("it did not join in time; last output: {words}"));
-    assert_eq!(say(&mut state, session, "too late"), Verdict::Unchanged);
+    assert_eq!(log_tail(&mut state, session, "too late"), Verdict::Unchanged);
 }
 
-/// C9: an agent is missed if it is lost and is that of the present workload.
 #[test]
-fn only_the_lost_agent_of_the_present_session_is_missed() {
+fn only_the_current_sessions_agent_counts_as_lost() {
     let rows = [
         ("", false),
         ("agent=2", false),

@@ -1,5 +1,5 @@
-//! What a fold takes and refuses at its exact bounds: transitions out of place, looks and listings at the moment at
-//! which they begin to count (R55, R57, R67, C1, C3, D6, D8).
+//! Boundary cases of the fold: illegal transitions, and inspections and listings at the exact time
+//! from which they count.
 
 use reconciler_core::{
     desired::Policy,
@@ -20,8 +20,9 @@ use crate::{
     properties::invariants::records,
     support::{
         builders::{
-            FENCE, ambiguity, ambiguous, at, dispatch, in_stage, lease, looked, of, owned, pending,
-            present, provider, reported, session, shape, shape_with, slot, stage, state, with,
+            FENCE, ambiguity, ambiguous, at, dispatch, in_stage, inspected, lease, of, owned,
+            pending, present, provider, reported, session, shape, shape_with, slot, stage, state,
+            with,
         },
         world::GRACE,
     },
@@ -46,9 +47,8 @@ fn decided(state: &mut ClusterState, transition: Transition) -> Verdict {
     state.fold(Fact::Decided { slot: slot(SLOT), transition }, at(1))
 }
 
-/// R15: what is out of place is refused, and changes nothing.
 #[test]
-fn a_transition_out_of_place_is_illegal() {
+fn illegal_transition_is_rejected_and_changes_nothing() {
     let other = shape_with(2, &[("web", 1, "v2")], &Policy::default());
     let group = other.groups().next().expect("a group").clone();
     let spec = other.stamp(&group, slot(SLOT), other.generation, AttemptOrdinal::new(7));
@@ -76,7 +76,7 @@ fn a_transition_out_of_place_is_illegal() {
             Transition::MarkDestroyed,
         ),
         ("destroyed with a lease", going(StageName::EndpointKnown), Transition::MarkDestroyed),
-        ("begun anew while it lives", node(StageName::Dormant), Transition::Restart(spec)),
+        ("a live attempt restarted", node(StageName::Dormant), Transition::Restart(spec)),
     ];
     for (what, record, transition) in table {
         let mut state = state([record]);
@@ -87,9 +87,8 @@ fn a_transition_out_of_place_is_illegal() {
     }
 }
 
-/// Each change of a stage is told, once, with both of its ends; what stays in its stage is told of none.
 #[test]
-fn a_change_of_stage_is_told_with_both_ends() {
+fn stage_change_is_logged_once_with_both_stages() {
     let stages = |state: &mut ClusterState| -> Vec<EventKind> {
         let notes = state.take_notes().into_iter().map(|note| note.what);
         notes.filter(|what| matches!(what, EventKind::Stage { .. })).collect()
@@ -98,43 +97,40 @@ fn a_change_of_stage_is_told_with_both_ends() {
     assert_eq!(decided(&mut moved, Transition::Settle), Verdict::Applied);
     let (from, to) = (Some(StageName::BootstrapRunning), StageName::SwactorJoined);
     assert_eq!(stages(&mut moved), [EventKind::Stage { from, to }]);
-    // What is left of a failed attempt gets less, and stays failed.
+    // Cleanup reduces what remains of a failed attempt, but its stage stays `Failed`.
     let failed = with(node(StageName::Failed), |r| r.deletion = going(StageName::New).deletion);
     let mut stays = state([failed]);
-    let gone = looked(&mut stays, SLOT, Inspection::Absent, at(1));
+    let gone = inspected(&mut stays, SLOT, Inspection::Absent, at(1));
     assert_eq!((gone, of(&stays, SLOT).stage.lease()), (Verdict::Applied, None));
     assert_eq!(stages(&mut stays), []);
 }
 
-/// R55, R56: a session is heard only by its own number, and only further on.
 #[test]
-fn another_session_is_not_heard() {
+fn session_report_needs_the_current_session_and_a_higher_sequence() {
     for (id, seq) in [(2, 9), (1, 0), (2, 0)] {
         let mut state = state([node(StageName::BootstrapRunning)]);
         let before = records(&state);
         let (attempt, session) = (of(&state, SLOT).attempt, SessionId::new(id));
-        let told = SessionStage::Converged;
-        let fact = Fact::Session { slot: slot(SLOT), attempt, session, seq, stage: told };
+        let converged = SessionStage::Converged;
+        let fact = Fact::Session { slot: slot(SLOT), attempt, session, seq, stage: converged };
         assert_eq!(state.fold(fact, at(1)), Verdict::Stale, "{id} {seq}");
         assert_eq!(records(&state), before);
     }
 }
 
-/// C3: as old as a thing may stay invisible, a node that a look lacks is gone at the first look.
 #[test]
-fn a_look_counts_from_the_very_moment() {
+fn absence_counts_exactly_from_the_end_of_the_visibility_grace() {
     for (now, gone) in [(4_999, false), (5_000, true)] {
         let mut state = state([node(StageName::LeaseCreated)]);
         let _sent = dispatch(&mut state, SLOT, CommandKind::LookupEndpoint, 1, at(0));
         let _open = reported(&mut state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(1));
-        let _seen = looked(&mut state, SLOT, Inspection::Absent, at(now));
+        let _seen = inspected(&mut state, SLOT, Inspection::Absent, at(now));
         assert_eq!(of(&state, SLOT).stage.lease().is_none(), gone, "{now}");
     }
 }
 
-/// D8: where all is to go, an absence is what a cleanup was for, and no failure of anything else.
 #[test]
-fn an_absence_ends_a_cleanup_well() {
+fn absence_during_deletion_is_not_a_failure() {
     let table = [
         (CommandKind::CancelBootstrap, StepEnd::Verified),
         (CommandKind::DestroyLease, StepEnd::Verified),
@@ -144,28 +140,28 @@ fn an_absence_ends_a_cleanup_well() {
         let open = Some(ambiguity(kind, at(0)));
         let mut state =
             state([with(going(StageName::HandedOff), |r| r.ambiguity = open.map(Box::new))]);
-        let _seen = looked(&mut state, SLOT, Inspection::Absent, at(100_000));
+        let _seen = inspected(&mut state, SLOT, Inspection::Absent, at(100_000));
         let ends: Vec<_> = state.take_settled().iter().map(|settled| settled.end).collect();
         assert_eq!(ends, [end], "{kind:?}");
         let record = of(&state, SLOT);
         assert_eq!((record.stage.name(), record.backoff.failures), (StageName::New, 0), "{kind:?}");
     }
-    // Nor is one of what failed before, or of what goes anyway, while nothing is open.
+    // Nor is it a failure for an idle attempt that has already failed or is being deleted.
     for (record, name) in [
         (going(StageName::HandedOff), StageName::New),
         (node(StageName::Failed), StageName::Failed),
     ] {
         let mut state = state([record]);
-        let _seen = looked(&mut state, SLOT, Inspection::Absent, at(100_000));
+        let _seen = inspected(&mut state, SLOT, Inspection::Absent, at(100_000));
         let record = of(&state, SLOT);
         assert_eq!((record.stage.name(), record.backoff.failures), (name, 0));
         assert_eq!(record.stage.lease(), None);
     }
-    // A stop of what is to stay is another matter: its lease went, and so it failed.
+    // A node that is only being stopped should keep its lease, so losing it is a failure.
     let open = Some(ambiguity(CommandKind::CancelBootstrap, at(0)));
     let mut stopped =
         state([with(node(StageName::HandedOff), |r| r.ambiguity = open.map(Box::new))]);
-    let _seen = looked(&mut stopped, SLOT, Inspection::Absent, at(100_000));
+    let _seen = inspected(&mut stopped, SLOT, Inspection::Absent, at(100_000));
     assert_eq!(of(&stopped, SLOT).stage.name(), StageName::Failed);
 }
 
@@ -174,9 +170,8 @@ fn listed(state: &mut ClusterState, listing: Listing, now: u64) -> Verdict {
     state.fold(Fact::Listed { provider, listing, asked_at, grace: GRACE, fence: FENCE }, asked_at)
 }
 
-/// C1: of what is on its way or unknown a listing that lacks it says nothing.
 #[test]
-fn a_listing_says_nothing_of_what_is_open() {
+fn listing_does_not_mark_pending_or_ambiguous_attempts_missing() {
     let kind = ActionKind::from(CommandKind::CancelBootstrap);
     let sent = with(node(StageName::Dormant), |r| r.pending = Some(pending(kind, 1, at(900_000))));
     let open = with(node(StageName::Dormant), |r| {
@@ -189,9 +184,9 @@ fn a_listing_says_nothing_of_what_is_open() {
     }
 }
 
-/// C1: trouble that is told again is no news; that a part is shown now, or nothing any more, is.
+/// A change between a partial and a failed listing is logged.
 #[test]
-fn the_same_trouble_is_no_news() {
+fn repeated_listing_error_is_not_logged_again() {
     let mut state = state([node(StageName::Dormant)]);
     let why = || Redacted::new("status 503");
     let (nothing, part) = (|| Listing::Unknown(why()), || Listing::Partial(Vec::new(), why()));
@@ -210,9 +205,8 @@ fn running() -> WorkloadState {
     WorkloadState::Running { workload: ProviderMetadata::default() }
 }
 
-/// R103: a session that may have been closed, and surely was not, is tried three times, as one that was refused.
 #[test]
-fn a_session_in_doubt_is_closed_in_three_tries() {
+fn ambiguous_session_close_is_tried_three_times() {
     let mut state = state([node(StageName::SwactorJoined)]);
     let kind = CommandKind::BootstrapConvergenceObserved;
     for step in 1..=3 {
@@ -221,7 +215,7 @@ fn a_session_in_doubt_is_closed_in_three_tries() {
         let _sent = dispatch(&mut state, SLOT, kind, step, now);
         let lost = Err(ambiguous(FailureClass::TimedOut));
         let _open = reported(&mut state, SLOT, step, lost, now);
-        let _seen = looked(&mut state, SLOT, present("l-1", running()), now);
+        let _seen = inspected(&mut state, SLOT, present("l-1", running()), now);
     }
     let remains = Remains::Session { lease: lease("l-1"), session: session(1) };
     let record = of(&state, SLOT);
@@ -229,9 +223,9 @@ fn a_session_in_doubt_is_closed_in_three_tries() {
     assert_eq!(*left, remains);
 }
 
-/// D7: what a look shows of the workload says whether a stop took effect, and of a start of what goes it charges nothing.
+/// A start that had no effect is not charged to a node that is being deleted.
 #[test]
-fn a_look_says_whether_an_effect_was_had() {
+fn inspection_resolves_an_ambiguous_stop_or_start() {
     let table = [
         (CommandKind::CancelBootstrap, running(), StepEnd::NoEffect),
         (CommandKind::CancelBootstrap, exited(), StepEnd::Verified),
@@ -242,7 +236,7 @@ fn a_look_says_whether_an_effect_was_had() {
         let starts = kind == CommandKind::StartBootstrap;
         let name = if starts { StageName::EndpointKnown } else { StageName::HandedOff };
         let mut state = state([with(going(name), |r| r.ambiguity = open.map(Box::new))]);
-        let _seen = looked(&mut state, SLOT, present("l-1", workload), at(100_000));
+        let _seen = inspected(&mut state, SLOT, present("l-1", workload), at(100_000));
         let ends: Vec<_> = state.take_settled().iter().map(|settled| settled.end).collect();
         assert_eq!(ends, [end], "{kind:?}");
         let record = of(&state, SLOT);
@@ -255,9 +249,8 @@ fn since(ms: u64, record: NodeRecord) -> NodeRecord {
     with(record, |r| r.since = at(ms))
 }
 
-/// C2, C3: what is there is taken over, if it was looked for or the record is older than the listing.
 #[test]
-fn a_lease_that_shows_up_is_taken_over() {
+fn lease_is_adopted_if_inspected_or_listed_after_the_record_was_created() {
     let open = || Some(ambiguity(CommandKind::CreateLease, at(0)));
     let sought = with(node(StageName::LeaseRequested), |r| r.ambiguity = open().map(Box::new));
     let table = [
@@ -281,9 +274,8 @@ fn listed_at(state: &mut ClusterState, owned: OwnedLease, asked: u64, now: u64) 
     state.fold(fact, at(now))
 }
 
-/// C4: what was taken down after the listing was asked for is none that nobody accounts for.
 #[test]
-fn a_listing_from_before_makes_no_orphan() {
+fn stale_listing_does_not_turn_a_destroyed_lease_into_an_orphan() {
     for (since_ms, orphans) in [(5, 1), (10, 0), (15, 0)] {
         let gone = since(since_ms, node(StageName::Destroyed));
         let mut state = ClusterState::restore([gone], [], at(16));
@@ -294,9 +286,8 @@ fn a_listing_from_before_makes_no_orphan() {
     }
 }
 
-/// C9: a suspicion is cleared by a workload that was seen to run since, and by nothing else that a listing shows.
 #[test]
-fn a_suspicion_ends_with_what_was_seen_since() {
+fn suspicion_is_cleared_only_by_a_later_running_workload() {
     let suspect = |ms: u64, record| with(since(ms, record), |r| r.suspect_since = Some(at(0)));
     let dormant = || node(StageName::Dormant);
     let stop = || ambiguity(CommandKind::CancelBootstrap, at(900_000));
@@ -315,7 +306,7 @@ fn a_suspicion_ends_with_what_was_seen_since() {
         let _verdict = listed_at(&mut state, owned, 10, 20);
         let record = of(&state, SLOT);
         assert_eq!(record.suspect_since.is_some(), suspected, "{n}");
-        assert_eq!(record.ambiguity.is_some(), is_open, "{n}: a listing decides no stop");
+        assert_eq!(record.ambiguity.is_some(), is_open, "{n}: a listing does not resolve a stop");
         assert_eq!(record.stage.name(), StageName::Dormant, "{n}");
     }
 }

@@ -1,6 +1,6 @@
-//! Folding what became of an effect: R53, R54, R59, R65 to R70, D7, D8, C2, C5, C7.
+//! Folding the results of effects.
 //!
-//! What a failure does to the attempts that follow stands in `fold_failures`.
+//! See `failures` for how a failure affects later attempts.
 
 use reconciler_core::{
     effect::{CommandKind, EffectOutcome, FailureClass, Inspection, WorkloadState},
@@ -16,7 +16,7 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    ambiguous, at, command, definite, dispatch, in_stage, lease, looked, of, present, report,
+    ambiguous, at, command, definite, dispatch, in_stage, inspected, lease, of, present, report,
     reported, shape, slot, stage, state,
 };
 
@@ -26,15 +26,15 @@ fn at_stage(name: StageName) -> ClusterState {
     state([in_stage(&shape(&[("web", 1)]), SLOT, stage(name))])
 }
 
-/// A state with `kind` on its way from `name` as step 1.
-fn flying(name: StageName, kind: CommandKind) -> ClusterState {
+/// A state in stage `name` with `kind` in flight as step 1.
+fn with_pending(name: StageName, kind: CommandKind) -> ClusterState {
     let mut state = at_stage(name);
     assert_eq!(dispatch(&mut state, SLOT, kind, 1, at(0)), Verdict::Applied);
     state
 }
 
 fn creating() -> ClusterState {
-    flying(StageName::New, CommandKind::CreateLease)
+    with_pending(StageName::New, CommandKind::CreateLease)
 }
 
 fn leased(endpoint: Option<Endpoint>) -> EffectOutcome {
@@ -55,9 +55,8 @@ fn delete(state: &mut ClusterState, now: u64) {
     assert_eq!(state.fold(fact, at(now)), Verdict::Applied);
 }
 
-/// R53: a lease is folded with and without its endpoint.
 #[test]
-fn a_lease_is_folded_with_and_without_endpoint() {
+fn lease_is_folded_with_and_without_an_endpoint() {
     for endpoint in [None, Some(Endpoint::default())] {
         let mut state = creating();
         assert_eq!(stage_of(&state), StageName::LeaseRequested);
@@ -69,10 +68,9 @@ fn a_lease_is_folded_with_and_without_endpoint() {
     }
 }
 
-/// R54: an endpoint that is not known yet is a probe, not a failure.
 #[test]
-fn an_endpoint_that_is_not_ready_is_probed_for() {
-    let mut state = flying(StageName::LeaseCreated, CommandKind::LookupEndpoint);
+fn endpoint_that_is_not_ready_is_polled_and_not_a_failure() {
+    let mut state = with_pending(StageName::LeaseCreated, CommandKind::LookupEndpoint);
     let _applied = reported(&mut state, SLOT, 1, Ok(EffectOutcome::Endpoint(None)), at(10));
     let record = of(&state, SLOT);
     assert_eq!((record.backoff.failures, record.retry.is_none()), (0, true));
@@ -85,7 +83,6 @@ fn an_endpoint_that_is_not_ready_is_probed_for() {
     assert_eq!(command(&plan), Some(CommandKind::LookupEndpoint));
 }
 
-/// R59: facts of another attempt or step change nothing.
 #[test]
 fn facts_of_another_attempt_or_step_are_stale() {
     let mut state = creating();
@@ -98,9 +95,9 @@ fn facts_of_another_attempt_or_step_are_stale() {
     assert_eq!(stage_of(&state), StageName::LeaseRequested);
 }
 
-/// R66: one effect at a time; a second dispatch and a repeated report change nothing.
+/// A second dispatch and a repeated report change nothing.
 #[test]
-fn a_slot_has_one_effect_at_a_time() {
+fn slot_has_one_effect_at_a_time() {
     let mut state = creating();
     let second = dispatch(&mut state, SLOT, CommandKind::CreateLease, 2, at(1));
     assert_eq!(second, Verdict::Illegal);
@@ -111,9 +108,8 @@ fn a_slot_has_one_effect_at_a_time() {
     assert_eq!(of(&state, SLOT), after);
 }
 
-/// R67: after its deadline an effect is of unknown outcome, and its late result is dropped.
 #[test]
-fn a_result_after_the_deadline_is_dropped() {
+fn result_after_the_deadline_is_dropped() {
     let mut state = creating();
     let late = report(&state, SLOT, 1, Ok(leased(None)));
     let fact = Fact::Decided { slot: slot(SLOT), transition: Transition::Expire };
@@ -122,12 +118,12 @@ fn a_result_after_the_deadline_is_dropped() {
     assert_eq!(stage_of(&state), StageName::LeaseRequested);
     assert_eq!(ends(&mut state), [StepEnd::Ambiguous]);
     let plan = reconcile(&state, &shape(&[("web", 1)]), at(120_000));
-    assert!(plan.is_empty() && plan.looks == [slot(SLOT)], "it is looked for, not repeated");
+    assert!(plan.is_empty() && plan.looks == [slot(SLOT)], "the effect is inspected, not repeated");
 }
 
-/// R68, C2: an ambiguous create is adopted when it is seen, and never requested twice, also while deleting.
+/// This also holds during a deletion.
 #[test]
-fn an_ambiguous_create_is_adopted() {
+fn ambiguous_create_is_adopted_and_never_sent_twice() {
     for deleting in [false, true] {
         let mut state = creating();
         let _applied = reported(&mut state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(1));
@@ -136,7 +132,7 @@ fn an_ambiguous_create_is_adopted() {
         }
         let plan = reconcile(&state, &shape(&[("web", 1)]), at(3));
         assert!(plan.is_empty(), "nothing before the outcome is known: {plan:?}");
-        let _adopted = looked(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(4));
+        let _adopted = inspected(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(4));
         assert_eq!(stage_of(&state), StageName::LeaseCreated);
         let plan = reconcile(&state, &shape(&[("web", 1)]), at(5));
         let next = if deleting { CommandKind::DestroyLease } else { CommandKind::LookupEndpoint };
@@ -145,38 +141,40 @@ fn an_ambiguous_create_is_adopted() {
     }
 }
 
-/// C2, C3: that a create did not happen needs two looks as far apart as a thing may stay invisible.
+/// The proof takes two inspections, a visibility grace apart.
 #[test]
-fn an_ambiguous_create_is_repeated_only_after_proof() {
+fn ambiguous_create_is_retried_only_after_absence_is_proven() {
     let mut state = creating();
     let _applied = reported(&mut state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(0));
     for now in [0, 4_999] {
-        let _open = looked(&mut state, SLOT, Inspection::Absent, at(now));
-        assert_eq!(stage_of(&state), StageName::LeaseRequested, "a young absence proves nothing");
+        let _open = inspected(&mut state, SLOT, Inspection::Absent, at(now));
+        assert_eq!(
+            stage_of(&state),
+            StageName::LeaseRequested,
+            "absence within the visibility grace proves nothing"
+        );
         assert_eq!(of(&state, SLOT).ambiguity.as_ref().map(|a| a.look_at), Some(at(5_000)));
     }
     let before = of(&state, SLOT).attempt;
-    let _proof = looked(&mut state, SLOT, Inspection::Absent, at(5_000));
+    let _proof = inspected(&mut state, SLOT, Inspection::Absent, at(5_000));
     let record = of(&state, SLOT);
     assert_eq!((record.stage.name(), record.attempt), (StageName::New, before), "the same key");
     assert_eq!(record.backoff.failures, 1);
 }
 
-/// A lease that comes to light after its absence seemed proven is taken over, not made again.
 #[test]
-fn a_create_that_comes_to_light_late_is_adopted() {
+fn lease_that_appears_after_proven_absence_is_adopted() {
     let mut state = at_stage(StageName::New);
-    let verdict = looked(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(9));
+    let verdict = inspected(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(9));
     assert_eq!((verdict, stage_of(&state)), (Verdict::Applied, StageName::LeaseCreated));
-    let told = state.take_notes().into_iter().map(|note| note.what);
+    let events = state.take_notes().into_iter().map(|note| note.what);
     assert!(
-        told.into_iter().any(|what| what == EventKind::Adopted(CommandKind::CreateLease.into()))
+        events.into_iter().any(|what| what == EventKind::Adopted(CommandKind::CreateLease.into()))
     );
 }
 
-/// R65: a definite failure clears the effect, fails the attempt and sets the time of the next.
 #[test]
-fn a_definite_failure_fails_the_attempt() {
+fn definite_failure_fails_the_attempt_and_starts_the_backoff() {
     let mut state = creating();
     let _applied = reported(&mut state, SLOT, 1, Err(definite(FailureClass::Capacity)), at(1));
     let record = of(&state, SLOT);
@@ -185,22 +183,24 @@ fn a_definite_failure_fails_the_attempt() {
     assert_eq!(ends(&mut state), [StepEnd::NoEffect]);
 }
 
-/// No lost lease: what failed after its lease was given is cleaned up before anything new begins.
 #[test]
-fn a_failed_start_keeps_its_lease_for_cleanup() {
-    let mut state = flying(StageName::EndpointKnown, CommandKind::StartBootstrap);
+fn failed_start_keeps_its_lease_for_cleanup() {
+    let mut state = with_pending(StageName::EndpointKnown, CommandKind::StartBootstrap);
     let _applied = reported(&mut state, SLOT, 1, Err(definite(FailureClass::Workload)), at(1));
     let record = of(&state, SLOT);
     assert_eq!(record.stage.lease(), Some(&lease("l-1")));
     delete(&mut state, 2);
     let plan = reconcile(&state, &shape(&[("web", 1)]), at(2));
-    assert_eq!(command(&plan), Some(CommandKind::DestroyLease), "cleanup waits for no backoff");
+    assert_eq!(
+        command(&plan),
+        Some(CommandKind::DestroyLease),
+        "cleanup does not wait for the backoff"
+    );
 }
 
-/// D13: a crash is a definite failure; what a look behind it shows is cleaned up, and where nothing could be seen
-/// the outcome is unknown.
+/// A crash is a definite failure, unless the inspection that follows it fails too.
 #[test]
-fn a_lease_that_a_crash_left_is_not_forgotten() {
+fn lease_left_by_a_provider_crash_is_cleaned_up() {
     let crashed = |look: Inspection| {
         let mut state = creating();
         let mut report = report(&state, SLOT, 1, Err(definite(FailureClass::Crashed)));
@@ -221,14 +221,13 @@ fn a_lease_that_a_crash_left_is_not_forgotten() {
     assert!(of(&unseen, SLOT).ambiguity.is_some());
 }
 
-/// R189: what a controller that stops took back before it began is charged to nobody, and asked for again.
 #[test]
-fn an_effect_that_was_taken_back_charges_nothing() {
+fn effect_cancelled_before_it_began_is_retried_without_penalty() {
     let withdrawn = || Err(definite(FailureClass::Withdrawn));
     let mut state = creating();
     let _applied = reported(&mut state, SLOT, 1, withdrawn(), at(1));
     assert_eq!(stage_of(&state), StageName::New);
-    let mut going = flying(StageName::EndpointKnown, CommandKind::StartBootstrap);
+    let mut going = with_pending(StageName::EndpointKnown, CommandKind::StartBootstrap);
     let _applied = reported(&mut going, SLOT, 1, withdrawn(), at(1));
     assert_eq!(stage_of(&going), StageName::EndpointKnown);
     for mut state in [state, going] {
@@ -241,9 +240,8 @@ fn an_effect_that_was_taken_back_charges_nothing() {
     }
 }
 
-/// D8, C5: a destroy is over only when the absence was seen.
 #[test]
-fn a_destroy_needs_the_absence_to_be_seen() {
+fn destroy_completes_only_when_absence_is_observed() {
     let destroying = || {
         let mut state = at_stage(StageName::EndpointKnown);
         delete(&mut state, 0);
@@ -262,16 +260,15 @@ fn a_destroy_needs_the_absence_to_be_seen() {
 
     let mut unseen = after(None);
     assert!(of(&unseen, SLOT).stage.lease().is_some() && of(&unseen, SLOT).ambiguity.is_some());
-    let _seen = looked(&mut unseen, SLOT, Inspection::Absent, at(6_000));
+    let _seen = inspected(&mut unseen, SLOT, Inspection::Absent, at(6_000));
     assert!(of(&unseen, SLOT).stage.lease().is_none());
 
     let still = after(Some(present("l-1", WorkloadState::Absent)));
     assert!(of(&still, SLOT).stage.lease().is_some() && of(&still, SLOT).retry.is_some());
 }
 
-/// R69: cancelling or destroying what is not there succeeds.
 #[test]
-fn ending_an_absent_thing_succeeds() {
+fn cancelling_or_destroying_an_absent_resource_succeeds() {
     let mut state = at_stage(StageName::Dormant);
     delete(&mut state, 0);
     let _sent = dispatch(&mut state, SLOT, CommandKind::CancelBootstrap, 1, at(0));
@@ -282,9 +279,8 @@ fn ending_an_absent_thing_succeeds() {
     assert!(of(&state, SLOT).stage.lease().is_none());
 }
 
-/// R70, C5: a destroy that fails fifty times keeps its facts and backs off to the cap; it is never given up.
 #[test]
-fn a_destroy_that_keeps_failing_keeps_its_facts() {
+fn failing_destroy_backs_off_and_is_never_abandoned() {
     let mut state = at_stage(StageName::EndpointKnown);
     delete(&mut state, 0);
     let mut now = 0;
@@ -304,9 +300,8 @@ fn a_destroy_that_keeps_failing_keeps_its_facts() {
     assert!(hold == Some("cleanup.refused") && record.deletion.is_some());
 }
 
-/// C7: a rate limit pauses the provider and charges the node nothing.
 #[test]
-fn a_rate_limit_charges_nothing() {
+fn rate_limit_pauses_the_provider_without_penalizing_the_node() {
     let mut state = creating();
     let limit = FailureClass::RateLimited { retry_after: Millis::from_secs(30) };
     let _paused = reported(&mut state, SLOT, 1, Err(definite(limit)), at(0));
@@ -320,28 +315,25 @@ fn a_rate_limit_charges_nothing() {
     assert_eq!(command(&due), Some(CommandKind::CreateLease));
 }
 
-/// D11: who meets a newer fence stops at once.
 #[test]
-fn a_newer_fence_holds_the_slot() {
-    let mut state = flying(StageName::EndpointKnown, CommandKind::StartBootstrap);
+fn newer_fence_holds_the_slot() {
+    let mut state = with_pending(StageName::EndpointKnown, CommandKind::StartBootstrap);
     let _held = reported(&mut state, SLOT, 1, Err(definite(FailureClass::Fenced)), at(1));
     let record = of(&state, SLOT);
     assert_eq!(record.hold.as_ref().map(|hold| hold.code), Some(HoldCode::NewerFence));
-    assert_eq!(record.stage.lease(), Some(&lease("l-1")), "what is there stays");
+    assert_eq!(record.stage.lease(), Some(&lease("l-1")), "the lease is kept");
 }
 
-/// An answer to another question is no success: the outcome is unknown.
 #[test]
-fn an_answer_to_another_question_is_ambiguous() {
+fn mismatched_outcome_is_ambiguous() {
     let mut state = creating();
     let _open = reported(&mut state, SLOT, 1, Ok(EffectOutcome::Cancelled), at(1));
     assert!(of(&state, SLOT).ambiguity.is_some());
     assert_eq!(ends(&mut state), [StepEnd::Ambiguous]);
 }
 
-/// After a takeover whatever was on its way is of unknown outcome, and is looked for.
 #[test]
-fn a_takeover_makes_what_was_on_its_way_ambiguous() {
+fn takeover_makes_pending_effects_ambiguous() {
     let mut state = creating();
     assert_eq!(state.fold(Fact::Resumed, at(5)), Verdict::Applied);
     assert_eq!(ends(&mut state), [StepEnd::AmbiguousAfterResume]);
@@ -350,13 +342,12 @@ fn a_takeover_makes_what_was_on_its_way_ambiguous() {
     assert_eq!(state.fold(Fact::Resumed, at(6)), Verdict::Unchanged);
 }
 
-/// An ambiguous start is found running, or tried again three times at most (R103).
 #[test]
-fn an_ambiguous_start_is_found_or_tried_three_times() {
+fn ambiguous_start_is_found_running_or_tried_three_times() {
     let running = WorkloadState::Running { workload: ProviderMetadata::default() };
-    let mut found = flying(StageName::EndpointKnown, CommandKind::StartBootstrap);
+    let mut found = with_pending(StageName::EndpointKnown, CommandKind::StartBootstrap);
     let _open = reported(&mut found, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(1));
-    let _adopted = looked(&mut found, SLOT, present("l-1", running), at(2));
+    let _adopted = inspected(&mut found, SLOT, present("l-1", running), at(2));
     assert_eq!(stage_of(&found), StageName::BootstrapRunning);
 
     let mut state = at_stage(StageName::EndpointKnown);
@@ -367,14 +358,13 @@ fn an_ambiguous_start_is_found_or_tried_three_times() {
         let lost = Err(ambiguous(FailureClass::TimedOut));
         let _open = reported(&mut state, SLOT, step, lost, at(now));
         assert_eq!(stage_of(&state), StageName::EndpointKnown, "try {step}");
-        let _absent = looked(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(now));
+        let _absent = inspected(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(now));
     }
     assert_eq!(stage_of(&state), StageName::Failed, "there is no fourth try");
 }
 
-/// R103: a session that cannot be closed is tried three times.
 #[test]
-fn a_session_is_closed_in_three_tries() {
+fn failing_session_close_is_tried_three_times() {
     let mut state = at_stage(StageName::SwactorJoined);
     for step in 1..=3 {
         assert_eq!(stage_of(&state), StageName::SwactorJoined, "try {step}");

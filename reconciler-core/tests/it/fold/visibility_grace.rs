@@ -1,4 +1,4 @@
-//! What was made a moment ago may not be visible yet: C3.
+//! The visibility grace: a resource that was just created may not be visible yet.
 
 use reconciler_core::{
     effect::{CommandKind, FailureClass, Inspection, WorkloadState},
@@ -8,15 +8,14 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    ambiguous, at, dispatch, fleet, in_stage, looked, of, present, report, reported, shape, slot,
-    stage, state,
+    ambiguous, at, dispatch, fleet, in_stage, inspected, of, present, report, reported, shape,
+    slot, stage, state,
 };
 
 const SLOT: &str = "web-0";
 
-/// C3: a young lease is not gone at the first look that lacks it, whatever was asked of it since.
 #[test]
-fn a_young_lease_is_not_gone_at_the_first_look() {
+fn new_lease_is_not_lost_at_the_first_inspection() {
     for kind in [CommandKind::LookupEndpoint, CommandKind::DestroyLease] {
         let young = in_stage(&shape(&[("web", 1)]), SLOT, stage(StageName::LeaseCreated));
         let mut state = state([young]);
@@ -26,18 +25,17 @@ fn a_young_lease_is_not_gone_at_the_first_look() {
         }
         let _sent = dispatch(&mut state, SLOT, kind, 1, at(0));
         let _open = reported(&mut state, SLOT, 1, Err(ambiguous(FailureClass::TimedOut)), at(1));
-        let _early = looked(&mut state, SLOT, Inspection::Absent, at(2));
+        let _early = inspected(&mut state, SLOT, Inspection::Absent, at(2));
         assert!(of(&state, SLOT).stage.lease().is_some(), "{kind:?}");
         let again = of(&state, SLOT).ambiguity.as_ref().map(|open| open.look_at);
         assert_eq!(again, Some(at(5_002)), "{kind:?}");
-        let _late = looked(&mut state, SLOT, Inspection::Absent, at(5_002));
+        let _late = inspected(&mut state, SLOT, Inspection::Absent, at(5_002));
         assert!(of(&state, SLOT).stage.lease().is_none(), "{kind:?}");
     }
 }
 
-/// C3, D7: right after an effect of unknown outcome a look is believed in what it shows, and not in what it lacks.
 #[test]
-fn a_look_right_after_a_doubt_is_believed_in_what_it_shows() {
+fn inspection_right_after_an_ambiguous_effect_proves_only_presence() {
     let unseen = Inspection::Unknown { why: Redacted::new("no answer") };
     let there = present("l-1", WorkloadState::Absent);
     for (look, found) in [(Inspection::Absent, false), (unseen, false), (there, true)] {
@@ -53,12 +51,11 @@ fn a_look_right_after_a_doubt_is_believed_in_what_it_shows() {
     }
 }
 
-/// An answer ends the waits that grew for want of one; a first look keeps its time.
 #[test]
-fn an_answer_brings_forward_only_what_went_unanswered() {
+fn provider_response_brings_forward_only_unanswered_inspections() {
     let open = "#1 v1 lease-requested ambiguous=CreateLease ambiguous.look=+900 ambiguous.looks";
     let mut state = fleet(&format!("web-0 {open}=1\nweb-1 {open}=1\nweb-2 {open}=0"));
-    let _found = looked(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(1));
+    let _found = inspected(&mut state, SLOT, present("l-1", WorkloadState::Absent), at(1));
     let next = |text| of(&state, text).ambiguity.as_ref().map(|open| open.look_at);
     assert_eq!((next("web-1"), next("web-2")), (Some(at(1)), Some(at(900))));
 }

@@ -1,4 +1,4 @@
-//! Folding what a workload and its session do: R55 to R58, and looks at what should run.
+//! Folding workload and session reports, and inspections of running nodes.
 
 use reconciler_core::{
     effect::{CommandKind, EffectOutcome, ExitStatus, Inspection, WorkloadState},
@@ -11,7 +11,8 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    at, dispatch, in_stage, lease, looked, of, present, report, reported, shape, slot, stage, state,
+    at, dispatch, in_stage, inspected, lease, of, present, report, reported, shape, slot, stage,
+    state,
 };
 
 const SLOT: &str = "web-0";
@@ -20,10 +21,13 @@ fn at_stage(name: StageName) -> ClusterState {
     state([in_stage(&shape(&[("web", 1)]), SLOT, stage(name))])
 }
 
-fn session(state: &mut ClusterState, id: u64, seq: u64, said: SessionStage) -> Verdict {
+fn session(state: &mut ClusterState, id: u64, seq: u64, session_stage: SessionStage) -> Verdict {
     let attempt = of(state, SLOT).attempt;
     let session = SessionId::new(id);
-    state.fold(Fact::Session { slot: slot(SLOT), attempt, session, seq, stage: said }, at(5))
+    state.fold(
+        Fact::Session { slot: slot(SLOT), attempt, session, seq, stage: session_stage },
+        at(5),
+    )
 }
 
 fn exited() -> WorkloadState {
@@ -49,9 +53,8 @@ fn sequence(state: &ClusterState) -> Option<u64> {
     }
 }
 
-/// R55: a session's number never moves back.
 #[test]
-fn a_sequence_never_moves_back() {
+fn session_sequence_never_decreases() {
     let mut state = at_stage(StageName::BootstrapRunning);
     assert_eq!(session(&mut state, 1, 2, SessionStage::StdoutStreaming), Verdict::Applied);
     for seq in [2, 1] {
@@ -60,17 +63,15 @@ fn a_sequence_never_moves_back() {
     assert_eq!(sequence(&state), Some(2));
 }
 
-/// R56, R59: a report of another session changes nothing.
 #[test]
-fn another_session_is_stale() {
+fn report_of_another_session_is_stale() {
     let mut state = at_stage(StageName::BootstrapRunning);
     assert_eq!(session(&mut state, 2, 9, SessionStage::Converged), Verdict::Stale);
     assert_eq!(sequence(&state), Some(0));
 }
 
-/// R57: a session that closes before its node joined failed; after the join it is what was asked for.
 #[test]
-fn a_session_that_closes_before_the_join_failed() {
+fn session_that_closes_before_the_join_is_a_failure() {
     let mut early = at_stage(StageName::BootstrapRunning);
     assert_eq!(session(&mut early, 1, 1, SessionStage::Closed), Verdict::Applied);
     let record = of(&early, SLOT);
@@ -79,14 +80,13 @@ fn a_session_that_closes_before_the_join_failed() {
     let mut joined = at_stage(StageName::SwactorJoined);
     let kind = CommandKind::BootstrapConvergenceObserved;
     let _sent = dispatch(&mut joined, SLOT, kind, 1, at(1));
-    let _said = session(&mut joined, 1, 1, SessionStage::Closed);
+    let _reported = session(&mut joined, 1, 1, SessionStage::Closed);
     let _closed = reported(&mut joined, SLOT, 1, Ok(EffectOutcome::Closed), at(2));
     assert_eq!(of(&joined, SLOT).stage.name(), StageName::HandedOff);
 }
 
-/// R58: a node is ready only after its session is closed.
 #[test]
-fn ready_comes_after_the_session_is_closed() {
+fn node_is_ready_only_after_its_session_closes() {
     let mut state = at_stage(StageName::BootstrapRunning);
     assert_eq!(decided(&mut state, Transition::Settle, 250), Verdict::Applied);
     assert!(!of(&state, SLOT).is_ready(), "joined, and the session is still open");
@@ -97,9 +97,8 @@ fn ready_comes_after_the_session_is_closed() {
     assert!(of(&state, SLOT).is_ready());
 }
 
-/// An exit fails what runs, wherever it is, and leaves its lease to be cleaned up.
 #[test]
-fn an_exit_fails_what_runs() {
+fn exit_fails_the_attempt_and_leaves_the_lease_for_cleanup() {
     for name in StageName::ALL {
         let mut state = at_stage(name);
         let attempt = of(&state, SLOT).attempt;
@@ -130,9 +129,9 @@ fn an_exit_fails_what_runs() {
     }
 }
 
-/// An exit while its session is being closed ends that step too: no step stays open for ever.
+/// Otherwise the step that closes the session would stay open forever.
 #[test]
-fn an_exit_ends_the_step_at_hand() {
+fn exit_ends_the_pending_step() {
     let mut state = at_stage(StageName::SwactorJoined);
     let kind = CommandKind::BootstrapConvergenceObserved;
     let _sent = dispatch(&mut state, SLOT, kind, 1, at(1));
@@ -153,19 +152,17 @@ fn an_exit_ends_the_step_at_hand() {
     assert!(of(&state, SLOT).pending.is_none());
 }
 
-/// While deleting, the end of the workload is the cancel's own business.
 #[test]
-fn an_exit_while_deleting_changes_nothing() {
+fn exit_during_deletion_changes_nothing() {
     let mut state = at_stage(StageName::HandedOff);
     let begin = Transition::BeginDelete(DeleteReason::Undesired);
     assert_eq!(decided(&mut state, begin, 1), Verdict::Applied);
-    let _gone = looked(&mut state, SLOT, present("l-1", exited()), at(2));
+    let _gone = inspected(&mut state, SLOT, present("l-1", exited()), at(2));
     assert_eq!(of(&state, SLOT).stage.name(), StageName::HandedOff);
 }
 
-/// A workload that ended before its start was reported is found by the look that follows the start.
 #[test]
-fn a_workload_that_ends_at_once_is_noticed() {
+fn workload_that_exits_before_its_start_is_reported_is_noticed() {
     let mut state = at_stage(StageName::EndpointKnown);
     let _sent = dispatch(&mut state, SLOT, CommandKind::StartBootstrap, 1, at(1));
     let outcome = EffectOutcome::Started { workload: ProviderMetadata::default() };
@@ -175,30 +172,27 @@ fn a_workload_that_ends_at_once_is_noticed() {
     assert_eq!(of(&state, SLOT).stage.name(), StageName::Failed);
 }
 
-/// D6: a look by id proves an absence at once, and what cannot be seen proves nothing.
 #[test]
-fn a_look_by_id_is_proof_and_no_look_is_not() {
+fn inspection_proves_absence_but_a_failed_inspection_does_not() {
     let blind = Inspection::Unknown { why: Redacted::new("no answer") };
     let mut state = at_stage(StageName::Dormant);
     let before = of(&state, SLOT);
-    assert_eq!(looked(&mut state, SLOT, blind, at(9)), Verdict::Unchanged);
+    assert_eq!(inspected(&mut state, SLOT, blind, at(9)), Verdict::Unchanged);
     assert_eq!(of(&state, SLOT), before);
-    assert_eq!(looked(&mut state, SLOT, Inspection::Absent, at(9)), Verdict::Applied);
+    assert_eq!(inspected(&mut state, SLOT, Inspection::Absent, at(9)), Verdict::Applied);
     let record = of(&state, SLOT);
     assert!(matches!(&record.stage, NodeStage::Failed { remains: Remains::Nothing, .. }));
 }
 
-/// C3: a young lease may not be visible yet, even by its id.
 #[test]
-fn a_young_lease_may_be_invisible() {
+fn new_lease_may_be_invisible_to_an_inspection() {
     let mut state = at_stage(StageName::LeaseCreated);
-    assert_eq!(looked(&mut state, SLOT, Inspection::Absent, at(4_999)), Verdict::Unchanged);
-    assert_eq!(looked(&mut state, SLOT, Inspection::Absent, at(5_000)), Verdict::Applied);
+    assert_eq!(inspected(&mut state, SLOT, Inspection::Absent, at(4_999)), Verdict::Unchanged);
+    assert_eq!(inspected(&mut state, SLOT, Inspection::Absent, at(5_000)), Verdict::Applied);
 }
 
-/// A transition that does not fit the record changes nothing.
 #[test]
-fn an_illegal_transition_changes_nothing() {
+fn illegal_transition_changes_nothing() {
     for name in StageName::ALL {
         for transition in [Transition::Settle, Transition::Rest, Transition::Expire] {
             let mut state = at_stage(name);
@@ -215,12 +209,11 @@ fn an_illegal_transition_changes_nothing() {
     }
 }
 
-/// D8: a session that ends is no failure of what goes, nor of what is being stopped; of what is to run it is.
 #[test]
-fn a_session_that_ends_fails_what_is_to_run_alone() {
+fn ended_session_fails_only_a_node_that_should_run() {
     let ends = [SessionStage::Closed, SessionStage::Cancelled, SessionStage::StartFailed];
     for (going, stopping) in [(false, false), (true, false), (false, true), (true, true)] {
-        for said in ends {
+        for session_stage in ends {
             let mut state = at_stage(StageName::BootstrapRunning);
             if going {
                 let begin = Transition::BeginDelete(DeleteReason::Undesired);
@@ -229,16 +222,19 @@ fn a_session_that_ends_fails_what_is_to_run_alone() {
             if stopping {
                 let _sent = dispatch(&mut state, SLOT, CommandKind::CancelBootstrap, 1, at(1));
             }
-            assert_eq!(session(&mut state, 1, 1, said), Verdict::Applied);
+            assert_eq!(session(&mut state, 1, 1, session_stage), Verdict::Applied);
             let failed = of(&state, SLOT).stage.name() == StageName::Failed;
-            assert_eq!(failed, !going && !stopping, "{said:?}, going {going}, stopping {stopping}");
+            assert_eq!(
+                failed,
+                !going && !stopping,
+                "{session_stage:?}, going {going}, stopping {stopping}"
+            );
         }
     }
 }
 
-/// C1, C9: who is seen was never missing; that its workload was said to have ended is taken back only by what shows it.
 #[test]
-fn who_is_seen_was_never_in_doubt() {
+fn presence_clears_missing_but_only_a_running_workload_clears_suspicion() {
     let running = || WorkloadState::Running { workload: ProviderMetadata::default() };
     for (missing, suspect) in [(false, false), (true, false), (false, true), (true, true)] {
         for (workload, shown) in [(running(), true), (WorkloadState::Unknown, false)] {
@@ -246,7 +242,7 @@ fn who_is_seen_was_never_in_doubt() {
             record.missing_since = missing.then_some(at(0));
             record.suspect_since = suspect.then_some(at(0));
             let mut state = state([record]);
-            let verdict = looked(&mut state, SLOT, present("l-1", workload), at(2));
+            let verdict = inspected(&mut state, SLOT, present("l-1", workload), at(2));
             let news = missing || (suspect && shown);
             assert_eq!(verdict == Verdict::Applied, news, "{missing} {suspect} {shown}");
             let record = of(&state, SLOT);

@@ -1,4 +1,4 @@
-//! Hooks: where each stands among the steps, and what a failed one does (design, clarification of actions).
+//! The order of hooks among the steps, and the effect of a failed hook.
 
 use reconciler_core::{
     desired::{Hook, HookPoint, Hooks, Policy},
@@ -21,7 +21,7 @@ use crate::{
     },
 };
 
-/// Every hook of a trace.
+/// Selects all hooks in `trace::hooks`.
 pub(crate) const ALL: u64 = 3;
 pub(crate) const PRE_START: ActionKind = ActionKind::Hook(HookPoint::PreStart);
 pub(crate) const POST_START: ActionKind = ActionKind::Hook(HookPoint::PostStart);
@@ -34,7 +34,7 @@ const CLOSE: ActionKind = ActionKind::Command(CommandKind::BootstrapConvergenceO
 pub(crate) const CANCEL: ActionKind = ActionKind::Command(CommandKind::CancelBootstrap);
 const DESTROY: ActionKind = ActionKind::Command(CommandKind::DestroyLease);
 
-/// One `web` node with the hooks of a trace.
+/// One `web` node with the hooks of `trace::hooks(nth)`.
 pub(crate) fn hooked(nth: u64) -> World {
     let policy = Policy { hooks: hooks(nth), ..Policy::default() };
     let mut world = World::new(shape_with(1, &[("web", 1, "v1")], &policy), T0);
@@ -42,7 +42,7 @@ pub(crate) fn hooked(nth: u64) -> World {
     world
 }
 
-/// A settled one, with nothing in its log.
+/// Like `hooked`, but converged and with an empty log.
 pub(crate) fn settled(nth: u64) -> World {
     let mut world = hooked(nth);
     assert!(world.settle().is_some());
@@ -50,7 +50,7 @@ pub(crate) fn settled(nth: u64) -> World {
     world
 }
 
-/// What went out since the last time.
+/// Takes the actions sent since the last call.
 pub(crate) fn sent(world: &mut World) -> Vec<ActionKind> {
     world.log.drain(..).map(|(_, _, kind)| kind).collect()
 }
@@ -59,22 +59,21 @@ pub(crate) fn node(world: &World) -> NodeRecord {
     NodeRecord::clone(world.state.record(&slot("web-0")).expect("a record"))
 }
 
-/// Asks for another power of `web`.
-fn power(world: &mut World, off: bool) {
-    world.reshape(powered(&world.shape, "web", |power| power.switched(off)));
+/// Stops or starts the group `web`.
+fn set_stopped(world: &mut World, off: bool) {
+    world.reshape(powered(&world.shape, "web", |set_stopped| set_stopped.switched(off)));
 }
 
-/// R81: each hook is a step of its own: around the start and around the stop, once in each session.
 #[test]
-fn each_hook_is_a_step_in_its_place() {
+fn hooks_run_around_start_and_stop_once_per_session() {
     let mut world = hooked(ALL);
     let up = [CREATE, LOOKUP, PRE_START, START, POST_START, CLOSE];
     assert!(world.settle().is_some());
     assert_eq!(sent(&mut world), up);
-    power(&mut world, true);
+    set_stopped(&mut world, true);
     assert!(world.settle().is_some());
     assert_eq!(sent(&mut world), [PRE_STOP, CANCEL, POST_STOP]);
-    power(&mut world, false);
+    set_stopped(&mut world, false);
     assert!(world.settle().is_some());
     assert_eq!(sent(&mut world), up[2..], "the second session has hooks of its own");
     world.reshape(shape_with(9, &[], &Policy::default()));
@@ -82,9 +81,8 @@ fn each_hook_is_a_step_in_its_place() {
     assert_eq!(sent(&mut world), [PRE_STOP, CANCEL, POST_STOP, DESTROY]);
 }
 
-/// R80, R81: a plan shows each hook as a step that nothing undoes, with what it brings; kept, it reads back.
 #[test]
-fn a_plan_shows_hooks_as_steps_that_nothing_undoes() {
+fn plan_shows_hooks_as_irreversible_steps() {
     let world = hooked(ALL);
     let plan = plan_of(&world.state, &world.shape, Scope::All, world.now);
     let kinds: Vec<_> = plan.steps.iter().map(|step| step.action).collect();
@@ -102,43 +100,43 @@ fn a_plan_shows_hooks_as_steps_that_nothing_undoes() {
     assert_eq!(read.steps, plan.steps);
 }
 
-/// A workload that begins anew is stopped and started, with the hooks of both, on its lease.
 #[test]
-fn a_restart_runs_the_hooks_of_stop_and_start() {
+fn restart_runs_stop_and_start_hooks() {
     let mut world = settled(ALL);
-    world.reshape(powered(&world.shape, "web", reconciler_core::desired::DesiredRunState::anew));
+    world.reshape(powered(
+        &world.shape,
+        "web",
+        reconciler_core::desired::DesiredRunState::restarted,
+    ));
     assert!(world.settle().is_some());
     let both = [PRE_STOP, CANCEL, POST_STOP, PRE_START, START, POST_START, CLOSE];
     assert_eq!(sent(&mut world), both);
 }
 
-/// C13: hooks say how a node is treated; another hook replaces nothing and runs the next time.
 #[test]
-fn another_hook_replaces_no_node() {
+fn changing_a_hook_replaces_no_node() {
     let mut world = settled(0);
     let before = node(&world).attempt;
     let policy = Policy { hooks: hooks(2), ..Policy::default() };
     world.reshape(shape_with(2, &[("web", 1, "v1")], &policy));
     assert!(world.settle().is_some());
     assert_eq!((sent(&mut world), node(&world).attempt), (Vec::new(), before));
-    power(&mut world, true);
+    set_stopped(&mut world, true);
     assert!(world.settle().is_some());
     assert_eq!(sent(&mut world), [PRE_STOP, CANCEL, POST_STOP]);
 }
 
-/// C13: where no hook is declared, nothing that is stored or shown says a word of hooks.
 #[test]
-fn without_hooks_no_stored_byte_differs() {
+fn stored_data_does_not_mention_hooks_unless_declared() {
     let record = serde_json::to_string(&node(&settled(0))).expect("a record");
     assert!(!record.contains("hook"), "{record}");
     assert!(!Policy::default().canon().write().contains("hook"));
     let bare = node_spec("v1").revision();
-    assert_eq!(node(&settled(ALL)).revision, bare, "hooks are no part of what a node is");
+    assert_eq!(node(&settled(ALL)).revision, bare, "hooks are not part of the revision");
 }
 
-/// R65: a start hook that fails fails its attempt, and attempts are used up as by any failure.
 #[test]
-fn a_failed_start_hook_fails_its_attempt() {
+fn failed_start_hook_fails_the_attempt() {
     for (failing, steps) in [(PRE_START, &[CREATE, LOOKUP, PRE_START][..]), (POST_START, &[])] {
         let mut world = hooked(ALL);
         run(&mut world, 3_000, |_, kind| refuse(kind == failing));
@@ -148,15 +146,14 @@ fn a_failed_start_hook_fails_its_attempt() {
         let log = sent(&mut world);
         assert!(log.starts_with(steps), "{log:?}");
         assert!(!log.contains(&CLOSE), "it never joined: {log:?}");
-        assert!(!log.contains(&PRE_STOP), "what failed is cleaned up, not stopped: {log:?}");
+        assert!(!log.contains(&PRE_STOP), "a failed attempt runs no pre-stop hook: {log:?}");
         assert_eq!(log.contains(&CANCEL), failing == POST_START, "{log:?}");
-        assert!(world.things.is_empty(), "nothing leaks");
+        assert!(world.resources.is_empty(), "nothing leaks");
     }
 }
 
-/// A stop is not held up for ever: a stop hook is tried three times, and then the stop goes on without it.
 #[test]
-fn a_stop_goes_on_without_a_hook_that_fails() {
+fn stop_continues_after_its_hook_fails_three_times() {
     let tables = [
         (PRE_STOP, FailureClass::Workload, vec![PRE_STOP, PRE_STOP, PRE_STOP, CANCEL, POST_STOP]),
         (
@@ -168,7 +165,7 @@ fn a_stop_goes_on_without_a_hook_that_fails() {
     ];
     for (failing, class, want) in tables {
         let mut world = settled(ALL);
-        power(&mut world, true);
+        set_stopped(&mut world, true);
         run(
             &mut world,
             60,
@@ -181,9 +178,8 @@ fn a_stop_goes_on_without_a_hook_that_fails() {
     }
 }
 
-/// A workload that ended by itself was not stopped: no stop hook runs while its attempt is cleaned up.
 #[test]
-fn what_ended_by_itself_is_not_stopped() {
+fn stop_hooks_do_not_run_after_the_workload_exits_by_itself() {
     let mut world = settled(ALL);
     let attempt = node(&world).attempt;
     let (workload, status) = (ProviderMetadata::default(), ExitStatus::Code(3));
@@ -195,15 +191,14 @@ fn what_ended_by_itself_is_not_stopped() {
     assert_eq!(sent(&mut world), [DESTROY]);
 }
 
-/// What a pre-stop hook makes the workload do is the stop's own business: its end is no failure.
 #[test]
-fn an_exit_during_a_stop_is_no_failure() {
+fn exit_during_a_pre_stop_hook_is_not_a_failure() {
     let mut world = settled(ALL);
-    power(&mut world, true);
+    set_stopped(&mut world, true);
     let _plan = world.pass();
     let attempt = node(&world).attempt;
-    for told in [false, true] {
-        if told {
+    for hook_ran in [false, true] {
+        if hook_ran {
             world.deliver(0, Fate::Succeed);
         }
         let (slot, tail) = (slot("web-0"), Redacted::default());
@@ -216,24 +211,23 @@ fn an_exit_during_a_stop_is_no_failure() {
     assert_eq!((node(&world).attempt, node(&world).backoff.failures), (attempt, 0));
 }
 
-/// A hook is bound to its time: the effect gets what it takes to end the hook and to say so, and no more.
+/// The effect gets just enough extra time to kill the hook and report.
 #[test]
-fn a_hook_has_its_own_time() {
+fn hook_deadline_follows_its_timeout() {
     let mut world = hooked(ALL);
     let _plan = world.pass();
     while !world.flights.iter().any(|flight| flight.action.kind() == PRE_START) {
         world.deliver(0, Fate::Succeed);
         let _plan = world.pass();
     }
-    let flight = world.flights.first().expect("the hook is on its way");
+    let flight = world.flights.first().expect("the hook is in flight");
     let hook = Hook { argv: vec!["true".to_owned()], timeout: Millis::from_secs(10) };
     assert_eq!(flight.deadline, world.now.after(hook.effect_timeout()));
     assert!(hook.effect_timeout() > hook.timeout);
 }
 
-/// R59: a late word of a hook whose attempt failed meanwhile changes nothing.
 #[test]
-fn a_hook_of_a_failed_attempt_changes_nothing() {
+fn late_hook_result_of_a_failed_attempt_changes_nothing() {
     let mut world = hooked(ALL);
     while !world.flights.iter().any(|flight| flight.action.kind() == POST_START) {
         world.deliver(0, Fate::Succeed);
@@ -255,9 +249,8 @@ fn a_hook_of_a_failed_attempt_changes_nothing() {
     assert!(lease, "{failed:?}");
 }
 
-/// The names of steps are read back, and hooks are none of the six commands.
 #[test]
-fn every_step_has_a_name() {
+fn action_names_round_trip_and_hooks_are_not_commands() {
     let commands = CommandKind::ALL.map(ActionKind::Command).into_iter();
     let all = commands.chain(HookPoint::ALL.map(ActionKind::Hook));
     for kind in all {
@@ -270,12 +263,11 @@ fn every_step_has_a_name() {
     assert!(Hooks::default().is_empty() && !hooks(ALL).is_empty());
 }
 
-/// What a stop owes is said while its post-stop hook has yet to run, and not any more once it ran.
 #[test]
-fn a_stop_owes_its_hook_until_it_ran() {
+fn post_stop_hook_is_owed_until_it_has_run() {
     let mut world = settled(ALL);
     let session = node(&world).stage.session();
-    power(&mut world, true);
+    set_stopped(&mut world, true);
     let mut owed = Vec::new();
     for _ in 0..8 {
         run(&mut world, 1, |_, _| Fate::Succeed);

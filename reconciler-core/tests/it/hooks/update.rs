@@ -1,4 +1,5 @@
-//! R138: an update under which a hook completed is not taken back by itself. Hooks stay with their revision.
+//! Hooks during updates. A completed hook prevents an automatic rollback, and each revision keeps
+//! its own hooks.
 
 use reconciler_core::{
     desired::{HookPoint, Policy},
@@ -13,7 +14,7 @@ use super::steps::{ALL, POST_START, PRE_START, START};
 use crate::{
     rollout::{
         budget::{policy, web},
-        liveness::{serves, up, ways},
+        liveness::{serves, strategies, up},
         outcomes::{refuse, run},
     },
     support::{
@@ -23,7 +24,7 @@ use crate::{
     },
 };
 
-/// Two nodes that serve, and an update of them under the hooks of a trace.
+/// An update of two ready nodes, with the hooks of `trace::hooks(nth)`.
 fn updating(nth: u64, surge: u32) -> World {
     let policy = Policy { hooks: hooks(nth), ..policy(surge, 1 - surge) };
     let mut world = World::new(web(1, 2, "v1", &policy), T0);
@@ -42,23 +43,23 @@ fn hooked(world: &World) -> Option<Hooked> {
     world.state.rollout(&group("web"))?.hooked.clone()
 }
 
-/// The starts of the new revision are refused.
-fn unstarted(ordinal: u64, kind: ActionKind) -> Fate {
+/// Refuses every start of the new revision.
+fn refuse_new_starts(ordinal: u64, kind: ActionKind) -> Fate {
     refuse(ordinal > 1 && kind == START)
 }
 
-/// R138: the new revision never starts, and a hook of it has completed: the group is held, and says which hook.
+/// The group is held, and the hold names the hook.
 #[test]
-fn a_completed_hook_blocks_the_way_back() {
+fn completed_hook_blocks_automatic_rollback() {
     let mut world = updating(1, 1);
-    run(&mut world, 3_000, unstarted);
+    run(&mut world, 3_000, refuse_new_starts);
     assert_eq!((held(&world), world.reverts), (Some(HoldCode::IrreversibleHook), 0));
     let hold = world.state.group(&group("web")).and_then(|g| g.hold().cloned()).expect("a hold");
     for part in ["has failed", "pre-start hook of web-", "cannot be undone", "release"] {
         assert!(hold.text.as_str().contains(part), "{}", hold.text);
     }
     assert_eq!(hooked(&world).map(|hooked| hooked.point), Some(HookPoint::PreStart));
-    // The way out: released, it goes on as it stands.
+    // After a release the update continues.
     let _released = world.state.fold(Fact::ReleasedGroup(group("web")), world.now);
     for index in 0..2 {
         let slot = slot(&format!("web-{index}"));
@@ -69,33 +70,31 @@ fn a_completed_hook_blocks_the_way_back() {
     assert_eq!((held(&world), hooked(&world)), (None, None));
 }
 
-/// A hook that fails has completed nothing: the update is taken back as any other.
 #[test]
-fn a_failed_hook_blocks_nothing() {
+fn failed_hook_does_not_block_rollback() {
     let mut world = updating(1, 1);
     run(&mut world, 3_000, |ordinal, kind| refuse(ordinal > 1 && kind == PRE_START));
     assert_eq!((held(&world), world.reverts), (None, 1));
     run(&mut world, 200, |_, _| Fate::Succeed);
     let shape = world.shape.clone();
     assert!(standing(&world.state, &shape).converged);
-    // With one that completed before it in the same attempt it is held.
+    // An earlier hook that completed in the same attempt does block it.
     let mut world = updating(1, 1);
     run(&mut world, 3_000, |ordinal, kind| refuse(ordinal > 1 && kind == POST_START));
     assert_eq!((held(&world), world.reverts), (Some(HoldCode::IrreversibleHook), 0));
 }
 
-/// What the stop hook of a node that gave way did is a part of the update as well.
 #[test]
-fn a_stop_hook_of_what_gave_way_counts() {
+fn stop_hook_of_a_replaced_node_blocks_rollback() {
     let mut world = updating(2, 0);
-    run(&mut world, 3_000, unstarted);
+    run(&mut world, 3_000, refuse_new_starts);
     assert_eq!((held(&world), world.reverts), (Some(HoldCode::IrreversibleHook), 0));
     assert_eq!(hooked(&world).map(|hooked| hooked.point), Some(HookPoint::PreStop));
 }
 
-/// What stood before the update began is no part of it, and what completed outlives the driver.
+/// Hooks from before the update do not count.
 #[test]
-fn what_completed_is_journaled_with_the_update() {
+fn hooks_completed_during_an_update_are_journaled() {
     let mut world = updating(ALL, 1);
     let _plan = world.pass();
     assert_eq!(hooked(&world), None);
@@ -104,15 +103,14 @@ fn what_completed_is_journaled_with_the_update() {
     }
     world.restart();
     assert_eq!(hooked(&world).map(|hooked| hooked.point), Some(HookPoint::PreStart));
-    run(&mut world, 3_000, unstarted);
+    run(&mut world, 3_000, refuse_new_starts);
     assert_eq!((held(&world), world.reverts), (Some(HoldCode::IrreversibleHook), 0));
 }
 
-/// R138 is about going back by itself: a person who declares what was before is followed.
 #[test]
-fn a_person_may_go_back() {
+fn manual_rollback_is_allowed_after_a_completed_hook() {
     let mut world = updating(1, 1);
-    run(&mut world, 3_000, unstarted);
+    run(&mut world, 3_000, refuse_new_starts);
     assert_eq!(held(&world), Some(HoldCode::IrreversibleHook));
     let policy = Policy { hooks: hooks(1), ..policy(1, 0) };
     world.reshape(web(3, 2, "v1", &policy));
@@ -122,23 +120,23 @@ fn a_person_may_go_back() {
 }
 
 #[test]
-fn a_way_back_leaves_the_hooks_of_the_failed_revision_behind() {
-    for way in ways() {
-        let mut world = up(&way);
-        world.reshape(web(2, 2, "v2", &Policy { hooks: hooks(1), ..way.clone() }));
+fn rollback_drops_the_hooks_of_the_failed_revision() {
+    for strategy in strategies() {
+        let mut world = up(&strategy);
+        world.reshape(web(2, 2, "v2", &Policy { hooks: hooks(1), ..strategy.clone() }));
         run(&mut world, 200, |_, kind| refuse(kind == PRE_START));
-        assert!(serves(&world, "v1"), "{way:?}");
+        assert!(serves(&world, "v1"), "{strategy:?}");
     }
 }
 
-/// It cannot be mended for them, so one that is broken is tried and then passed by.
+/// An old revision's hook cannot be fixed any more, so it is tried and then skipped.
 #[test]
-fn nodes_that_give_way_are_stopped_by_their_own_hooks_and_in_spite_of_them() {
+fn replaced_nodes_run_their_own_stop_hooks_even_if_those_fail() {
     let pre_stop = ActionKind::Hook(HookPoint::PreStop);
-    for way in ways() {
+    for strategy in strategies() {
         for (old, new, broken, tries) in [(0, 2, false, 0), (2, 0, false, 1), (2, 0, true, 3)] {
-            let mut world = up(&Policy { hooks: hooks(old), ..way.clone() });
-            world.reshape(web(2, 2, "v2", &Policy { hooks: hooks(new), ..way.clone() }));
+            let mut world = up(&Policy { hooks: hooks(old), ..strategy.clone() });
+            world.reshape(web(2, 2, "v2", &Policy { hooks: hooks(new), ..strategy.clone() }));
             run(&mut world, 120, |_, kind| refuse(broken && kind == pre_stop));
             assert_eq!(world.log.iter().filter(|(.., kind)| *kind == pre_stop).count(), 2 * tries);
             assert!(serves(&world, "v2"));

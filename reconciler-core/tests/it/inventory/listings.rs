@@ -1,4 +1,4 @@
-//! Listings: presence is believed, absence is proven, and too much absence is not believed (D6, C1, C3, C4).
+//! Listings: presence is accepted at once, absence needs proof, and mass absence holds the group.
 
 use reconciler_core::{
     desired::ClusterShape,
@@ -14,13 +14,13 @@ use reconciler_core::{
 
 use crate::support::{
     builders::{
-        FENCE, at, group, in_stage, lease, looked, member, of, owned, present, provider, shape,
+        FENCE, at, group, in_stage, inspected, lease, member, of, owned, present, provider, shape,
         slot, stage, state,
     },
     world::GRACE,
 };
 
-/// A time at which every record of these tests is old.
+/// A time at which every record is past its visibility grace.
 const LATER: u64 = 600_000;
 
 fn ready(shape: &ClusterShape, n: u32) -> NodeRecord {
@@ -34,15 +34,14 @@ fn ready(shape: &ClusterShape, n: u32) -> NodeRecord {
     )
 }
 
-/// Ten ready nodes.
 fn ten() -> (ClusterShape, ClusterState) {
     let shape = shape(&[("web", 10)]);
     let state = state((0..10).map(|n| ready(&shape, n)));
     (shape, state)
 }
 
-/// What the provider holds for these indices.
-fn holds(state: &ClusterState, indices: impl IntoIterator<Item = u32>) -> Vec<OwnedLease> {
+/// The provider's leases for these indices.
+fn leases(state: &ClusterState, indices: impl IntoIterator<Item = u32>) -> Vec<OwnedLease> {
     let one = |n: u32| {
         let text = format!("web-{n}");
         owned(&text, of(state, &text).attempt, &format!("l-{n}"))
@@ -68,72 +67,68 @@ fn lost(state: &ClusterState) -> usize {
     group.records().filter(|record| record.stage.name() == StageName::Failed).count()
 }
 
-/// Nothing is created or destroyed, now or later.
-fn still(state: &ClusterState, shape: &ClusterShape) {
+/// Asserts that nothing is created or destroyed, now or later.
+fn assert_no_commands(state: &ClusterState, shape: &ClusterShape) {
     for now in [LATER, LATER * 100] {
         let plan = reconcile(state, shape, at(now));
         assert!(plan.is_empty(), "{plan:?}");
     }
 }
 
-/// C1: an empty listing of ten ready nodes is a hold, told once, and no command.
 #[test]
-fn an_empty_listing_is_not_believed() {
+fn empty_listing_holds_the_group() {
     let (shape, mut state) = ten();
     for round in 0..3 {
         complete(&mut state, Vec::new(), LATER + round * 100_000);
     }
     assert_eq!((hold(&state), lost(&state)), (Some(HoldCode::Implausible), 0));
-    still(&state, &shape);
-    let told = state.take_notes().into_iter();
-    let n_held = told.filter(|note| matches!(note.what, EventKind::Held(..))).count();
-    assert_eq!(n_held, 1, "an event once");
-    assert_eq!(state.missing().len(), 10, "each gets a look by its id");
+    assert_no_commands(&state, &shape);
+    let events = state.take_notes().into_iter();
+    let n_held = events.filter(|note| matches!(note.what, EventKind::Held(..))).count();
+    assert_eq!(n_held, 1, "the hold is logged once");
+    assert_eq!(state.missing().len(), 10, "each missing node is inspected");
 }
 
-/// C1: three of ten is more than a fifth; two are not.
 #[test]
-fn more_than_a_fifth_at_once_is_not_believed() {
+fn more_than_a_fifth_missing_holds_the_group() {
     for (n_seen, want) in [(7, Some(HoldCode::Implausible)), (8, None)] {
         let (shape, mut state) = ten();
-        let seen = holds(&state, 0..n_seen);
+        let seen = leases(&state, 0..n_seen);
         complete(&mut state, seen, LATER);
         assert_eq!(hold(&state), want, "{n_seen} seen");
-        still(&state, &shape);
+        assert_no_commands(&state, &shape);
     }
 }
 
-/// C1: a listing that failed or is cut short changes nothing; the trouble is shown.
 #[test]
-fn a_listing_that_failed_changes_nothing() {
+fn failed_or_partial_listing_changes_no_record() {
     let (shape, mut state) = ten();
     let before: Vec<_> = (0..10).map(|n| of(&state, &format!("web-{n}"))).collect();
     let why = Redacted::new("status 503");
-    let part = holds(&state, 0..1);
+    let part = leases(&state, 0..1);
     let listings =
         [Listing::Unknown(why.clone()), Listing::Partial(part, why.clone()), Listing::Unknown(why)];
     for (n, listing) in (0..).zip(listings) {
-        let _told_once = list(&mut state, listing, at(LATER + n * 100_000));
+        let _logged_once = list(&mut state, listing, at(LATER + n * 100_000));
     }
     let after: Vec<_> = (0..10).map(|n| of(&state, &format!("web-{n}"))).collect();
     assert_eq!((after, hold(&state)), (before, None));
-    still(&state, &shape);
+    assert_no_commands(&state, &shape);
     assert!(state.providers()[&provider()].trouble.is_some());
     let blind = state.take_notes().len();
-    assert_eq!(blind, 1, "the same trouble is told once");
+    assert_eq!(blind, 1, "the same error is logged once");
 }
 
-/// D6: two complete listings, a grace apart, prove a loss; one moment less does not.
 #[test]
-fn two_complete_listings_prove_a_loss() {
+fn two_complete_listings_a_grace_apart_prove_a_loss() {
     let grace = GRACE.get();
     let (shape, mut state) = ten();
     for now in [LATER, LATER + grace - 1] {
-        let seen = holds(&state, 0..9);
+        let seen = leases(&state, 0..9);
         complete(&mut state, seen, now);
         assert_eq!(lost(&state), 0);
     }
-    let seen = holds(&state, 0..9);
+    let seen = leases(&state, 0..9);
     complete(&mut state, seen, LATER + grace);
     assert!(matches!(
         &of(&state, "web-9").stage,
@@ -142,41 +137,38 @@ fn two_complete_listings_prove_a_loss() {
     assert!(!reconcile(&state, &shape, at(LATER + grace)).is_empty(), "it is replaced");
 }
 
-/// D6: what is seen again in between was never lost.
 #[test]
-fn presence_is_believed_at_once() {
+fn reappearing_node_is_no_longer_missing() {
     let (_, mut state) = ten();
-    let seen = holds(&state, 0..9);
+    let seen = leases(&state, 0..9);
     complete(&mut state, seen, LATER);
-    let all = holds(&state, 0..10);
+    let all = leases(&state, 0..10);
     complete(&mut state, all, LATER + 30_000);
     assert_eq!(of(&state, "web-9").missing_since, None);
-    let seen = holds(&state, 0..9);
+    let seen = leases(&state, 0..9);
     complete(&mut state, seen, LATER + 70_000);
-    assert_eq!(lost(&state), 0, "the count begins anew");
+    assert_eq!(lost(&state), 0, "the grace period starts over");
 }
 
-/// C17: the hold heals by a listing that can be believed.
 #[test]
-fn the_hold_heals_by_a_plausible_listing() {
+fn plausible_listing_lifts_the_hold() {
     let (shape, mut state) = ten();
     complete(&mut state, Vec::new(), LATER);
     assert!(hold(&state).is_some());
-    let all = holds(&state, 0..10);
+    let all = leases(&state, 0..10);
     complete(&mut state, all, LATER + 1);
     assert_eq!((hold(&state), lost(&state)), (None, 0));
     assert!(state.missing().is_empty());
-    still(&state, &shape);
-    assert_eq!(state.take_dirty_groups().len(), 1, "both ends are journaled");
+    assert_no_commands(&state, &shape);
+    assert_eq!(state.take_dirty_groups().len(), 1, "the end of the hold is journaled");
 }
 
-/// D6: losses that were proven by id are replaced, and do not count towards the doubt.
 #[test]
-fn proven_losses_are_no_doubt() {
+fn losses_proven_by_inspection_do_not_count_towards_the_hold() {
     let (shape, mut state) = ten();
     complete(&mut state, Vec::new(), LATER);
     for (missing, _) in state.missing() {
-        let _proof = looked(&mut state, &missing.to_string(), Inspection::Absent, at(LATER + 1));
+        let _proof = inspected(&mut state, &missing.to_string(), Inspection::Absent, at(LATER + 1));
     }
     assert_eq!(lost(&state), 10);
     complete(&mut state, Vec::new(), LATER + 2);
@@ -184,22 +176,20 @@ fn proven_losses_are_no_doubt() {
     assert!(!reconcile(&state, &shape, at(LATER + 2)).is_empty());
 }
 
-/// An operator's release believes the last listing.
 #[test]
-fn a_release_believes_the_last_listing() {
+fn release_accepts_the_last_listing() {
     let (shape, mut state) = ten();
-    let seen = holds(&state, 0..4);
+    let seen = leases(&state, 0..4);
     complete(&mut state, seen, LATER);
-    still(&state, &shape);
+    assert_no_commands(&state, &shape);
     let released = Fact::ReleasedGroup(group("web"));
     assert_eq!(state.fold(released.clone(), at(LATER + 1)), Verdict::Applied);
     assert_eq!((hold(&state), lost(&state)), (None, 6));
     assert_eq!(state.fold(released, at(LATER + 2)), Verdict::Unchanged);
 }
 
-/// D3: a group that is to go altogether goes in spite of its hold, and takes the hold with it.
 #[test]
-fn a_held_group_can_still_go() {
+fn held_group_can_still_be_removed() {
     let (shape, mut state) = ten();
     complete(&mut state, Vec::new(), LATER);
     let plan = reconcile(&state, &shape.emptied(), at(LATER));
@@ -208,9 +198,8 @@ fn a_held_group_can_still_go() {
     assert!(reconcile(&state, &smaller, at(LATER)).is_empty(), "scaling down waits");
 }
 
-/// C3: a lease that was acknowledged just now may be missing from a listing.
 #[test]
-fn a_young_lease_is_not_missed() {
+fn new_lease_is_not_marked_missing() {
     let shape = shape(&[("web", 1)]);
     for (asked, missed) in [(GRACE.get() - 1, false), (GRACE.get(), true)] {
         let record = in_stage(&shape, "web-0", stage(StageName::LeaseCreated));
@@ -220,9 +209,8 @@ fn a_young_lease_is_not_missed() {
     }
 }
 
-/// C3: a fleet that comes up just now, and that a lagging listing does not show, is no doubt.
 #[test]
-fn a_fleet_that_comes_up_is_no_doubt() {
+fn lagging_listing_does_not_hold_a_starting_fleet() {
     let shape = shape(&[("web", 10)]);
     let records =
         (0..10).map(|n| in_stage(&shape, &format!("web-{n}"), stage(StageName::BootstrapRunning)));
@@ -231,15 +219,14 @@ fn a_fleet_that_comes_up_is_no_doubt() {
     assert_eq!(hold(&state), None);
 }
 
-/// C4: what no record accounts for is told once, counted, and never touched.
 #[test]
-fn an_orphan_is_counted_and_left_alone() {
+fn orphan_is_counted_and_left_alone() {
     let shape = shape(&[("web", 2)]);
     let new = in_stage(&shape, "web-1", NodeStage::New);
     let mut state = state([ready(&shape, 0), new]);
     let mut stray = owned("web-7", of(&state, "web-0").attempt, "l-stray");
     stray.attempt = reconciler_core::id::Uuid::from_bytes([9; 16]);
-    let mut listed = holds(&state, 0..1);
+    let mut listed = leases(&state, 0..1);
     listed.push(stray);
     for now in [LATER, LATER + 1] {
         complete(&mut state, listed.clone(), now);
@@ -247,24 +234,23 @@ fn an_orphan_is_counted_and_left_alone() {
     let found: Vec<_> = state.group(&group("web")).expect("the group").orphans().collect();
     assert_eq!(found.len(), 1);
     let plan = reconcile(&state, &shape, at(LATER));
-    assert!(plan.is_empty(), "no create beside it, and no destroy: {plan:?}");
-    let rung = Rule::Overshoot { owning: 1, orphans: 1, count: 2 };
-    assert_eq!(plan.reasons[0].1.rung, rung);
-    let told = state.take_notes().into_iter();
-    assert_eq!(told.filter(|n| matches!(n.what, EventKind::Orphan(..))).count(), 1);
+    assert!(plan.is_empty(), "nothing is created or destroyed: {plan:?}");
+    let rule = Rule::Overshoot { owning: 1, orphans: 1, count: 2 };
+    assert_eq!(plan.reasons[0].1.rung, rule);
+    let events = state.take_notes().into_iter();
+    assert_eq!(events.filter(|n| matches!(n.what, EventKind::Orphan(..))).count(), 1);
 
-    let part = Listing::Partial(holds(&state, 0..1), Redacted::new("cut short"));
+    let part = Listing::Partial(leases(&state, 0..1), Redacted::new("cut short"));
     let _trouble = list(&mut state, part, at(LATER + 2));
     assert_eq!(state.group(&group("web")).expect("the group").orphans().count(), 1, "not shown");
-    let gone = holds(&state, 0..1);
+    let gone = leases(&state, 0..1);
     complete(&mut state, gone, LATER + 3);
     assert_eq!(state.group(&group("web")).expect("the group").orphans().count(), 0);
     assert!(!reconcile(&state, &shape, at(LATER + 3)).is_empty(), "there is room again");
 }
 
-/// C4: of the orphans of a group each is told when it is first seen, and not again when another comes.
 #[test]
-fn each_orphan_is_told_once() {
+fn each_orphan_is_logged_once() {
     let (_, mut state) = ten();
     let attempt = of(&state, "web-0").attempt;
     let stray = |n: u8| {
@@ -272,8 +258,8 @@ fn each_orphan_is_told_once() {
         stray.attempt = reconciler_core::id::Uuid::from_bytes([n; 16]);
         stray
     };
-    let told = |state: &mut ClusterState, orphans: Vec<OwnedLease>| {
-        let listed = holds(state, 0..10).into_iter().chain(orphans).collect();
+    let events = |state: &mut ClusterState, orphans: Vec<OwnedLease>| {
+        let listed = leases(state, 0..10).into_iter().chain(orphans).collect();
         complete(state, listed, LATER);
         let mut leases = Vec::new();
         for note in state.take_notes() {
@@ -284,25 +270,23 @@ fn each_orphan_is_told_once() {
         leases
     };
     let (one, other) = (stray(8), stray(9));
-    assert_eq!(told(&mut state, vec![one.clone()]), ["l-stray-8"]);
-    assert_eq!(told(&mut state, vec![one, other]), ["l-stray-9"]);
+    assert_eq!(events(&mut state, vec![one.clone()]), ["l-stray-8"]);
+    assert_eq!(events(&mut state, vec![one, other]), ["l-stray-9"]);
 }
 
-/// C4: an orphan of a group that was never declared is reported as well.
 #[test]
-fn an_orphan_of_an_unknown_group_is_reported() {
+fn orphan_of_an_unknown_group_is_reported() {
     let (_, mut state) = ten();
-    let mut listed = holds(&state, 0..10);
+    let mut listed = leases(&state, 0..10);
     listed.push(owned("old-0", of(&state, "web-0").attempt, "l-old"));
     complete(&mut state, listed, LATER);
     assert_eq!(state.group(&group("old")).expect("a group").orphans().count(), 1);
 }
 
-/// D11: a lease with a newer fence than ours is somebody else's now.
 #[test]
-fn a_newer_fence_holds_the_slot() {
+fn newer_fence_holds_the_slot() {
     let (shape, mut state) = ten();
-    let mut listed = holds(&state, 0..10);
+    let mut listed = leases(&state, 0..10);
     listed[3].fence = Fence::new(FENCE.get() + 1);
     listed[4].fence = Fence::new(FENCE.get() - 1);
     complete(&mut state, listed, LATER);
@@ -312,9 +296,8 @@ fn a_newer_fence_holds_the_slot() {
     assert!(!down.to_destroy.contains(&slot("web-3")), "a stale controller stops");
 }
 
-/// A listing that is older than what happened since says nothing about it.
 #[test]
-fn an_old_listing_does_not_speak_of_what_came_after() {
+fn stale_listing_is_ignored_for_later_changes() {
     let shape = shape(&[("web", 1)]);
     let mut record = ready(&shape, 0);
     record.since = at(10_000);
@@ -324,17 +307,16 @@ fn an_old_listing_does_not_speak_of_what_came_after() {
         let listing = Listing::Complete(Vec::new());
         let (provider, asked_at) = (provider.clone(), at(asked));
         let fact = Fact::Listed { provider, listing, asked_at, grace, fence: FENCE };
-        let _told = state.fold(fact, at(20_000));
+        let _logged = state.fold(fact, at(20_000));
         assert_eq!(of(&state, "web-0").missing_since, None);
     }
 }
 
-/// A listing that says what runs tells of ends as well, unless it is older than what it tells of.
 #[test]
-fn a_listing_may_tell_that_a_workload_ended() {
+fn listing_reports_an_exit_unless_it_is_stale() {
     for (asked, ended) in [(0, false), (LATER, true)] {
         let (_, mut state) = ten();
-        let mut listed = holds(&state, 0..10);
+        let mut listed = leases(&state, 0..10);
         listed[2].workload =
             WorkloadState::Exited { status: ExitStatus::Code(1), tail: Redacted::default() };
         complete(&mut state, listed, asked);
@@ -343,9 +325,9 @@ fn a_listing_may_tell_that_a_workload_ended() {
     }
 }
 
-/// D6: proven losses hold nothing; where looks contradict the listing, the hold waits for a believable one.
+/// If inspections contradict the listing, the hold lasts until a plausible listing arrives.
 #[test]
-fn the_hold_ends_with_the_last_loss_that_is_proven() {
+fn hold_ends_when_the_last_loss_is_proven() {
     for gone in [true, false] {
         let (_, mut state) = ten();
         complete(&mut state, Vec::new(), LATER);
@@ -357,7 +339,7 @@ fn the_hold_ends_with_the_last_loss_that_is_proven() {
                 present(&format!("l-{n}"), WorkloadState::Unknown)
             };
             assert_eq!(
-                looked(&mut state, &format!("web-{n}"), look, at(LATER + 1)),
+                inspected(&mut state, &format!("web-{n}"), look, at(LATER + 1)),
                 Verdict::Applied
             );
         }
@@ -366,12 +348,12 @@ fn the_hold_ends_with_the_last_loss_that_is_proven() {
     }
 }
 
-/// What is unproven shows that an attempt is there only if it is the very lease that the record knows.
+/// Only the lease that the record knows shows that the attempt is present.
 #[test]
-fn a_copy_does_not_stand_in_for_its_attempt() {
+fn unproven_copy_does_not_count_as_its_attempt() {
     for (id, unproven, missing) in [("l-0", true, 0), ("other", true, 1), ("other", false, 0)] {
         let (_, mut state) = ten();
-        let mut all = holds(&state, 0..10);
+        let mut all = leases(&state, 0..10);
         (all[0].lease, all[0].site.unproven) = (lease(id), unproven);
         complete(&mut state, all, LATER);
         assert_eq!(state.missing().len(), missing, "{id} {unproven}");

@@ -1,5 +1,4 @@
-//! What no record accounts for: what is told of it, what it takes, and what its name keeps from being made (C4, R150,
-//! P7).
+//! Orphans: how they are reported, and how they use up room and names.
 
 use reconciler_core::{
     desired::ClusterShape,
@@ -16,7 +15,7 @@ use crate::support::builders::{
     FENCE, at, group, in_stage, kinds, of, owned, provider, shape, slot, stage, state,
 };
 
-/// Three that serve, and as many records for the rest as are wanted.
+/// Three ready nodes, and new records up to `wanted`.
 fn fleet(wanted: u32) -> (ClusterShape, ClusterState) {
     let shape = shape(&[("web", wanted)]);
     let stages = (0..wanted).map(|n| match n {
@@ -28,8 +27,8 @@ fn fleet(wanted: u32) -> (ClusterShape, ClusterState) {
     (shape, state(records))
 }
 
-/// Something under the name of `web-3`, and whether anything of it runs.
-fn stray(spent: bool) -> OwnedLease {
+/// An orphan named `web-3`. It is `spent` if nothing of it runs.
+fn orphan(spent: bool) -> OwnedLease {
     let (_, state) = fleet(1);
     OwnedLease {
         attempt: Uuid::from_bytes([9; 16]),
@@ -49,16 +48,15 @@ fn list(state: &mut ClusterState, strays: &[OwnedLease], ms: u64) {
     });
     let listing = Listing::Complete(own.chain(strays.iter().cloned()).collect());
     let (provider, grace, asked_at) = (provider(), Millis::from_secs(60), at(ms));
-    let _told =
+    let _logged =
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(ms));
 }
 
-/// R150, C4: nothing is made under a name that is taken; who has room elsewhere is made, and a person is told which
-/// thing it is and where.
+/// The explanation names the orphan and its location.
 #[test]
-fn a_name_that_is_taken_is_held_back_and_no_other() {
+fn taken_name_blocks_only_its_own_slot() {
     let (shape, mut state) = fleet(5);
-    list(&mut state, &[stray(false)], 10);
+    list(&mut state, &[orphan(false)], 10);
     let plan = reconcile(&state, &shape, at(20));
     assert_eq!(kinds(&plan.per_node), [("web-4".to_owned(), CommandKind::CreateLease)]);
     let (_, reason) = plan.reasons.iter().find(|(of, _)| *of == slot("web-3")).expect("a reason");
@@ -74,11 +72,10 @@ fn a_name_that_is_taken_is_held_back_and_no_other() {
     assert!(rows.map(|row| row.why.to_string()).all(|why| why.contains("its name is taken")));
 }
 
-/// C2: what is of the very attempt that is to be made is in nobody's way: who asks for it gets it.
 #[test]
-fn what_is_of_the_attempt_itself_is_no_squatter() {
+fn resource_of_the_same_attempt_does_not_block_its_create() {
     let (shape, mut state) = fleet(5);
-    let own = OwnedLease { attempt: of(&state, "web-3").attempt.uuid, ..stray(false) };
+    let own = OwnedLease { attempt: of(&state, "web-3").attempt.uuid, ..orphan(false) };
     let group_of = |state: &mut ClusterState| state.group(&group("web")).cloned();
     list(&mut state, &[own], 10);
     let seen = group_of(&mut state).expect("the group");
@@ -87,12 +84,11 @@ fn what_is_of_the_attempt_itself_is_no_squatter() {
     assert!(plan.reasons.iter().all(|(_, why)| !matches!(why.rung, Rule::Occupied(..))));
 }
 
-/// C4: what has ended takes no place, so that the rest of the group is as wanted; its name is taken until it is removed.
 #[test]
-fn what_has_ended_takes_its_name_alone() {
+fn exited_orphan_keeps_its_name_but_uses_no_room() {
     for (wanted, creates) in [(3, 0), (5, 1)] {
         let (shape, mut state) = fleet(wanted);
-        list(&mut state, &[stray(true)], 10);
+        list(&mut state, &[orphan(true)], 10);
         let plan = reconcile(&state, &shape, at(20));
         assert_eq!(kinds(&plan.per_node).len(), creates, "{plan:?}");
         let taken = plan.reasons.iter().any(|(_, why)| matches!(why.rung, Rule::Occupied(..)));
@@ -103,13 +99,13 @@ fn what_has_ended_takes_its_name_alone() {
     }
 }
 
-/// P7: what is told of an orphan reads back, so that it is known where nobody looks; so does that it is gone.
+/// Orphans can then be shown from the journal, without a listing.
 #[test]
-fn what_is_told_of_an_orphan_reads_back() {
+fn orphan_events_round_trip() {
     let (_, mut state) = fleet(3);
-    list(&mut state, &[stray(false)], 10);
+    list(&mut state, &[orphan(false)], 10);
     list(&mut state, &[], 20);
-    let told: Vec<EventKind> = state
+    let events: Vec<EventKind> = state
         .take_notes()
         .into_iter()
         .map(|note| note.what)
@@ -117,8 +113,8 @@ fn what_is_told_of_an_orphan_reads_back() {
         .collect();
     let held = "web-3.1 (process 4711, directory /runs/web-3.1)".to_owned();
     let gone = EventKind::OrphanGone(provider(), "web-3.1".to_owned());
-    assert_eq!(told, [EventKind::Orphan(provider(), held), gone]);
-    for note in told {
+    assert_eq!(events, [EventKind::Orphan(provider(), held), gone]);
+    for note in events {
         assert_eq!(EventKind::read_orphan(&note.to_string()), Some(note));
     }
     assert_eq!(EventKind::read_orphan("fake holds its breath"), None);
@@ -132,10 +128,8 @@ fn orphan_events_of_release_0_1_are_still_read() {
     assert_eq!(gone, Some(EventKind::OrphanGone(provider(), "l-9".to_owned())));
 }
 
-/// D10, C4: an update is over when all that can be made serve: a name that is taken is a person's matter, and a node
-/// that serves under one is none of it.
 #[test]
-fn an_update_does_not_wait_for_a_name_that_is_taken() {
+fn update_does_not_wait_for_a_slot_whose_name_is_taken() {
     let web = group("web");
     for (name, over) in [(Some("web-3"), true), (Some("web-0"), false), (None, false)] {
         let (shape, mut state) = fleet(4);
@@ -143,7 +137,7 @@ fn an_update_does_not_wait_for_a_name_that_is_taken() {
         let patience = Millis::from_secs(600);
         let change = RolloutChange::Begin { target, prior: None, reverts: false, patience };
         let _begun = state.fold(Fact::Rollout { group: web.clone(), change }, at(5));
-        let strays = name.map(|name| OwnedLease { slot: slot(name), ..stray(false) });
+        let strays = name.map(|name| OwnedLease { slot: slot(name), ..orphan(false) });
         list(&mut state, &strays.into_iter().collect::<Vec<_>>(), 10);
         let changes = reconcile(&state, &shape, at(20)).rollouts;
         assert_eq!(changes.contains(&(web.clone(), RolloutChange::End)), over, "{name:?}");
@@ -151,34 +145,33 @@ fn an_update_does_not_wait_for_a_name_that_is_taken() {
 }
 
 #[test]
-fn an_orphan_that_is_recalled_is_known_without_a_listing() {
+fn restored_orphan_is_known_without_a_listing() {
     let (_, mut state) = fleet(3);
-    state.recall_orphans([(provider(), stray(false))]);
+    state.recall_orphans([(provider(), orphan(false))]);
     let known: Vec<_> = state.group(&group("web")).expect("the group").orphans().collect();
-    assert_eq!(known, [(&provider(), &stray(false))]);
+    assert_eq!(known, [(&provider(), &orphan(false))]);
 }
 
-/// R150, R160: a new record takes over what alone is proven to be its attempt; no stranger, no copy, and none of two.
 #[test]
-fn a_new_record_adopts_its_own_attempt_and_nothing_else() {
+fn new_record_adopts_only_a_single_proven_lease_of_its_attempt() {
     let (shape, _) = fleet(4);
     let inserted = |strays: &[OwnedLease]| {
         let (_, mut state) = fleet(3);
         list(&mut state, strays, 10);
         let drifts = reconciler_core::drift::classify(&state, &shape, None);
-        let foretold = drifts.iter().any(|drift| drift.reason.ends_with("will be adopted"));
+        let predicted = drifts.iter().any(|drift| drift.reason.ends_with("will be adopted"));
         let mut plan = reconcile(&state, &shape, at(20));
         for (slot, transition) in plan.take_transitions() {
             let _folded = state.fold(Fact::Decided { slot, transition }, at(20));
         }
-        assert_eq!(of(&state, "web-3").stage.lease().is_some(), foretold, "{drifts:?}");
+        assert_eq!(of(&state, "web-3").stage.lease().is_some(), predicted, "{drifts:?}");
         state
     };
     let attempt = of(&inserted(&[]), "web-3").attempt;
     let [own, twin] = ["own", "twin"].map(|lease| owned("web-3", attempt, lease));
     let copy = OwnedLease { site: Site { unproven: true, ..own.site.clone() }, ..own.clone() };
     for (strays, left) in
-        [(vec![own.clone()], 0), (vec![stray(false)], 1), (vec![copy], 1), (vec![own, twin], 2)]
+        [(vec![own.clone()], 0), (vec![orphan(false)], 1), (vec![copy], 1), (vec![own, twin], 2)]
     {
         let state = inserted(&strays);
         assert_eq!(state.group(&group("web")).expect("the group").strays(), left, "{strays:?}");

@@ -1,4 +1,4 @@
-//! A provider that answers again after a time without answers.
+//! A provider that responds again after an outage.
 
 use reconciler_core::{
     effect::{CommandKind, Inspection, Listing, WorkloadState},
@@ -10,13 +10,12 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    FENCE, ambiguity, at, in_stage, looked, present, provider, shape, slot, state, with,
+    FENCE, ambiguity, at, in_stage, inspected, present, provider, shape, slot, state, with,
 };
 
-/// P4: once a provider answers again, everything that waited because nobody answered is looked at, and what waits to be
-/// visible is not (C3).
+/// Inspections that wait for the visibility grace keep their time.
 #[test]
-fn what_nobody_answered_for_is_looked_at_once_somebody_does() {
+fn unanswered_inspections_are_due_when_the_provider_recovers() {
     let shape = shape(&[("web", 3)]);
     let waiting = |n: u32, seen: bool| {
         let record = in_stage(&shape, &format!("web-{n}"), NodeStage::LeaseRequested);
@@ -31,16 +30,16 @@ fn what_nobody_answered_for_is_looked_at_once_somebody_does() {
     let due = |state: &ClusterState| reconcile(state, &shape, at(10)).looks;
     let mut by_look = fresh();
     let why = Redacted::new("no route");
-    let _blind = looked(&mut by_look, "web-0", Inspection::Unknown { why: why.clone() }, at(9));
-    assert!(due(&by_look).is_empty(), "no answer says nothing");
-    let _seen = looked(&mut by_look, "web-0", present("l-1", WorkloadState::Absent), at(10));
+    let _blind = inspected(&mut by_look, "web-0", Inspection::Unknown { why: why.clone() }, at(9));
+    assert!(due(&by_look).is_empty(), "a failed response is not a recovery");
+    let _seen = inspected(&mut by_look, "web-0", present("l-1", WorkloadState::Absent), at(10));
     assert_eq!(due(&by_look), [slot("web-1")]);
 
     let mut by_listing = fresh();
     let mut listed = |listing| {
         let (provider, asked_at, grace) = (provider(), at(10), Millis::from_secs(60));
         let fact = Fact::Listed { provider, listing, asked_at, grace, fence: FENCE };
-        let _told = by_listing.fold(fact, at(10));
+        let _logged = by_listing.fold(fact, at(10));
         due(&by_listing)
     };
     assert!(listed(Listing::Unknown(why)).is_empty());

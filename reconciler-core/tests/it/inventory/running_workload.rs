@@ -1,4 +1,4 @@
-//! A workload that runs on the lease of a record without a session becomes that record's (R196, R68).
+//! A record without a session adopts a workload that runs on its lease.
 
 use reconciler_core::{
     desired::{ClusterShape, HookPoint},
@@ -30,7 +30,7 @@ fn node(name: StageName) -> NodeRecord {
     in_stage(&hooked(ALL).shape, "web-0", stage(name))
 }
 
-fn rests() -> NodeRecord {
+fn stopped() -> NodeRecord {
     with(node(StageName::EndpointKnown), |one| one.next_session = SessionId::new(2))
 }
 
@@ -38,14 +38,14 @@ fn shown(workload: WorkloadState) -> OwnedLease {
     OwnedLease {
         workload,
         endpoint: Some(Endpoint::default()),
-        ..owned("web-0", rests().attempt, "l-1")
+        ..owned("web-0", stopped().attempt, "l-1")
     }
 }
 
 fn listed(record: Option<NodeRecord>, lease: OwnedLease) -> ClusterState {
     let (mut state, listing) = (state(record), Listing::Complete(vec![lease]));
     let (provider, grace, asked_at) = (provider(), Millis::from_secs(60), at(10));
-    let _told =
+    let _logged =
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(10));
     state
 }
@@ -55,22 +55,22 @@ fn known(state: &ClusterState) -> (Option<u64>, Option<HookPoint>) {
     (record.stage.session().map(SessionId::get), record.hooks.passed.map(|mark| mark.point))
 }
 
-/// R196, R59: a look counts only if the record was idle before the same session from question to answer.
+/// The record must be idle, with the same next session, from request to response.
 #[test]
-fn a_look_finds_a_workload_unless_it_is_out_of_date() {
+fn inspection_adopts_a_workload_unless_it_is_stale() {
     let hold = Hold { code: HoldCode::NewerFence, text: "a reason".into(), since: T0 };
     let going = Some(Deletion { reason: DeleteReason::Undesired, since: T0 });
     let nothing = (None, None);
     let rows = [
-        (rests(), Some(2), "l-1", runs(), (Some(2), Some(HookPoint::PreStart))),
-        (rests(), None, "l-1", runs(), nothing),
-        (rests(), Some(1), "l-1", runs(), nothing),
-        (rests(), Some(2), "l-2", runs(), nothing),
-        (rests(), Some(2), "l-1", WorkloadState::Absent, nothing),
-        (with(rests(), |one| one.hold = Some(Box::new(hold))), Some(2), "l-1", runs(), nothing),
-        (with(rests(), |one| one.deletion = going), Some(2), "l-1", runs(), nothing),
+        (stopped(), Some(2), "l-1", runs(), (Some(2), Some(HookPoint::PreStart))),
+        (stopped(), None, "l-1", runs(), nothing),
+        (stopped(), Some(1), "l-1", runs(), nothing),
+        (stopped(), Some(2), "l-2", runs(), nothing),
+        (stopped(), Some(2), "l-1", WorkloadState::Absent, nothing),
+        (with(stopped(), |one| one.hold = Some(Box::new(hold))), Some(2), "l-1", runs(), nothing),
+        (with(stopped(), |one| one.deletion = going), Some(2), "l-1", runs(), nothing),
         (
-            with(rests(), |one| one.pending = Some(pending(START, 1, at(99)))),
+            with(stopped(), |one| one.pending = Some(pending(START, 1, at(99)))),
             Some(2),
             "l-1",
             runs(),
@@ -87,9 +87,9 @@ fn a_look_finds_a_workload_unless_it_is_out_of_date() {
     }
 }
 
-/// R68, C3: a listing gives a workload only with its lease, and no start hook runs beside it.
+/// No start hook runs for an adopted workload.
 #[test]
-fn a_listing_gives_a_workload_only_with_its_lease() {
+fn listing_adopts_a_workload_only_together_with_its_lease() {
     let open = Some(Box::new(ambiguity(CommandKind::CreateLease, T0)));
     let done = Some(HookPoint::PostStart);
     for record in
@@ -100,18 +100,17 @@ fn a_listing_gives_a_workload_only_with_its_lease() {
         assert_eq!(after(OwnedLease { endpoint: None, ..shown(runs()) }), (None, done));
         assert_eq!(after(shown(WorkloadState::Unknown)), (None, None));
     }
-    assert_eq!(known(&listed(Some(rests()), shown(runs()))), (None, None));
+    assert_eq!(known(&listed(Some(stopped()), shown(runs()))), (None, None));
 }
 
-/// R196, D6: who is looked at after the first listing, and after every one.
 #[test]
-fn a_workload_that_a_record_may_not_know_is_looked_for() {
+fn records_that_may_have_an_unknown_workload_are_inspected() {
     use WorkloadState::{Absent, Unknown};
     let (adopted, serves) = (|| node(StageName::LeaseCreated), || node(StageName::Dormant));
     let rows = [
-        (rests(), runs(), (true, true)),
-        (rests(), Unknown, (true, false)),
-        (rests(), Absent, (false, false)),
+        (stopped(), runs(), (true, true)),
+        (stopped(), Unknown, (true, false)),
+        (stopped(), Absent, (false, false)),
         (adopted(), Unknown, (true, true)),
         (with(adopted(), |one| one.begun = Some(FENCE)), Unknown, (true, false)),
         (serves(), runs(), (false, false)),
@@ -131,9 +130,8 @@ fn a_workload_that_a_record_may_not_know_is_looked_for() {
     }
 }
 
-/// R91, R81, P3: a plan says what is adopted, starts nothing that runs, and stops what is switched off.
 #[test]
-fn a_plan_foresees_the_workload_that_is_adopted() {
+fn plan_predicts_the_adoption_of_a_workload() {
     let on = hooked(ALL).shape;
     let off = powered(&on, "web", |power| power.switched(true));
     let off = with_generation_of(off, &on);
@@ -155,22 +153,21 @@ fn a_plan_foresees_the_workload_that_is_adopted() {
             vec![],
         ),
     ];
-    for (lease, target, says, steps) in rows {
+    for (lease, target, expected, steps) in rows {
         let plan = plan_of(&listed(None, lease), target, Scope::All, at(20));
-        assert_eq!((plan.changes[0].kind, plan.changes[0].why), says);
+        assert_eq!((plan.changes[0].kind, plan.changes[0].why), expected);
         assert_eq!(plan.steps.iter().map(|step| step.action).collect::<Vec<_>>(), steps);
     }
 }
 
-/// The generation is part of the identity that a slot gets.
+/// Copies the generation, which is part of a new attempt's identity.
 const fn with_generation_of(mut shape: ClusterShape, other: &ClusterShape) -> ClusterShape {
     shape.generation = other.generation;
     shape
 }
 
-/// R91: a slot that goes says so if nothing goes with it.
 #[test]
-fn a_plan_says_that_a_slot_owns_nothing() {
+fn plan_says_when_a_removed_slot_has_no_resources() {
     for (name, nothing) in [(StageName::New, true), (StageName::LeaseCreated, false)] {
         let plan = plan_of(&state([node(name)]), &shape(&[("web", 0)]), Scope::All, T0);
         assert_eq!(plan.changes[0].why.contains("has no resources"), nothing);

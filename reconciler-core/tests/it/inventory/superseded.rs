@@ -1,4 +1,5 @@
-//! What comes back after another attempt serves in its place: it is ended exactly once, and who serves goes on (C9).
+//! The resource of an earlier attempt reappears. It is destroyed exactly once, and the current
+//! attempt is not disturbed.
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
@@ -21,7 +22,7 @@ use crate::{
     },
 };
 
-/// The third attempt of a slot, which serves.
+/// A ready node in its third attempt.
 fn third(shape: &ClusterShape, text: &str) -> NodeRecord {
     let mut record = in_stage(shape, text, stage(StageName::Dormant));
     record.attempt = attempt(&record, 3);
@@ -51,13 +52,13 @@ fn list(state: &mut ClusterState, provider: ProviderName, more: Vec<OwnedLease>,
     assert_eq!(state.fold(listed, asked_at), Verdict::Applied);
 }
 
-/// Folds what a pass decides of changes; gives its commands, of either attempt.
+/// Folds the transitions of one pass and returns its commands for both attempts.
 fn pass(state: &mut ClusterState, shape: &ClusterShape, now: u64) -> Vec<(AttemptSide, String)> {
     let mut plan = reconcile(state, shape, at(now));
     agrees(state, shape, at(now), &plan);
-    let word = |side, action: &Action| (side, action.kind().as_str().to_owned());
-    let present = plan.per_node.iter().map(|(_, action)| word(AttemptSide::Present, action));
-    let second = plan.per_second.iter().map(|(_, action)| word(AttemptSide::Second, action));
+    let describe = |side, action: &Action| (side, action.kind().as_str().to_owned());
+    let present = plan.per_node.iter().map(|(_, action)| describe(AttemptSide::Present, action));
+    let second = plan.per_second.iter().map(|(_, action)| describe(AttemptSide::Second, action));
     let steps = present.chain(second).collect();
     for (slot, transition) in plan.take_transitions() {
         assert_eq!(state.fold(Fact::Decided { slot, transition }, at(now)), Verdict::Applied);
@@ -65,16 +66,15 @@ fn pass(state: &mut ClusterState, shape: &ClusterShape, now: u64) -> Vec<(Attemp
     steps
 }
 
-/// C9: what came back goes in one step of its own; who serves is not touched, and nothing is left to tell.
 #[test]
-fn what_comes_back_is_ended_once() {
+fn reappeared_resource_is_destroyed_once() {
     let shape = shape(&[("web", 2)]);
     let record = third(&shape, "web-0");
     let mut state = state([record.clone(), third(&shape, "web-1")]);
     list(&mut state, provider(), vec![of(&record, 2, "back")], 1);
     assert_eq!(pass(&mut state, &shape, 1), []);
     let back = state.record(&slot("web-0")).expect("it serves").side(AttemptSide::Second).cloned();
-    let back = back.expect("it is accounted for");
+    let back = back.expect("the record tracks the reappeared resource");
     assert_eq!((back.attempt, back.stage.lease()), (attempt(&record, 2), Some(&lease("back"))));
     assert_eq!(state.group(&group("web")).expect("the group").orphans().count(), 0);
     assert_eq!(pass(&mut state, &shape, 1), [(AttemptSide::Second, "DestroyLease".to_owned())]);
@@ -98,9 +98,9 @@ fn what_comes_back_is_ended_once() {
     assert!(reconcile(&state, &shape, at(2)).reasons.is_empty());
 }
 
-/// C9: it is found wherever it stands among slots that are as they should be, also by a pass that asks another one.
+/// This includes a pass that was triggered by another slot.
 #[test]
-fn it_is_found_among_the_settled() {
+fn reappeared_resource_is_found_among_steady_slots() {
     let shape = shape(&[("web", 200)]);
     for index in [0, 63, 64, 130, 199] {
         let records = (0..200).map(|n| third(&shape, &format!("web-{n}")));
@@ -115,10 +115,10 @@ fn it_is_found_among_the_settled() {
     }
 }
 
-/// C4, D6: what proves no such identity is left to a person: of a stranger, of an attempt yet to come, of a newer
-/// controller; and so is all while nothing serves in its place, or while it is held.
+/// This covers foreign resources, future attempts and newer fences. Nothing is destroyed either
+/// while the slot is held or has no ready attempt.
 #[test]
-fn what_is_not_proven_is_left_alone() {
+fn resource_not_proven_to_be_superseded_is_left_alone() {
     let shape = shape(&[("web", 1)]);
     let record = third(&shape, "web-0");
     let hold = Hold { code: HoldCode::CrashLoop, text: Redacted::new("often"), since: T0 };
@@ -127,7 +127,7 @@ fn what_is_not_proven_is_left_alone() {
         owned
     };
     let older = |record: &mut NodeRecord| record.begun = Some(Fence::new(FENCE.get() + 1));
-    let stranger = |mut owned: OwnedLease| {
+    let to_foreign = |mut owned: OwnedLease| {
         owned.attempt = Uuid::from_bytes([9; 16]);
         owned
     };
@@ -145,9 +145,9 @@ fn what_is_not_proven_is_left_alone() {
     };
     let back = || of(&record, 2, "back");
     assert!(is_going(record.clone(), back()));
-    assert!(!is_going(record.clone(), stranger(back())));
+    assert!(!is_going(record.clone(), to_foreign(back())));
     assert!(!is_going(record.clone(), newer(back())));
-    // Of a journal that was lost, whose numbers this one gives out again.
+    // From a lost journal whose ordinals this journal reuses.
     assert!(!is_going(with(&older), back()));
     assert!(!is_going(with(&|record| record.begun = None), back()));
     assert!(!is_going(record.clone(), of(&record, 4, "back")));
@@ -155,9 +155,8 @@ fn what_is_not_proven_is_left_alone() {
     assert!(!is_going(with(&|record| record.stage = stage(StageName::BootstrapRunning)), back()));
 }
 
-/// C9: a held group takes no such step either, and goes on once it is released.
 #[test]
-fn a_held_group_ends_nothing() {
+fn held_group_destroys_nothing_until_released() {
     let shape = shape(&[("web", 1)]);
     let record = third(&shape, "web-0");
     let text = Redacted::new("unread");
@@ -168,9 +167,8 @@ fn a_held_group_ends_nothing() {
     assert!(plan.is_empty(), "{plan:?}");
 }
 
-/// C9: one that comes back where the slot was before it moved to another provider is ended there.
 #[test]
-fn it_goes_where_it_is() {
+fn reappeared_resource_is_destroyed_at_its_original_provider() {
     let shape = shape(&[("web", 1)]);
     let record = third(&shape, "web-0");
     let mut state = state([record.clone()]);
@@ -178,14 +176,14 @@ fn it_goes_where_it_is() {
     list(&mut state, elsewhere.clone(), vec![of(&record, 1, "back")], 1);
     assert_eq!(pass(&mut state, &shape, 1), []);
     let serves = state.record(&slot("web-0")).expect("it serves").clone();
-    let back = serves.side(AttemptSide::Second).expect("what came back");
+    let back = serves.side(AttemptSide::Second).expect("the reappeared attempt");
     assert_eq!((&back.spec.provider, &serves.spec.provider), (&elsewhere, &provider()));
     assert_eq!(back.revision, back.spec.revision());
 }
 
-/// C9, D10: during an update it is no candidate, though it be of the wanted revision: it goes first.
+/// It is destroyed first, even if it has the update's target revision.
 #[test]
-fn it_is_no_candidate() {
+fn reappeared_resource_never_becomes_a_candidate() {
     let policy: Policy = policy(1, 0);
     let (old, new) = (web(1, 1, "v1", &policy), web(2, 1, "v2", &policy));
     let record = third(&old, "web-0");
@@ -205,9 +203,8 @@ fn it_is_no_candidate() {
     assert_ne!(state.fold(seen, at(2)), Verdict::Illegal);
 }
 
-/// C4, C12: what only bears the marks of an attempt, an earlier one or the present, is an orphan, and nothing is done.
 #[test]
-fn a_copy_of_an_attempt_is_left_alone() {
+fn unproven_copy_of_an_attempt_is_an_orphan() {
     let shape = shape(&[("web", 1)]);
     let record = third(&shape, "web-0");
     for ordinal in [2, 3] {
@@ -223,9 +220,8 @@ fn a_copy_of_an_attempt_is_left_alone() {
     }
 }
 
-/// C9: only an earlier attempt comes back, into the free place beside the present one; the others stay known.
 #[test]
-fn earlier_attempts_come_back_one_at_a_time() {
+fn earlier_attempts_are_cleaned_up_one_at_a_time() {
     let shape = shape(&[("web", 1)]);
     let record = third(&shape, "web-0");
     let mut state = state([record.clone()]);

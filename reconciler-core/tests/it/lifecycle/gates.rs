@@ -1,5 +1,4 @@
-//! Gates between groups: what may be declared, who waits for whom on the way up and down, and what a plan shows of it
-//! (R79, R166 to R168).
+//! Gates between groups: validation, start and stop order, and how plans show them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,10 +28,9 @@ use crate::{
 
 const SERVICE: GroupKind = GroupKind::Service;
 
-/// What makes another shape of one.
 type Edit = dyn Fn(&ClusterShape) -> ClusterShape;
 
-/// A database, an application that needs it ready, and a front that needs the application started.
+/// `front` waits for `app` to start, and `app` waits for `db` to be ready.
 fn chain(counts: [u32; 3]) -> ClusterShape {
     let groups: [Gated<'_>; 3] = [
         ("app", counts[1], SERVICE, &[("db", GateCondition::Ready)]),
@@ -61,7 +59,7 @@ fn plan(world: &World, target: &ClusterShape) -> LifecyclePlan {
     project(&world.state, &input, Scope::All, world.now).expect("a plan that settles")
 }
 
-/// Lets a world without faults run; the commands that went out, in order.
+/// Runs the world without faults and returns the commands sent, in order.
 fn run(world: &mut World) -> Vec<(String, CommandKind)> {
     world.log.clear();
     for _ in 0..400 {
@@ -79,7 +77,7 @@ fn run(world: &mut World) -> Vec<(String, CommandKind)> {
     world.log.iter().map(|(slot, _, kind)| (slot.to_string(), command_of(*kind))).collect()
 }
 
-/// The places of a group's commands of one kind: the first and the last.
+/// The positions of a group's first and last command of `kind`.
 fn span(log: &[(String, CommandKind)], group: &str, kind: CommandKind) -> (usize, usize) {
     let of = |(slot, k): &(String, CommandKind)| {
         *k == kind && slot.rsplit_once('-').is_some_and(|(name, _)| name == group)
@@ -88,9 +86,10 @@ fn span(log: &[(String, CommandKind)], group: &str, kind: CommandKind) -> (usize
     (first, log.iter().rposition(of).expect("such a command"))
 }
 
-/// R79: a group that is unknown, the group itself, a ring, and the completion of a service cannot be waited for.
+/// These are gates on an unknown group, on the group itself, on the completion of a service, and
+/// cycles.
 #[test]
-fn gates_that_can_never_open_are_refused() {
+fn gates_that_can_never_open_are_rejected() {
     let on = |name| [(name, GateCondition::Ready)];
     let unknown = refusal(&[("web", 1, SERVICE, &on("db"))]);
     assert_eq!(unknown, GateError::Unknown { group: group("web"), on: group("db") });
@@ -107,12 +106,14 @@ fn gates_that_can_never_open_are_refused() {
     ];
     let ring = refusal(&ring);
     assert_eq!(ring, GateError::Cycle(["a", "b", "c"].map(group).to_vec()));
-    assert!(ring.to_string().ends_with("a -> b -> c -> a"), "every group of it is named: {ring}");
+    assert!(
+        ring.to_string().ends_with("a -> b -> c -> a"),
+        "the error names every group in the cycle: {ring}"
+    );
 }
 
-/// R79: of any gates, either every group can come up in some order, or a ring is named that really is one.
 #[test]
-fn a_ring_is_found_wherever_there_is_one() {
+fn cycle_is_reported_exactly_when_there_is_one() {
     let names = ["a", "b", "c", "d"].map(group);
     for edges in 0_u32..1 << 12 {
         let pairs =
@@ -136,17 +137,20 @@ fn a_ring_is_found_wherever_there_is_one() {
         }
         let ring = find_cycle(after.iter().map(|(name, on)| (name, on.iter())));
         assert_eq!(ring.is_none(), up.len() == 4, "{after:?}");
-        let place = |name: &GroupId| names.iter().position(|n| n == name).expect("a name");
+        let position_of = |name: &GroupId| names.iter().position(|n| n == name).expect("a name");
         if let Some(ring) = ring {
             let next = ring.iter().cycle().skip(1);
-            assert!(ring.iter().zip(next).all(|(a, b)| chosen.contains(&(place(a), place(b)))));
+            assert!(
+                ring.iter()
+                    .zip(next)
+                    .all(|(a, b)| chosen.contains(&(position_of(a), position_of(b))))
+            );
         }
     }
 }
 
-/// R167: a dependent gets its lease only once the gate is open, and says until then whom it waits for and why.
 #[test]
-fn a_dependent_waits_and_names_what_is_lacking() {
+fn dependent_waits_and_names_the_closed_gate() {
     let shape = chain([2, 1, 1]);
     let fresh = |text| in_stage(&shape, text, stage(StageName::New));
     let ready = in_stage(&shape, "db-0", stage(StageName::Dormant));
@@ -163,24 +167,22 @@ fn a_dependent_waits_and_names_what_is_lacking() {
     assert_eq!(standing(&seen, &shape).gated, 2);
 }
 
-/// R167: what runs is not touched when what it depends on falters; only what would start anew waits.
 #[test]
-fn a_running_dependent_is_not_touched() {
+fn running_dependent_is_unaffected_when_its_dependency_fails() {
     let shape = chain([1, 1, 0]);
     let mut world = World::new(shape, T0);
     run(&mut world);
     let attempt = world.state.record(&slot("db-0")).expect("a record").attempt;
-    world.things.remove(&attempt.uuid);
-    world.look(&slot("db-0"), AttemptSide::Present);
+    world.resources.remove(&attempt.uuid);
+    world.inspect(&slot("db-0"), AttemptSide::Present);
     let plan = reconcile(&world.state, &world.shape, world.now);
     assert!(plan.reasons.iter().all(|(slot, _)| slot.group == group("db")), "{plan:?}");
     let log = run(&mut world);
     assert!(log.iter().all(|(slot, _)| slot.starts_with("db-")), "{log:?}");
 }
 
-/// R166, R167: a chain comes up in order, each group once the one before has come as far as its gate asks.
 #[test]
-fn a_chain_comes_up_in_order() {
+fn chain_starts_in_order() {
     let mut world = World::new(chain([2, 2, 2]), T0);
     let log = run(&mut world);
     let ready = CommandKind::BootstrapConvergenceObserved;
@@ -190,9 +192,8 @@ fn a_chain_comes_up_in_order() {
     assert!(span(&log, "front", CommandKind::CreateLease).0 < span(&log, "app", ready).1);
 }
 
-/// R168: whatever takes nodes away takes dependents first: fewer nodes, none, dropped groups, and all of it at once.
 #[test]
-fn dependents_go_first() {
+fn dependents_are_removed_first() {
     let cancel = CommandKind::CancelBootstrap;
     let fewer = |shape: &ClusterShape| {
         let counts = [("app", 1), ("db", 1), ("front", 1)].map(|(name, n)| (group(name), n));
@@ -201,29 +202,28 @@ fn dependents_go_first() {
     let dropped = |shape: &ClusterShape| {
         shape.without(&["app", "db", "front"].map(group).into()).expect("a shape")
     };
-    let ways: [(&str, &Edit); 3] =
+    let strategies: [(&str, &Edit); 3] =
         [("fewer", &fewer), ("down", &ClusterShape::emptied), ("dropped", &dropped)];
-    for (way, target) in ways {
+    for (case, target) in strategies {
         let mut world = World::new(chain([2, 2, 2]), T0);
         run(&mut world);
         let target = target(&world.shape);
         let shown = plan(&world, &target);
         world.reshape(target);
         let log = run(&mut world);
-        assert!(span(&log, "front", cancel).1 < span(&log, "app", cancel).0, "{way}: {log:?}");
-        assert!(span(&log, "app", cancel).1 < span(&log, "db", cancel).0, "{way}: {log:?}");
+        assert!(span(&log, "front", cancel).1 < span(&log, "app", cancel).0, "{case}: {log:?}");
+        assert!(span(&log, "app", cancel).1 < span(&log, "db", cancel).0, "{case}: {log:?}");
         let mut steps: Vec<_> =
             shown.steps.iter().map(|s| (s.slot.to_string(), command_of(s.action))).collect();
         let mut sent = log.clone();
         steps.sort();
         sent.sort();
-        assert_eq!(steps, sent, "{way}: what runs is what was shown (P3)");
+        assert_eq!(steps, sent, "{case}: execution matches the plan");
     }
 }
 
-/// A group that others wait for cannot be dropped without them.
 #[test]
-fn what_is_waited_for_cannot_be_dropped_alone() {
+fn dependency_cannot_be_dropped_without_its_dependents() {
     let shape = chain([1, 1, 1]);
     let alone = shape.without(&[group("db")].into());
     let unknown = GateError::Unknown { group: group("app"), on: group("db") };
@@ -231,17 +231,16 @@ fn what_is_waited_for_cannot_be_dropped_alone() {
     assert!(shape.without(&[group("front")].into()).is_ok());
 }
 
-/// A group that wants no nodes holds nobody back; one whose nodes are gone for a while does.
+/// A group whose nodes are only temporarily gone does block.
 #[test]
-fn an_empty_group_holds_nobody_back() {
+fn group_with_count_zero_blocks_no_dependent() {
     let mut world = World::new(chain([0, 1, 1]), T0);
     let log = run(&mut world);
     assert_eq!(span(&log, "app", CommandKind::CreateLease).0, 0);
 }
 
-/// D2: a gate makes edges in the plan: whoever waited comes after the steps that opened it, and every edge points back.
 #[test]
-fn gates_are_edges_of_the_plan() {
+fn gates_become_edges_in_the_plan() {
     let world = World::new(chain([2, 1, 1]), T0);
     let shown = plan(&world, &world.shape);
     let after = |key: &str| {
@@ -260,9 +259,8 @@ fn gates_are_edges_of_the_plan() {
     }
 }
 
-/// D2: what waits for a gate that does not open stands in the plan as blocked, with whom it waits for.
 #[test]
-fn a_gate_that_stays_closed_blocks() {
+fn gate_that_stays_closed_is_shown_as_blocked() {
     let shape = chain([1, 1, 0]);
     let mut world = World::new(shape, T0);
     run(&mut world);
@@ -274,20 +272,20 @@ fn a_gate_that_stays_closed_blocks() {
     assert_eq!(shown.blocked[0].1.to_string(), "waiting for db (0 of 1 ready, 1 stopped)");
 }
 
-/// R167: what could not start again yet is not ended either: a restart waits for the gates of its group.
+/// A node is not stopped if it could not start again.
 #[test]
-fn a_restart_waits_for_the_gates() {
+fn restart_waits_for_gates() {
     let mut world = World::new(chain([1, 1, 0]), T0);
     run(&mut world);
     let off = crate::support::builders::powered(&world.shape, "db", |power| power.switched(true));
     world.reshape(off);
     run(&mut world);
-    let anew = crate::support::builders::powered(
+    let restart = crate::support::builders::powered(
         &world.shape,
         "app",
-        reconciler_core::desired::DesiredRunState::anew,
+        reconciler_core::desired::DesiredRunState::restarted,
     );
-    world.reshape(anew);
+    world.reshape(restart);
     for _ in 0..10 {
         let _plan = world.pass();
         assert!(world.flights.is_empty(), "{:?}", world.flights);
@@ -305,20 +303,19 @@ proptest! {
         cases: 48, failure_persistence: None, ..Default::default()
     })]
 
-    /// P3, R166 to R168: between any two sizes of a chain, restarts included, what runs is what was shown, group by
-    /// group in an order that the plan's edges allow.
+    /// For any two sizes of a chain, with restarts, groups run in an order that the plan allows.
     #[test]
-    fn what_runs_is_what_was_planned(
+    fn execution_matches_the_plan(
         before in prop::array::uniform3(0_u32..3),
         after in prop::array::uniform3(0_u32..3),
-        anew in prop::array::uniform3(any::<bool>()),
+        restart in prop::array::uniform3(any::<bool>()),
     ) {
         let mut world = World::new(chain(before), T0);
         run(&mut world);
         let mut target = chain(after);
-        for (name, anew) in ["app", "db", "front"].iter().zip(anew) {
-            if anew {
-                target = crate::support::builders::powered(&target, name, reconciler_core::desired::DesiredRunState::anew);
+        for (name, restart) in ["app", "db", "front"].iter().zip(restart) {
+            if restart {
+                target = crate::support::builders::powered(&target, name, reconciler_core::desired::DesiredRunState::restarted);
             }
         }
         let target = target.at_generation(world.shape.generation.next());
@@ -326,17 +323,17 @@ proptest! {
         prop_assert!(shown.blocked.is_empty(), "{:?}", shown.blocked);
         world.reshape(target);
         let log = run(&mut world);
-        let told = |kind: &CommandKind| *kind != CommandKind::LookupEndpoint;
-        let mut sent: Vec<_> = log.iter().filter(|(_, kind)| told(kind)).cloned().collect();
-        let steps = shown.steps.iter().filter(|step| told(&command_of(step.action)));
+        let is_compared = |kind: &CommandKind| *kind != CommandKind::LookupEndpoint;
+        let mut sent: Vec<_> = log.iter().filter(|(_, kind)| is_compared(kind)).cloned().collect();
+        let steps = shown.steps.iter().filter(|step| is_compared(&command_of(step.action)));
         let mut steps: Vec<_> = steps.map(|s| (s.slot.to_string(), command_of(s.action))).collect();
-        let place = |key: &StepKey| {
+        let position_of = |key: &StepKey| {
             let step = shown.steps.iter().find(|step| step.key() == *key).expect("a step");
             log.iter().position(|(s, kind)| *s == step.slot.to_string() && step.action == *kind)
         };
-        for step in shown.steps.iter().filter(|step| told(&command_of(step.action))) {
-            for before in step.after.iter().filter_map(place) {
-                prop_assert!(Some(before) < place(&step.key()), "{} too early: {log:?}", step.key());
+        for step in shown.steps.iter().filter(|step| is_compared(&command_of(step.action))) {
+            for before in step.after.iter().filter_map(position_of) {
+                prop_assert!(Some(before) < position_of(&step.key()), "{} too early: {log:?}", step.key());
             }
         }
         sent.sort();
@@ -345,9 +342,8 @@ proptest! {
     }
 }
 
-/// R167, R168: a step follows those of another group only where it has to wait for them.
 #[test]
-fn only_what_waits_has_an_edge_to_another_group() {
+fn only_gated_steps_have_edges_to_other_groups() {
     use CommandKind::{CancelBootstrap, CreateLease};
     let mut world = World::new(chain([1, 1, 0]), T0);
     let _log = run(&mut world);
@@ -361,5 +357,5 @@ fn only_what_waits_has_an_edge_to_another_group() {
     assert_eq!(waiting(&newer, "app-0"), [CancelBootstrap, CreateLease]);
     assert_eq!(waiting(&chain([0; 3]), "db-0"), [CancelBootstrap]);
     let alone = powered(&world.shape, "app", |power| power.switched(true));
-    assert!(waiting(&powered(&alone, "db", DesiredRunState::anew), "db-0").is_empty());
+    assert!(waiting(&powered(&alone, "db", DesiredRunState::restarted), "db-0").is_empty());
 }

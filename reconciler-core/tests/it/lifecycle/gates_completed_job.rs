@@ -1,4 +1,4 @@
-//! The order of ends reaches through a job that is completed, in the plan as in the world (R168).
+//! The stop order extends through a completed job, both in the plan and in execution.
 
 use std::collections::BTreeMap;
 
@@ -13,9 +13,9 @@ use crate::support::{
     world::{Fate, World},
 };
 
-/// R168: `db` is not told to end while `web` drains, however the three are taken away.
+/// `db` is not stopped while `web` drains, however the three groups are removed.
 #[test]
-fn who_waits_through_a_job_ends_first() {
+fn indirect_dependent_stops_first() {
     let groups = [
         ("apart", 1, GroupKind::Service, &[][..]),
         ("db", 1, GroupKind::Service, &[]),
@@ -39,7 +39,11 @@ fn who_waits_through_a_job_ends_first() {
         let plan = project(&world.state, &input, Scope::All, world.now).expect("a plan");
         let first = plan.steps.iter().find(|step| step.slot == slot("db-0")).expect("a step");
         assert_eq!(*first.after, ["web-0.1.CancelBootstrap".parse().expect("a key")]);
-        assert_eq!(StoredPlan::read(&plan.canonical(), plan.hash).err(), None, "in their order");
+        assert_eq!(
+            StoredPlan::read(&plan.canonical(), plan.hash).err(),
+            None,
+            "the steps are in a valid order"
+        );
         world.reshape(target);
         world.log.clear();
         for _ in 0..10 {
@@ -48,8 +52,8 @@ fn who_waits_through_a_job_ends_first() {
                 world.deliver(at, Fate::Succeed);
             }
         }
-        let told = |name| world.log.iter().any(|(at, ..)| *at == slot(name));
-        assert!(told("web-0") && !told("db-0"), "{:?}", world.log);
+        let was_sent = |name| world.log.iter().any(|(at, ..)| *at == slot(name));
+        assert!(was_sent("web-0") && !was_sent("db-0"), "{:?}", world.log);
         assert!(world.settle().is_some());
     }
 }

@@ -1,4 +1,4 @@
-//! Groups that wait for each other and are changed together, and jobs that are changed (R167, R168, C10, P3).
+//! Updates of groups that depend on each other, and updates of jobs.
 
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, Policy, RunNodeGroupSpec},
@@ -17,7 +17,7 @@ use crate::{
     plan::steps::plan_of,
     properties::invariants::records,
     rollout::{
-        budget::{policy, rung, web},
+        budget::{policy, rule, web},
         outcomes::run,
     },
     support::{
@@ -26,7 +26,7 @@ use crate::{
     },
 };
 
-/// `count` nodes of `db`, a job where its completion is waited for, and one of `web`; each of its image.
+/// `count` nodes of `db` and one of `web`. `db` is a job if `web` waits for its completion.
 fn pair(condition: GateCondition, count: u32, surge: u32, images: [&str; 2]) -> ClusterShape {
     let job = condition == GateCondition::Completed;
     let kind = if job { GroupKind::Job } else { GroupKind::Service };
@@ -40,8 +40,8 @@ fn pair(condition: GateCondition, count: u32, surge: u32, images: [&str; 2]) -> 
     ClusterShape::new(name, RUN, Generation::new(1), groups).expect("a shape")
 }
 
-/// So many seconds in which every job ends with `code` as soon as it runs, or does not end.
-fn live(world: &mut World, seconds: usize, code: Option<i32>) {
+/// Runs for `seconds`. With a `code`, every job exits with it as soon as it runs.
+fn run_for(world: &mut World, seconds: usize, code: Option<i32>) {
     for _ in 0..seconds {
         run(world, 1, |_, _| Fate::Succeed);
         let Some(code) = code else { continue };
@@ -49,8 +49,9 @@ fn live(world: &mut World, seconds: usize, code: Option<i32>) {
         let runs = |one: &&NodeRecord| one.policy.kind == GroupKind::Job && one.may_run();
         for one in all.iter().flat_map(|record| record.attempts()).filter(runs) {
             let (status, tail) = (ExitStatus::Code(code), Redacted::default());
-            let thing = world.things.get_mut(&one.attempt.uuid).expect("a lease");
-            thing.workload = WorkloadState::Exited { status: status.clone(), tail: tail.clone() };
+            let resource = world.resources.get_mut(&one.attempt.uuid).expect("a lease");
+            resource.workload =
+                WorkloadState::Exited { status: status.clone(), tail: tail.clone() };
             let (slot, attempt, workload) =
                 (one.slot.clone(), one.attempt, ProviderMetadata::default());
             let ended = Fact::Exited { slot, attempt, workload, status, tail };
@@ -67,7 +68,7 @@ fn up(shape: ClusterShape) -> World {
 }
 
 fn converges(world: &mut World) {
-    live(world, 70, Some(0));
+    run_for(world, 70, Some(0));
     assert!(standing(&world.state, &world.shape).converged, "{:#?}", records(&world.state));
 }
 
@@ -79,15 +80,15 @@ fn touched(world: &World, name: &str) -> bool {
     world.log.iter().any(|(at, ..)| *at == slot(name))
 }
 
-/// R167, C10: whatever its count and surge, a changed job that fails is retried and held, never taken back; who waits
-/// for it serves on, and the old declaration brings everything back.
+/// It is never rolled back. Its dependents keep running, and the old configuration restores
+/// everything.
 #[test]
-fn a_changed_job_that_fails_is_held_and_keeps_its_gate_shut() {
+fn changed_job_that_fails_is_held_and_keeps_its_gate_closed() {
     for (count, surge) in [(1, 0), (2, 0), (1, 1), (2, 1)] {
         let of = |image| pair(GateCondition::Completed, count, surge, [image; 2]);
         let mut world = up(of("v1"));
         world.reshape(of("v2"));
-        live(&mut world, 320, Some(1));
+        run_for(&mut world, 320, Some(1));
         let hold = record(&world, "db-0").attempts().find_map(|one| one.hold.clone());
         assert_eq!((hold.map(|hold| hold.code), world.reverts), (Some(HoldCode::CrashLoop), 0));
         assert!(world.state.groups().all(|(_, group)| group.hold().is_none()));
@@ -97,23 +98,20 @@ fn a_changed_job_that_fails_is_held_and_keeps_its_gate_shut() {
     }
 }
 
-/// R167: that the old job is completed says nothing of the new one beside it, also to a group that is new.
 #[test]
-fn a_gate_waits_for_the_end_of_the_wanted_job() {
+fn gate_waits_for_the_desired_revision_of_a_job() {
     let of = |image| pair(GateCondition::Completed, 1, 1, [image; 2]);
     for before in [of("v1"), of("v1").without(&[group("web")].into()).expect("a shape")] {
         let mut world = up(before);
         world.reshape(of("v2"));
-        live(&mut world, 30, None);
+        run_for(&mut world, 30, None);
         assert!(!touched(&world, "web-0"), "{:?}", world.log);
         converges(&mut world);
     }
 }
 
-/// R167, P3: under each condition the old node ends only after the last new one that it waits for was started, and
-/// the plan has that edge.
 #[test]
-fn who_waits_gives_way_after_those_it_waits_for() {
+fn dependent_is_replaced_after_its_dependencies() {
     for (condition, surge) in GateCondition::ALL.into_iter().flat_map(|c| [(c, 0), (c, 1)]) {
         let mut world = up(pair(condition, 2, surge, ["v1"; 2]));
         world.reshape(pair(condition, 2, surge, ["v2"; 2]));
@@ -127,32 +125,31 @@ fn who_waits_gives_way_after_those_it_waits_for() {
     }
 }
 
-/// R167, C10, P3: a paused update of what is waited for keeps no lost node from coming back as it was.
 #[test]
-fn a_lost_node_comes_back_beside_any_revision() {
+fn lost_node_is_repaired_while_its_dependency_has_a_paused_update() {
     for image in ["v1", "v2"] {
         let mut world = up(pair(GateCondition::Ready, 2, 1, ["v1"; 2]));
         world.reshape(pair(GateCondition::Ready, 2, 1, ["v2", image]));
-        live(&mut world, 2, None);
+        run_for(&mut world, 2, None);
         assert_eq!(world.state.fold(Fact::Paused(group("db"), true), world.now), Verdict::Applied);
         let lost = record(&world, "web-0");
-        world.things.remove(&lost.attempt.uuid);
-        world.look(&lost.slot, AttemptSide::Present);
+        world.resources.remove(&lost.attempt.uuid);
+        world.inspect(&lost.slot, AttemptSide::Present);
         let plan = plan_of(&world.state, &world.shape, Scope::All, world.now);
         let kinds: Vec<_> = plan.changes.iter().map(|change| change.kind).collect();
         assert_eq!(kinds, [ChangeKind::Replace, ChangeKind::Repair], "a candidate had begun");
         assert!(plan.impacts[0].summary().starts_with("replaces 1 node:"));
-        live(&mut world, 30, None);
+        run_for(&mut world, 30, None);
         let back = record(&world, "web-0");
         assert!(back.is_ready() && back.revision == lost.revision && back.attempt != lost.attempt);
-        let why = rung(&reconcile(&world.state, &world.shape, world.now), "web-0").to_string();
+        let why = rule(&reconcile(&world.state, &world.shape, world.now), "web-0").to_string();
         assert_eq!(why == "waiting for db (1 of 2 ready, 1 outdated)", image == "v2");
         assert_eq!(world.state.fold(Fact::Paused(group("db"), false), world.now), Verdict::Applied);
         converges(&mut world);
     }
 }
 
-/// R168: what is stopped together stops in reverse, as it would go; a dependent that stays on is not waited for.
+/// A dependent that keeps running is not waited for.
 #[test]
 fn dependents_are_stopped_first() {
     let on = pair(GateCondition::Ready, 1, 0, ["v1"; 2]);
@@ -163,15 +160,14 @@ fn dependents_are_stopped_first() {
         let mut world = up(on.clone());
         assert_eq!(plan_of(&world.state, &off, Scope::All, world.now).steps[0].slot, slot(first));
         world.reshape(off);
-        live(&mut world, 1, None);
+        run_for(&mut world, 1, None);
         assert!(world.log.len() == 1 && touched(&world, first), "{:?}", world.log);
         converges(&mut world);
     }
 }
 
-/// P3, R84: a completed job that is to serve is made anew, and the plan says so.
 #[test]
-fn a_job_that_becomes_a_service_is_shown_as_replaced() {
+fn completed_job_that_becomes_a_service_is_planned_as_a_replacement() {
     let world = up(web(1, 1, "v1", &Policy { kind: GroupKind::Job, ..Policy::default() }));
     let service = web(2, 1, "v1", &Policy::default());
     let plan = plan_of(&world.state, &service, Scope::All, world.now);
@@ -181,22 +177,22 @@ fn a_job_that_becomes_a_service_is_shown_as_replaced() {
 
 fn lose(world: &mut World, name: &str) -> Shared<NodeRecord> {
     let lost = record(world, name);
-    world.things.remove(&lost.attempt.uuid);
-    world.look(&lost.slot, AttemptSide::Present);
+    world.resources.remove(&lost.attempt.uuid);
+    world.inspect(&lost.slot, AttemptSide::Present);
     lost
 }
 
-/// R167, C10: whether the job is changed or new, runs or is held, and whether the service is changed with it.
+/// The job may be changed or new, running or held, and the service may change with it.
 #[test]
-fn no_job_keeps_a_lost_node_from_coming_back_as_it_was() {
+fn job_never_blocks_the_repair_of_a_lost_node() {
     let of = |images| pair(GateCondition::Completed, 1, 0, images);
     for before in [of(["v1"; 2]), web(1, 1, "v1", &Policy::default())] {
         for (image, code) in [("v1", None), ("v2", None), ("v1", Some(1)), ("v2", Some(1))] {
             let mut world = up(before.clone());
             world.reshape(of(["v2", image]));
-            live(&mut world, 120, code);
+            run_for(&mut world, 120, code);
             let lost = lose(&mut world, "web-0");
-            live(&mut world, 30, code);
+            run_for(&mut world, 30, code);
             let back = record(&world, "web-0");
             assert!(back.is_ready() && back.attempt != lost.attempt, "{image} {code:?}");
             assert_eq!(back.revision, lost.revision);
@@ -206,9 +202,8 @@ fn no_job_keeps_a_lost_node_from_coming_back_as_it_was() {
     }
 }
 
-/// R167: what has to run beside it is waited for all the same, and nothing more.
 #[test]
-fn a_repair_waits_for_services_alone() {
+fn repair_waits_only_for_services() {
     let of = |image| {
         let after = [("db", GateCondition::Ready), ("mig", GateCondition::Completed)];
         let service = GroupKind::Service;
@@ -219,17 +214,16 @@ fn a_repair_waits_for_services_alone() {
     };
     let mut world = up(of("v1"));
     world.reshape(of("v2"));
-    live(&mut world, 30, None);
+    run_for(&mut world, 30, None);
     world.log.clear();
     let _lost = ["db-0", "web-0"].map(|name| lose(&mut world, name));
-    live(&mut world, 40, None);
+    run_for(&mut world, 40, None);
     assert!(world.log.iter().map(|(at, ..)| at).is_sorted(), "{:?}", world.log);
     assert!(record(&world, "web-0").is_ready());
 }
 
-/// P7: what keeps a candidate back is what its slot waits for.
 #[test]
-fn a_slot_with_a_gated_candidate_is_told_once_and_by_that_gate() {
+fn slot_with_a_gated_candidate_is_listed_once_with_that_gate() {
     let of = |image| {
         let policy = Policy { after: [(group("db"), GateCondition::Ready)].into(), ..policy(1, 0) };
         let web = RunNodeGroupSpec::new(group("web"), 3, node_spec(image), policy);
@@ -238,7 +232,7 @@ fn a_slot_with_a_gated_candidate_is_told_once_and_by_that_gate() {
     let mut world = up(of("v1"));
     for image in ["v1", "v2"] {
         world.reshape(powered(&of(image), "db", |power| power.switched(true)));
-        live(&mut world, 10, None);
+        run_for(&mut world, 10, None);
     }
     let (state, shape, now) = (&world.state, &world.shape, world.now);
     let plan = reconcile(state, shape, now);
@@ -246,22 +240,24 @@ fn a_slot_with_a_gated_candidate_is_told_once_and_by_that_gate() {
     let rows: Vec<_> = rows.into_iter().map(|row| (row.slot, row.count)).collect();
     assert_eq!(rows, [(Some(slot("web-0")), 3)]);
     let (at, beside) = &plan.second_reasons[0];
-    let mut told = explain(at, None, state, shape, now);
-    told.add_beside(beside, state, shape);
-    assert_eq!(told.blockers[0].to_string(), "db (0 of 1 ready, 1 stopped); levelhead start db");
+    let mut explained = explain(at, None, state, shape, now);
+    explained.add_beside(beside, state, shape);
+    assert_eq!(
+        explained.blockers[0].to_string(),
+        "db (0 of 1 ready, 1 stopped); levelhead start db"
+    );
 }
 
-/// P7: nobody knows when a job ends.
 #[test]
-fn no_time_is_left_of_a_job_that_runs() {
+fn running_job_has_no_expected_end_time() {
     let mut world = World::new(pair(GateCondition::Completed, 1, 0, ["v1"; 2]), T0);
-    live(&mut world, 10, None);
-    let why = rung(&reconcile(&world.state, &world.shape, world.now), "db-0");
+    run_for(&mut world, 10, None);
+    let why = rule(&reconcile(&world.state, &world.shape, world.now), "db-0");
     assert!(record(&world, "db-0").is_working() && why.is_open_ended(), "{why:?}");
 }
 
-/// A candidate of `web` is being observed beside its node when `db` is switched off.
-fn forsaken() -> World {
+/// Stops `db` while a candidate of `web` is in its observation period.
+fn candidate_with_stopped_dependency() -> World {
     let of = |image| {
         let mut then = policy(1, 0);
         then.after = [(group("db"), GateCondition::Ready)].into();
@@ -275,7 +271,7 @@ fn forsaken() -> World {
     };
     let mut world = up(of("v1"));
     world.reshape(of("v2"));
-    live(&mut world, 15, None);
+    run_for(&mut world, 15, None);
     assert!(record(&world, "web-0").side(AttemptSide::Second).is_some_and(NodeRecord::is_ready));
     switch(&mut world, "db", true);
     world
@@ -286,11 +282,11 @@ fn switch(world: &mut World, name: &str, off: bool) {
     world.reshape(world.shape.with_power([(group(name), power)].into()));
 }
 
-/// R172, R175: what a candidate depends on is asked for again before it takes over, and the deadline waits too.
+/// The update's deadline is suspended meanwhile.
 #[test]
-fn a_candidate_takes_over_only_while_its_gates_are_open() {
-    let mut world = forsaken();
-    live(&mut world, 400, None);
+fn candidate_is_promoted_only_while_its_gates_are_open() {
+    let mut world = candidate_with_stopped_dependency();
+    run_for(&mut world, 400, None);
     assert_eq!((record(&world, "web-0").attempt.ordinal.get(), world.reverts), (1, 0));
     let plan = reconcile(&world.state, &world.shape, world.now);
     assert!(plan.second_reasons[0].1.to_string().contains("db (0 of 1 ready, 1 stopped)"));
@@ -299,26 +295,24 @@ fn a_candidate_takes_over_only_while_its_gates_are_open() {
     assert_eq!((record(&world, "web-0").attempt.ordinal.get(), world.reverts), (2, 0));
 }
 
-/// R172: a closed gate keeps no candidate running in a group that is switched off.
 #[test]
-fn a_candidate_behind_a_gate_is_stopped_with_its_group() {
-    let mut world = forsaken();
-    live(&mut world, 60, None);
+fn gated_candidate_is_stopped_with_its_group() {
+    let mut world = candidate_with_stopped_dependency();
+    run_for(&mut world, 60, None);
     switch(&mut world, "web", true);
     converges(&mut world);
     assert!(!record(&world, "web-0").attempts().any(NodeRecord::may_run));
 }
 
-/// P7: a node that rests at its old revision says which job its update waits for.
 #[test]
-fn who_rests_behind_a_job_names_it() {
+fn stopped_outdated_node_names_the_job_that_its_update_awaits() {
     let of = |image| pair(GateCondition::Completed, 1, 0, [image; 2]);
     let mut world = up(of("v1"));
     world.reshape(of("v2"));
     switch(&mut world, "web", true);
-    live(&mut world, 30, None);
+    run_for(&mut world, 30, None);
     let plan = reconcile(&world.state, &world.shape, world.now);
-    let told = outlook(&world.state, &world.shape, &plan, world.now).outstanding;
-    let web = told.iter().find(|row| row.group == group("web")).expect("a row");
+    let explained = outlook(&world.state, &world.shape, &plan, world.now).outstanding;
+    let web = explained.iter().find(|row| row.group == group("web")).expect("a row");
     assert!(web.why.to_string().contains("db (0 of 1 completed"), "{web:?}");
 }

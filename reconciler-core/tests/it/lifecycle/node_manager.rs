@@ -117,7 +117,7 @@ fn started(spec: LogicalNodeSpec) -> (NodeManager, Timestamp) {
 }
 
 #[test]
-fn a_group_expands_to_the_nodes_of_its_shape() {
+fn group_expands_to_the_nodes_of_its_shape() {
     let nodes = expand_node_group(&web(3), RUN, BORN);
     let slots: Vec<_> = nodes.iter().map(|node| node.slot.to_string()).collect();
     assert_eq!(slots, ["web-0", "web-1", "web-2"]);
@@ -126,7 +126,7 @@ fn a_group_expands_to_the_nodes_of_its_shape() {
 }
 
 #[test]
-fn a_node_goes_from_nothing_to_ready_and_is_destroyed() {
+fn node_is_created_becomes_ready_and_is_destroyed() {
     let (mut manager, mut now) = started(node(2));
     let record = manager.record().unwrap();
     assert!(record.is_ready());
@@ -140,7 +140,7 @@ fn a_node_goes_from_nothing_to_ready_and_is_destroyed() {
 }
 
 #[test]
-fn an_exited_node_is_cleaned_up_and_replaced() {
+fn exited_node_is_cleaned_up_and_replaced() {
     let (mut manager, mut now) = started(node(0));
     let exit = exited(&manager);
     let commands = manager.handle(exit.clone(), now);
@@ -153,7 +153,7 @@ fn an_exited_node_is_cleaned_up_and_replaced() {
 }
 
 #[test]
-fn a_command_that_times_out_is_inspected_and_not_repeated() {
+fn command_that_times_out_is_inspected_and_not_repeated() {
     let spec = node(0);
     let mut manager = NodeManager::new(RUN, spec.clone(), START).unwrap();
     assert_eq!(manager.poll(START).len(), 1);
@@ -174,7 +174,7 @@ fn a_command_that_times_out_is_inspected_and_not_repeated() {
 }
 
 #[test]
-fn a_refused_node_is_held_until_it_is_released() {
+fn refused_node_is_held_until_released() {
     let (mut manager, mut now) = (NodeManager::new(RUN, node(0), START).unwrap(), START);
     assert_eq!(manager.poll(now).len(), 1);
     let (certainty, class) = (Certainty::Definite, FailureClass::Auth);
@@ -214,7 +214,7 @@ fn other_nodes_and_groups_are_ignored() {
 }
 
 #[test]
-fn a_spec_with_hooks_is_refused() {
+fn spec_with_hooks_is_rejected() {
     let mut spec = node(0);
     let hook = Hook { argv: vec!["true".into()], timeout: Millis::from_secs(1) };
     Arc::make_mut(&mut spec.policy).hooks.pre_start = Some(hook);
@@ -235,7 +235,7 @@ fn decide(state: &mut ClusterState, shape: &ClusterShape, now: Timestamp) -> Vec
 }
 
 #[test]
-fn it_agrees_with_the_cluster_level_functions_at_every_step() {
+fn manager_agrees_with_the_cluster_level_functions_at_every_step() {
     let (mut shape, mut state, mut now) = (shape(1), ClusterState::default(), START);
     let (mut manager, slot) = (NodeManager::new(RUN, node(0), now).unwrap(), node(0).slot);
     let mut commands = manager.poll(now);

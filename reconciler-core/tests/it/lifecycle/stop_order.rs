@@ -1,4 +1,4 @@
-//! What is switched off ends after what depends on it (R168).
+//! A group stops after its dependents.
 
 use reconciler_core::{
     desired::{GateCondition, GroupKind},
@@ -9,13 +9,12 @@ use reconciler_core::{
 };
 
 use crate::{
-    rollout::budget::rung,
+    rollout::budget::rule,
     support::builders::{T0, dispatch, gated, group, in_stage, powered, stage, state},
 };
 
-/// R168: a workload whose start is on its way may run.
 #[test]
-fn a_dependent_that_is_being_started_is_waited_for() {
+fn stop_waits_for_a_dependent_whose_start_is_in_flight() {
     let after = [("db", GateCondition::Ready)];
     let on = gated(
         1,
@@ -29,7 +28,7 @@ fn a_dependent_that_is_being_started_is_waited_for() {
         .into_iter()
         .fold(on, |shape, name| powered(&shape, name, |power| power.switched(true)));
     let waits = Rule::Dependents([group("web")].into());
-    assert_ne!(rung(&reconcile(&state, &off, T0), "db-0"), waits);
+    assert_ne!(rule(&reconcile(&state, &off, T0), "db-0"), waits);
     assert_eq!(dispatch(&mut state, "web-0", CommandKind::StartBootstrap, 1, T0), Verdict::Applied);
-    assert_eq!(rung(&reconcile(&state, &off, T0), "db-0"), waits);
+    assert_eq!(rule(&reconcile(&state, &off, T0), "db-0"), waits);
 }

@@ -1,4 +1,5 @@
-//! The model and the decider on thrown fleets, and in every combination of what one record may be.
+//! Compares the reconciler with the model on random fleets and on every combination of one record's
+//! fields.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use reconciler_core::{
 
 use super::{
     agrees,
-    dice::{Dice, NOW},
+    generator::{Generator, NOW},
 };
 use crate::{
     rules::table::rows,
@@ -26,48 +27,47 @@ fn reasons(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Vec<Re
     all.map(|(_, reason)| reason).collect()
 }
 
-fn thrown(seed: u64) {
-    let mut dice = Dice::new(seed);
+fn check_random_fleet(seed: u64) {
+    let mut rng = Generator::new(seed);
     for _ in 0..8 {
-        let shape = dice.shape();
-        let state = dice.state(&shape);
+        let shape = rng.shape();
+        let state = rng.state(&shape);
         reasons(&state, &shape, at(NOW));
     }
 }
 
-/// C9: a fleet that few throws give.
+/// A regression case that random seeds rarely produce.
 #[test]
-fn one_sign_too_many_waits_under_an_update_that_stalled() {
-    thrown(4_945_434_704_545_766_745);
+fn mass_failure_waits_under_a_stalled_update() {
+    check_random_fleet(4_945_434_704_545_766_745);
 }
 
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, max_shrink_iters: 0, ..Default::default() })]
 
-    /// R1 to R7, R46, D10: a plain second writing of the rules decides any fleet in the same way, reason by reason.
     #[test]
-    fn a_plain_writing_of_the_rules_decides_the_same(seed: u64) {
-        thrown(seed);
+    fn model_agrees_on_random_fleets(seed: u64) {
+        check_random_fleet(seed);
     }
 }
 
-/// Thrown fleets come by every rung, so that none of them is compared in vain.
+/// Otherwise the comparison could miss a rule entirely.
 #[test]
-fn thrown_fleets_come_by_every_rung() {
+fn random_fleets_reach_every_rule() {
     let mut seen = BTreeSet::new();
     for seed in 0..2_000 {
-        let mut dice = Dice::new(seed);
-        let shape = dice.shape();
-        let state = dice.state(&shape);
+        let mut rng = Generator::new(seed);
+        let shape = rng.shape();
+        let state = rng.state(&shape);
         seen.extend(reasons(&state, &shape, at(NOW)).iter().map(|reason| reason.rung.name()));
     }
-    let missing: Vec<_> = RUNGS.iter().filter(|name| !seen.contains(*name)).collect();
+    let missing: Vec<_> = RULES.iter().filter(|name| !seen.contains(*name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
-    assert_eq!(seen.len(), RUNGS.len(), "{seen:?}");
+    assert_eq!(seen.len(), RULES.len(), "{seen:?}");
 }
 
-/// Every rung of a decision on a record alone. A pause of a provider is not thrown; traces come by it.
-const RUNGS: [&str; 39] = [
+/// Every rule that the generator can reach. Provider pauses are covered by traces instead.
+const RULES: [&str; 39] = [
     "ambiguous",
     "await-agent",
     "await-candidate",
@@ -109,9 +109,9 @@ const RUNGS: [&str; 39] = [
     "working",
 ];
 
-/// R36 to R46: stage × desired × open × due × retry × hold × deletion × power, each as the model says.
+/// Stage × desired × open effect × due × retry × hold × deletion × run state.
 #[test]
-fn every_combination_is_decided_as_the_model_says() {
+fn model_agrees_on_every_combination() {
     let mut n_rows = 0;
     for row in rows() {
         let (record, shape, now) = (row.record(), row.shape(), row.now());

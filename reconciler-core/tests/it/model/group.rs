@@ -1,4 +1,4 @@
-//! What the model asks of a group: counted anew each time, by walking its records.
+//! Group-level queries of the model. Each one recounts the group's records.
 
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, Gates, GroupKind, HookPoint, RunNodeGroupSpec},
@@ -18,14 +18,14 @@ use super::{
     update::{self, Update},
 };
 
-/// A group as the model sees it.
-pub(super) struct Sight<'a> {
+/// The model's view of a group.
+pub(super) struct GroupView<'a> {
     pub(super) state: &'a ClusterState,
     pub(super) shape: &'a ClusterShape,
     pub(super) name: &'a GroupId,
     pub(super) spec: Option<&'a RunNodeGroupSpec>,
     pub(super) now: Timestamp,
-    /// What its update lets happen, if it has nodes of another revision.
+    /// The moves that the update allows, if the group has outdated nodes.
     pub(super) update: Option<Update>,
     room: u32,
     pub(super) spare: u32,
@@ -59,12 +59,12 @@ pub(super) fn round(spec: &RunNodeGroupSpec, index: u32) -> u32 {
     own.fold(spec.power.least_round(), u32::max)
 }
 
-/// How many of a group are to have a workload.
+/// The number of nodes in the group that should run a workload.
 pub(super) fn to_run(spec: &RunNodeGroupSpec) -> u32 {
     (0..spec.count).map(|index| u32::from(!is_off(spec, index))).sum()
 }
 
-impl<'a> Sight<'a> {
+impl<'a> GroupView<'a> {
     pub(super) fn of(
         state: &'a ClusterState,
         shape: &'a ClusterShape,
@@ -73,17 +73,17 @@ impl<'a> Sight<'a> {
     ) -> Self {
         let spec = shape.group(name).map(AsRef::as_ref);
         let (room, spare, turns) = (0, 0, 0);
-        let mut sight = Self { state, shape, name, spec, now, update: None, room, spare, turns };
-        sight.update = Update::of(&sight);
-        let (wanted, surge) = (sight.wanted(), sight.surge());
-        let (owning, beside) = (sight.owning(), sight.beside());
-        let taken = owning + sight.orphans();
+        let mut view = Self { state, shape, name, spec, now, update: None, room, spare, turns };
+        view.update = Update::of(&view);
+        let (wanted, surge) = (view.wanted(), view.surge());
+        let (owning, beside) = (view.owning(), view.beside());
+        let taken = owning + view.orphans();
         let within = wanted.saturating_sub(owning - beside);
         let in_all = (wanted + surge).saturating_sub(owning);
-        sight.room = within.min(in_all).saturating_sub(sight.orphans());
-        sight.spare = surge.saturating_sub(beside).min((wanted + surge).saturating_sub(taken));
-        sight.turns = sight.turns_now();
-        sight
+        view.room = within.min(in_all).saturating_sub(view.orphans());
+        view.spare = surge.saturating_sub(beside).min((wanted + surge).saturating_sub(taken));
+        view.turns = view.turns_now();
+        view
     }
 
     pub(super) fn records(&self) -> impl Iterator<Item = &'a NodeRecord> {
@@ -110,31 +110,32 @@ impl<'a> Sight<'a> {
         count(self.records(), may_own) + self.beside()
     }
 
-    fn squatters(&self) -> impl Iterator<Item = (&'a ProviderName, &'a OwnedLease)> {
+    fn name_conflicts(&self) -> impl Iterator<Item = (&'a ProviderName, &'a OwnedLease)> {
         self.group().into_iter().flat_map(|group| group.orphans())
     }
 
-    /// Why nothing may be made under the name of a record.
+    /// The rule that blocks a create because an orphan has the record's name.
     pub(super) fn occupied(&self, record: &NodeRecord) -> Option<Rule> {
         let here = |(name, owned): &(&ProviderName, &OwnedLease)| {
             let own = owned.attempt == record.attempt.uuid && !owned.is_other_than(record.revision);
             **name == record.spec.provider && owned.slot == record.slot && !own
         };
-        let (name, owned) = self.squatters().find(here)?;
+        let (name, owned) = self.name_conflicts().find(here)?;
         Some(Rule::Occupied(name.clone(), owned.description()))
     }
 
     fn orphans(&self) -> u32 {
-        let taking = self.squatters().filter(|(_, owned)| !owned.site.spent);
+        let taking = self.name_conflicts().filter(|(_, owned)| !owned.site.spent);
         u32::try_from(taking.count()).expect("few")
     }
 
     pub(super) fn strays(&self) -> impl Iterator<Item = &'a OwnedLease> {
-        self.squatters().map(|(_, owned)| owned)
+        self.name_conflicts().map(|(_, owned)| owned)
     }
 
-    /// Why who goes now would not be followed: a gate, or something without a record that has the place.
-    pub(super) fn unfollowed(&self) -> Option<Rule> {
+    /// The reason why a successor could not be created: a closed gate, or an orphan that uses the
+    /// room.
+    pub(super) fn successor_blocker(&self) -> Option<Rule> {
         if let Some(lacks) = self.lacks(true) {
             return Some(lacks.why.rung);
         }
@@ -149,7 +150,7 @@ impl<'a> Sight<'a> {
         self.group().and_then(|group| group.hold())
     }
 
-    /// The code under which its update stands still for good.
+    /// The hold code of a stalled update.
     pub(super) fn stalled(&self) -> Option<HoldCode> {
         let codes =
             [HoldCode::UpdateStalled, HoldCode::IrreversibleHook, HoldCode::RestoredHealthFailed];
@@ -165,7 +166,7 @@ impl<'a> Sight<'a> {
         self.state.rollout(self.name).map(|rollout| rollout.target) == target && target.is_some()
     }
 
-    /// Why its update moves nothing.
+    /// The reason why the update cannot progress.
     pub(super) fn frozen(&self) -> Option<Rule> {
         if let Some(code) = self.stalled() {
             return Some(Rule::GroupHeld(code));
@@ -174,14 +175,14 @@ impl<'a> Sight<'a> {
         (self.is_updating() && paused).then_some(Rule::UpdatePaused)
     }
 
-    /// The hold under which it takes no step; that of an update only freezes it.
+    /// The hold that stops all steps of the group. An update's hold only freezes the update.
     pub(super) fn holds(&self) -> Option<Answer> {
         let hold = self.hold().filter(|hold| hold.code != HoldCode::RestoredHealthFailed);
         let hold = hold.filter(|_| self.stalled().is_none())?;
         Some(wait(Rule::GroupHeld(hold.code), None))
     }
 
-    /// One of those that serve may begin anew while nothing is open and all serve that are to.
+    /// A ready node may restart while no effect is open and every node that should be ready is.
     fn turns_now(&self) -> u32 {
         let Some(spec) = self.spec else { return 0 };
         let busy = |r: &NodeRecord| {
@@ -204,7 +205,7 @@ impl<'a> Sight<'a> {
         to_run(spec).saturating_sub(kept)
     }
 
-    /// What the groups that this one waits for lack, at their wanted revisions or at any (R167).
+    /// The closed gates, counting either only desired revisions or any revision.
     fn lacks(&self, as_wanted: bool) -> Option<Answer> {
         let lacks = self.lacking(as_wanted);
         (!lacks.is_empty()).then(|| wait(Rule::Gate(lacks.into()), None))
@@ -215,7 +216,8 @@ impl<'a> Sight<'a> {
         after.filter_map(|(on, what)| self.lack(on, *what, as_wanted)).collect()
     }
 
-    /// A revision that is new needs the wanted revisions of others; any other takes what there is, and a repair no job.
+    /// A new revision needs the desired revisions of its dependencies. Other revisions accept any,
+    /// and a repair does not wait for jobs.
     pub(super) fn closed_to(&self, record: &NodeRecord) -> Option<Answer> {
         let spec = self.spec?;
         if record.revision == spec.revision && self.is_new(spec) && self.awaits_update() {
@@ -234,7 +236,7 @@ impl<'a> Sight<'a> {
         self.lacking(true).iter().any(|lack| lack.outdated > 0 || (old && job(lack)))
     }
 
-    /// True if each node stays at the revision that it has.
+    /// Whether each node stays at its current revision.
     pub(super) fn keeps(&self) -> bool {
         let new = self.spec.is_some_and(|s| s.policy.kind == GroupKind::Service && self.is_new(s));
         self.frozen().is_some() || (new && self.awaits_update())
@@ -281,7 +283,7 @@ impl<'a> Sight<'a> {
         (lack.have < lack.want).then_some(lack)
     }
 
-    /// Who waits for this group, and of whom something that is to go or to rest may still run (R168).
+    /// The dependents that should be removed or stopped but may still be running.
     pub(super) fn dependents(&self) -> Option<Answer> {
         let ends = |name: &GroupId| {
             let n_wanted = self.shape.group(name).map_or(0, |spec| spec.count);
@@ -304,11 +306,12 @@ impl<'a> Sight<'a> {
         (!names.is_empty()).then(|| wait(Rule::Dependents(names.into()), None))
     }
 
-    /// True if the first of `way` waits for `on`, itself or through known groups that are `passed`.
-    fn waits(&self, way: &[&GroupId], on: &GroupId, passed: &dyn Fn(&GroupId) -> bool) -> bool {
-        let gates = self.state.group(way[0]).and(self.gates(way[0]));
-        let mut next = gates.into_iter().flat_map(Gates::keys).filter(|it| !way.contains(it));
-        next.any(|it| it == on || (passed(it) && self.waits(&[&[it], way].concat(), on, passed)))
+    /// Whether the first group of `path` depends on `on`, directly or through groups that satisfy
+    /// `passed`.
+    fn waits(&self, path: &[&GroupId], on: &GroupId, passed: &dyn Fn(&GroupId) -> bool) -> bool {
+        let gates = self.state.group(path[0]).and(self.gates(path[0]));
+        let mut next = gates.into_iter().flat_map(Gates::keys).filter(|it| !path.contains(it));
+        next.any(|it| it == on || (passed(it) && self.waits(&[&[it], path].concat(), on, passed)))
     }
 
     fn gates(&self, name: &GroupId) -> Option<&'a Gates> {
@@ -318,7 +321,7 @@ impl<'a> Sight<'a> {
         }
     }
 
-    /// What goes out must pass an update that stalled, the gates, and the room that is left in `room`.
+    /// Admits a step unless a stalled update, a gate or a lack of room blocks it.
     pub(super) fn admits(&mut self, step: Answer, record: &NodeRecord, beside: bool) -> Answer {
         let is = |kind: CommandKind| step.why.rung == Rule::Step(kind.into());
         let creates = is(CommandKind::CreateLease);
@@ -326,7 +329,7 @@ impl<'a> Sight<'a> {
             && self.stalled().is_some()
             && self.spec.map(|s| s.revision) == Some(record.revision)
         {
-            return self.frozen().map_or(step, |rung| wait(rung, None));
+            return self.frozen().map_or(step, |rule| wait(rule, None));
         }
         let pre_start = step.why.rung == Rule::Step(ActionKind::Hook(HookPoint::PreStart));
         if (creates || is(CommandKind::StartBootstrap) || pre_start)
@@ -338,8 +341,8 @@ impl<'a> Sight<'a> {
             return step;
         }
         let (owning, orphans) = (self.owning(), self.orphans());
-        if let Some(rung) = self.occupied(record) {
-            return wait(rung, None);
+        if let Some(rule) = self.occupied(record) {
+            return wait(rule, None);
         }
         let surge = if beside { self.surge() } else { 0 };
         let room = if beside { &mut self.spare } else { &mut self.room };

@@ -1,16 +1,16 @@
-//! A second, plain writing of the decision, to hold the real one against whatever a test comes across (R1 to R7).
+//! A naive second implementation of the reconciler, used as a test oracle.
 //!
-//! It keeps no count, no index and no worklist, and asks the product for nothing but what a record and a shape say.
+//! It keeps no counters, indexes or worklists, and reads only the fields of records and shapes.
 
-mod agrees;
-mod belief;
-mod dice;
+mod compare;
 mod fleets;
+mod generator;
 mod group;
+mod missing_nodes;
 mod node;
-mod returned;
+mod reappeared;
 mod rules;
 mod update;
 
-pub(crate) use agrees::agrees;
-pub(crate) use dice::{Dice, NOW};
+pub(crate) use compare::agrees;
+pub(crate) use generator::{Generator, NOW};

@@ -1,6 +1,6 @@
-//! What the model reads of one attempt, and what it says an attempt by itself has to do.
+//! The model's predicates and rules for a single attempt.
 //!
-//! Everything is read from the stage and the axes beside it, by none of the product's own predicates.
+//! They read the record's fields directly and use none of the reconciler's own predicates.
 
 use reconciler_core::{
     desired::{HookPoint, JoinMode, ProbeKind},
@@ -16,24 +16,24 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-/// What the model says of an attempt.
+/// The model's decision for an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Answer {
     pub(super) why: Reason,
-    /// True where something happens; false where it waits, or is steady.
+    /// False if the attempt waits or is steady.
     pub(super) acts: bool,
 }
 
-pub(super) fn act(rung: Rule) -> Answer {
-    Answer { why: Reason { rung, until: None }, acts: true }
+pub(super) fn act(rule: Rule) -> Answer {
+    Answer { why: Reason { rung: rule, until: None }, acts: true }
 }
 
 pub(super) fn step(kind: impl Into<ActionKind>) -> Answer {
     act(Rule::Step(kind.into()))
 }
 
-pub(super) fn wait(rung: Rule, until: Option<Timestamp>) -> Answer {
-    Answer { why: Reason { rung, until }, acts: false }
+pub(super) fn wait(rule: Rule, until: Option<Timestamp>) -> Answer {
+    Answer { why: Reason { rung: rule, until }, acts: false }
 }
 
 pub(super) fn is_in(record: &NodeRecord, stages: &[StageName]) -> bool {
@@ -59,7 +59,7 @@ fn left_session(record: &NodeRecord) -> bool {
     matches!(record.stage, NodeStage::Failed { remains: Remains::Session { .. }, .. })
 }
 
-/// A workload was started, and is not known to have ended.
+/// Whether a workload was started and is not known to have exited.
 pub(super) fn has_workload(record: &NodeRecord) -> bool {
     session(record).is_some() || left_session(record)
 }
@@ -78,7 +78,7 @@ fn session(record: &NodeRecord) -> Option<SessionId> {
     Some(member.session)
 }
 
-/// The effect that is open, on its way or of unknown outcome.
+/// Whether a `kind` effect is in flight or has an unknown outcome.
 fn is_under_way(record: &NodeRecord, kind: CommandKind) -> bool {
     let pending = record.pending.as_ref().map(|pending| pending.command);
     let open = record.ambiguity.as_ref().map(|open| open.command);
@@ -100,12 +100,12 @@ pub(super) fn is_destroyed(record: &NodeRecord) -> bool {
     is_in(record, &[StageName::Destroyed])
 }
 
-/// It may still come to serve.
+/// Whether the attempt can still become ready.
 pub(super) fn is_live(record: &NodeRecord) -> bool {
     !is_deleting(record) && !is_in(record, &[StageName::Failed, StageName::Destroyed])
 }
 
-fn trial(record: &NodeRecord, kind: ProbeKind) -> ProbeStatus {
+fn probe_status(record: &NodeRecord, kind: ProbeKind) -> ProbeStatus {
     let health = record.health.as_deref().filter(|h| session(record) == Some(h.session));
     health.map_or_else(ProbeStatus::default, |health| match kind {
         ProbeKind::Startup => health.startup.clone(),
@@ -114,7 +114,7 @@ fn trial(record: &NodeRecord, kind: ProbeKind) -> ProbeStatus {
     })
 }
 
-fn is_asked(record: &NodeRecord, kind: ProbeKind) -> bool {
+fn is_probed(record: &NodeRecord, kind: ProbeKind) -> bool {
     let probes = &record.policy.probes;
     match kind {
         ProbeKind::Startup => probes.startup.is_some(),
@@ -124,7 +124,7 @@ fn is_asked(record: &NodeRecord, kind: ProbeKind) -> bool {
 }
 
 fn lacks(record: &NodeRecord, kind: ProbeKind) -> bool {
-    is_asked(record, kind) && trial(record, kind).verdict != ProbeVerdict::Passing
+    is_probed(record, kind) && probe_status(record, kind).verdict != ProbeVerdict::Passing
 }
 
 pub(super) fn has_joined(record: &NodeRecord) -> bool {
@@ -148,28 +148,27 @@ pub(super) fn is_working(record: &NodeRecord) -> bool {
     job && serves(record) && !has_ended_well(record)
 }
 
-/// Since when it serves.
 pub(super) fn ready_since(record: &NodeRecord) -> Option<Timestamp> {
     let (NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, .. }) = &record.stage
     else {
         return None;
     };
-    Some(member.ready_at.max(trial(record, ProbeKind::Readiness).since))
+    Some(member.ready_at.max(probe_status(record, ProbeKind::Readiness).since))
 }
 
-/// The first probe that does not pass, of a candidate that joined.
+/// Waits for the first probe that a joined candidate has not passed.
 pub(super) fn unproven(record: &NodeRecord) -> Option<Answer> {
     let kinds = [ProbeKind::Startup, ProbeKind::Liveness, ProbeKind::Readiness];
     let kind = kinds.into_iter().find(|kind| lacks(record, *kind))?;
-    has_joined(record).then(|| wait(probe_rung(record, kind), None))
+    has_joined(record).then(|| wait(probe_rule(record, kind), None))
 }
 
-fn probe_rung(record: &NodeRecord, kind: ProbeKind) -> Rule {
-    let trial = trial(record, kind);
-    Rule::AwaitProbe(kind, trial.verdict, trial.trouble.unwrap_or(trial.said))
+fn probe_rule(record: &NodeRecord, kind: ProbeKind) -> Rule {
+    let status = probe_status(record, kind);
+    Rule::AwaitProbe(kind, status.verdict, status.trouble.unwrap_or(status.said))
 }
 
-/// The codes under which a record is not touched at all.
+/// Whether a hold forbids any action on the record.
 pub(super) fn is_untouchable(record: &NodeRecord) -> bool {
     let codes = [HoldCode::Unrecognised, HoldCode::NewerFence, HoldCode::DuplicateIdentity];
     record.hold.as_ref().is_some_and(|hold| codes.contains(&hold.code))
@@ -180,7 +179,7 @@ pub(super) fn is_held(record: &NodeRecord) -> Option<Answer> {
     Some(wait(Rule::Held(hold.code, hold.text.clone()), None))
 }
 
-/// What is not to be trusted, and what contradicts itself.
+/// Blocks records that are untrusted or inconsistent.
 pub(super) fn forbidden(record: &NodeRecord) -> Option<Answer> {
     if is_untouchable(record) {
         return is_held(record);
@@ -195,7 +194,7 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Answer> {
     })
 }
 
-/// What is on its way is waited for until its deadline; what is unknown is looked for.
+/// Waits for a pending effect until its deadline, and inspects an ambiguous one.
 pub(super) fn open(record: &NodeRecord, now: Timestamp) -> Option<Answer> {
     if let Some(sent) = &record.pending {
         let over = now >= sent.deadline;
@@ -212,7 +211,7 @@ pub(super) fn backs_off(record: &NodeRecord, now: Timestamp) -> Option<Answer> {
     Some(wait(Rule::Backoff { failures, attempts }, Some(until)))
 }
 
-/// A hook that goes for good is not waited for, and a start hook is none of what is cleaned up.
+/// Whether a refused cleanup or, except in a removal, an ambiguous stop hook holds the cleanup.
 pub(super) fn holds_cleanup(record: &NodeRecord) -> bool {
     let of_stop = |mark: HookMark| [HookPoint::PreStop, HookPoint::PostStop].contains(&mark.point);
     let for_good = record.deletion.map(|deletion| deletion.reason);
@@ -237,13 +236,13 @@ fn hook(record: &NodeRecord, point: HookPoint) -> Option<Answer> {
     (awaits && record.hooks.doubt != Some(mark)).then(|| step(ActionKind::Hook(point)))
 }
 
-/// The end of a workload.
+/// The next step in stopping a workload.
 pub(super) fn stop(record: &NodeRecord) -> Option<Answer> {
     let cancel = || has_workload(record).then(|| step(CommandKind::CancelBootstrap));
     hook(record, HookPoint::PreStop).or_else(cancel)
 }
 
-/// Stop, what the stop owes, the lease, the mark (R44).
+/// The next cleanup step: stop, post-stop hook, destroy the lease, mark as destroyed.
 fn cleanup(record: &NodeRecord) -> Answer {
     let lease = || has_lease(record).then(|| step(CommandKind::DestroyLease));
     let stops = stop(record).or_else(|| hook(record, HookPoint::PostStop));
@@ -254,7 +253,7 @@ pub(super) fn post_stop(record: &NodeRecord) -> Option<Answer> {
     hook(record, HookPoint::PostStop)
 }
 
-/// The row of the table of steps that fits the stage (R35 to R44).
+/// The next step for the record's stage.
 pub(super) fn by_stage(record: &NodeRecord, now: Timestamp) -> Answer {
     if is_deleting(record) {
         return cleanup(record);
@@ -272,12 +271,12 @@ pub(super) fn by_stage(record: &NodeRecord, now: Timestamp) -> Answer {
         NodeStage::BootstrapRunning { settle_at, .. } => joins(record, *settle_at, now),
         NodeStage::SwactorJoined { .. } => step(CommandKind::BootstrapConvergenceObserved),
         NodeStage::HandedOff { .. } | NodeStage::Dormant { .. } if is_unready(record) => {
-            wait(probe_rung(record, ProbeKind::Readiness), None)
+            wait(probe_rule(record, ProbeKind::Readiness), None)
         }
         NodeStage::HandedOff { stable_at, .. } if *stable_at <= now => act(Rule::Rest),
         NodeStage::HandedOff { stable_at, .. } => {
-            let rung = if is_working(record) { Rule::Working } else { Rule::Stabilising };
-            wait(rung, Some(*stable_at))
+            let rule = if is_working(record) { Rule::Working } else { Rule::Stabilising };
+            wait(rule, Some(*stable_at))
         }
         NodeStage::LeaseRequested
         | NodeStage::Dormant { .. }
@@ -288,9 +287,9 @@ pub(super) fn by_stage(record: &NodeRecord, now: Timestamp) -> Answer {
 
 fn endpoint(record: &NodeRecord, probe_at: Option<Timestamp>, now: Timestamp) -> Answer {
     let over = record.since.after(record.policy.timeouts.endpoint);
-    let looked = record.retry.is_some() || probe_at.is_some_and(|at| at >= over);
+    let inspected = record.retry.is_some() || probe_at.is_some_and(|at| at >= over);
     match probe_at {
-        _ if looked && now >= over => act(Rule::TimeOut),
+        _ if inspected && now >= over => act(Rule::TimeOut),
         Some(at) if at > now => wait(Rule::AwaitEndpoint, Some(at.min(over))),
         _ => step(CommandKind::LookupEndpoint),
     }
@@ -302,14 +301,14 @@ fn joins(record: &NodeRecord, settle_at: Timestamp, now: Timestamp) -> Answer {
     }
     let until = record.since.after(record.policy.timeouts.bootstrap);
     let NodeStage::BootstrapRunning { session, .. } = &record.stage else {
-        unreachable!("of that stage")
+        unreachable!("the caller checked the stage")
     };
     let agent = record.agent.as_ref().is_some_and(|agent| agent.session == session.id);
     let silent = !(agent && session.stage == SessionStage::Converged);
     let waits = if record.spec.join == JoinMode::Agent && silent {
         wait(Rule::AwaitAgent, Some(until))
     } else if lacks(record, ProbeKind::Startup) {
-        wait(probe_rung(record, ProbeKind::Startup), Some(until))
+        wait(probe_rule(record, ProbeKind::Startup), Some(until))
     } else if record.spec.join != JoinMode::Probe && now < settle_at {
         wait(Rule::Settling, Some(settle_at))
     } else {
@@ -318,14 +317,14 @@ fn joins(record: &NodeRecord, settle_at: Timestamp, now: Timestamp) -> Answer {
     if now >= until { act(Rule::TimeOut) } else { waits }
 }
 
-/// A failing startup or liveness probe ends the attempt.
+/// Ends the attempt if its startup or liveness probe fails.
 pub(super) fn gives_up(record: &NodeRecord) -> Option<Answer> {
     failing(record).filter(|_| !is_deleting(record)).map(|kind| act(Rule::GiveUp(kind)))
 }
 
 pub(super) fn failing(record: &NodeRecord) -> Option<ProbeKind> {
     let fails = |kind: &ProbeKind| {
-        is_asked(record, *kind) && trial(record, *kind).verdict == ProbeVerdict::Failing
+        is_probed(record, *kind) && probe_status(record, *kind).verdict == ProbeVerdict::Failing
     };
     [ProbeKind::Startup, ProbeKind::Liveness].into_iter().find(fails)
 }

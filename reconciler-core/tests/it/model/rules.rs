@@ -1,4 +1,4 @@
-//! What the model says the present attempt of a slot does: the first rule that has something to say (R35 to R46).
+//! The model's rules for a slot's current attempt. The first rule that applies decides.
 
 use reconciler_core::{
     desired::{GroupKind, HookPoint, ProbeKind, RunNodeGroupSpec},
@@ -9,7 +9,7 @@ use reconciler_core::{
 };
 
 use super::{
-    group::{Sight, count, is_off, round, second},
+    group::{GroupView, count, is_off, round, second},
     node::{
         Answer, act, backs_off, by_stage, failing, forbidden, gives_up, has_ended_well,
         has_workload, holds_cleanup, is_deleting, is_destroyed, is_held, is_in, is_live, may_run,
@@ -18,18 +18,18 @@ use super::{
     update::{Turn, Update},
 };
 
-/// The pre-stop hook of what runs is over (R138).
-fn is_told(record: &NodeRecord) -> bool {
-    let told = record.hooks.passed.filter(|mark| mark.point == HookPoint::PreStop);
-    told.is_some_and(|mark| Some(mark.session) == record.stage.session())
+/// Whether the running workload's pre-stop hook has finished.
+fn pre_stop_has_run(record: &NodeRecord) -> bool {
+    let passed = record.hooks.passed.filter(|mark| mark.point == HookPoint::PreStop);
+    passed.is_some_and(|mark| Some(mark.session) == record.stage.session())
 }
 
-impl Sight<'_> {
-    /// What the present attempt of one slot does.
+impl GroupView<'_> {
+    /// Decides the current attempt of one slot.
     pub(super) fn present(&mut self, record: &NodeRecord) -> Answer {
         let index = record.slot.index;
         let wanted = self.spec.filter(|spec| index < spec.count);
-        if wanted.is_some_and(|spec| is_as_wanted(record, spec)) && !is_told(record) {
+        if wanted.is_some_and(|spec| is_as_wanted(record, spec)) && !pre_stop_has_run(record) {
             return wait(Rule::Steady, None);
         }
         let answer = forbidden(record)
@@ -45,7 +45,7 @@ impl Sight<'_> {
         self.in_turn(answer, record, wanted)
     }
 
-    /// Under an update that stalled, one sign too many waits for the hold that is there already (C9).
+    /// Under a stalled update, a failure that would trip the brake waits for the existing hold.
     pub(super) fn gives_up(&self, record: &NodeRecord) -> Option<Answer> {
         let revived =
             |r: &NodeRecord| r.revived.iter().any(|at| self.now.since(*at) < limits::MASS_WINDOW);
@@ -56,7 +56,7 @@ impl Sight<'_> {
         gives_up(record).map(|ends| held.map_or(ends, |code| wait(Rule::GroupHeld(code), None)))
     }
 
-    /// Nothing is left of the attempt (R33, R43).
+    /// Decides a destroyed attempt.
     fn gone(&self, record: &NodeRecord, wanted: Option<&RunNodeGroupSpec>) -> Option<Answer> {
         if !is_destroyed(record) {
             return None;
@@ -67,13 +67,13 @@ impl Sight<'_> {
             return Some(beside.map_or_else(|| act(Rule::Reap), waits));
         };
         let same = record.revision == wanted.revision;
-        let anew = record.round < round(wanted, record.slot.index);
-        let stays = (same || self.keeps()) && !anew;
+        let needs_restart = record.round < round(wanted, record.slot.index);
+        let stays = (same || self.keeps()) && !needs_restart;
         let stalls = || self.frozen().filter(|_| same && self.stalled().is_some());
         let waits = self
             .holds()
             .or_else(|| if same { None } else { self.awaits_others(record) })
-            .or_else(|| stalls().map(|rung| wait(rung, None)))
+            .or_else(|| stalls().map(|rule| wait(rule, None)))
             .or_else(|| if stays { is_held(record) } else { None })
             .or_else(|| if stays { backs_off(record, self.now) } else { None });
         Some(waits.unwrap_or_else(|| act(Rule::Restart)))
@@ -87,7 +87,7 @@ impl Sight<'_> {
         self.update.as_ref().and_then(Update::awaits_others)
     }
 
-    /// A held group takes no step, unless it goes altogether (D3).
+    /// A held group takes no step unless the whole group is being removed.
     pub(super) fn held_group(&self, record: &NodeRecord, wanted: bool) -> Option<Answer> {
         let hold = self.holds()?;
         let leaves = self.wanted() == 0 && !wanted;
@@ -99,7 +99,7 @@ impl Sight<'_> {
         (!leaves).then(|| open(record, self.now).unwrap_or(answer))
     }
 
-    /// What is unwanted, failed, of another revision, to run again, or to be treated otherwise.
+    /// Decides an attempt that is surplus, failed, outdated, due for a rerun, or has an old policy.
     fn to_go(&self, record: &NodeRecord, wanted: Option<&RunNodeGroupSpec>) -> Option<Answer> {
         if is_deleting(record) {
             return None;
@@ -128,9 +128,9 @@ impl Sight<'_> {
             GroupKind::Service => has_ended_well(record),
             GroupKind::Job => ran && record.round < round(wanted, record.slot.index),
         };
-        let stays = self.occupied(record).or_else(|| self.unfollowed());
+        let stays = self.occupied(record).or_else(|| self.successor_blocker());
         match stays.filter(|_| again) {
-            Some(rung) => unless_open(wait(rung, None)),
+            Some(rule) => unless_open(wait(rule, None)),
             None if again => go(DeleteReason::Rerun),
             None => {
                 let mut policy = wanted.policy.as_ref().clone();
@@ -143,11 +143,11 @@ impl Sight<'_> {
         }
     }
 
-    /// A retry, a pause, a hold and a backoff hold a step back; a deletion hardly anything (D8).
+    /// A retry delay, provider pause, hold or backoff delays a step. Few of them delay a deletion.
     pub(super) fn held_back(&self, record: &NodeRecord) -> Option<Answer> {
         if let Some(retry) = record.retry.as_ref().filter(|retry| self.now < retry.at) {
-            let rung = Rule::Retry { tries: retry.tries, message: retry.message.clone() };
-            return Some(wait(rung, Some(retry.at)));
+            let rule = Rule::Retry { tries: retry.tries, message: retry.message.clone() };
+            return Some(wait(rule, Some(retry.at)));
         }
         let provider = self.state.providers().get(&record.spec.provider);
         let until = provider.and_then(|provider| provider.paused_until);
@@ -161,7 +161,8 @@ impl Sight<'_> {
         is_held(record).or_else(|| if new { backs_off(record, self.now) } else { None })
     }
 
-    /// What is off comes to rest; what is of an earlier round begins anew in its turn.
+    /// Stops a node that should be stopped, and restarts one of an earlier round when its turn
+    /// comes.
     fn power(&mut self, record: &NodeRecord, wanted: Option<&RunNodeGroupSpec>) -> Option<Answer> {
         let spec = wanted.filter(|_| !is_deleting(record))?;
         let behind = record.round < round(spec, record.slot.index);
@@ -173,12 +174,15 @@ impl Sight<'_> {
                 return Some(first);
             }
             let ends = stop(record).or_else(|| post_stop(record));
-            let rests = if has_ended_well(record) { Rule::Steady } else { Rule::Off };
-            return Some(ends.filter(|_| rests == Rule::Off).unwrap_or_else(|| wait(rests, None)));
+            let stopped = if has_ended_well(record) { Rule::Steady } else { Rule::Off };
+            return Some(
+                ends.filter(|_| stopped == Rule::Off).unwrap_or_else(|| wait(stopped, None)),
+            );
         }
-        let kept = self.frozen().or_else(|| self.occupied(record)).or_else(|| self.unfollowed());
+        let kept =
+            self.frozen().or_else(|| self.occupied(record)).or_else(|| self.successor_blocker());
         if !behind || (record.revision != spec.revision && kept.is_none()) {
-            return stop(record).filter(|_| is_told(record));
+            return stop(record).filter(|_| pre_stop_has_run(record));
         }
         if let Some(closed) = self.closed_to(record) {
             return Some(closed);
@@ -193,7 +197,7 @@ impl Sight<'_> {
         stop(record)
     }
 
-    /// Who is of another revision and has nothing else to do waits for its turn, or for its candidate.
+    /// An idle, outdated node waits for its turn or for its candidate.
     fn in_turn(
         &self,
         answer: Answer,
@@ -204,23 +208,23 @@ impl Sight<'_> {
         let other = wanted.is_some_and(|wanted| wanted.revision != record.revision);
         let Some(update) = self.update.as_ref().filter(|_| idle && other) else { return answer };
         let candidate = second(record).filter(|other| is_live(other));
-        let rung = candidate.map_or_else(
+        let rule = candidate.map_or_else(
             || update.waits(record.slot.index),
             |other| Rule::AwaitCandidate(other.attempt.ordinal),
         );
-        wait(rung, answer.why.until)
+        wait(rule, answer.why.until)
     }
 }
 
-/// Whoever is just as it should be stays so, also in a group that is held.
+/// Whether the node is in its desired state. Such a node is steady even in a held group.
 fn is_as_wanted(record: &NodeRecord, spec: &RunNodeGroupSpec) -> bool {
     let index = record.slot.index;
     let job = spec.policy.kind == GroupKind::Job;
-    let stands = serves(record) && is_in(record, &[StageName::Dormant]);
+    let current = serves(record) && is_in(record, &[StageName::Dormant]);
     let nothing_open = record.pending.is_none() && record.ambiguity.is_none();
     let alone = record.hold.is_none() && record.second.is_none();
     let same = record.revision == spec.revision && record.policy == spec.policy;
     let powered = !is_off(spec, index) && record.round >= round(spec, index);
     let well = gives_up(record).is_none() && (job || !has_ended_well(record));
-    stands && nothing_open && alone && same && powered && well
+    current && nothing_open && alone && same && powered && well
 }

@@ -1,4 +1,4 @@
-//! How the model moves an update on: who gives way, and what the attempt beside a node does (D10, C10).
+//! The model's rules for updates: which nodes are replaced, and what a surge attempt does.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use reconciler_core::{
 };
 
 use super::{
-    group::{Sight, count, is_off, second, to_run},
+    group::{GroupView, count, is_off, second, to_run},
     node::{
         Answer, act, backs_off, by_stage, forbidden, has_ended_well, is_deleting, is_destroyed,
         is_held, is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open, ready_since,
@@ -18,27 +18,27 @@ use super::{
     },
 };
 
-/// How a node of another revision gives way.
+/// How an outdated node is replaced.
 pub(super) enum Turn {
     Goes,
     Beside,
     Waits,
 }
 
-/// What the update of a group lets happen now.
+/// The moves that a group's update allows now.
 pub(super) struct Update {
     frozen: Option<Rule>,
-    unfollowed: Option<Rule>,
-    /// Whose name is taken, by index.
+    successor_blocker: Option<Rule>,
+    /// The slots whose name an orphan has taken, by index.
     occupied: BTreeMap<u32, Rule>,
     keeps: bool,
     recreates: bool,
-    /// How many nodes of another revision are not gone.
+    /// The number of outdated nodes that still exist.
     left: u32,
-    /// Who may go although it serves, and who may get a candidate, each the lowest indices first.
+    /// The ready nodes that may be replaced, lowest index first.
     replace: Vec<u32>,
     beside: Vec<u32>,
-    /// Why those that are not among them wait.
+    /// The reason why the other nodes wait.
     budget: Rule,
 }
 
@@ -49,14 +49,15 @@ fn of(amount: Amount, count: u32, up: u32) -> u32 {
     }
 }
 
-/// How many may exist beyond the count: a share is rounded up.
+/// The number of nodes allowed beyond the count. A percentage is rounded up.
 pub(super) fn surge(spec: &RunNodeGroupSpec) -> u32 {
     let update = &spec.policy.update;
     let most = of(update.max_surge, spec.count, 99).min(spec.count);
     if update.mode == UpdateMode::Recreate { 0 } else { most }
 }
 
-/// How many may be missing: a share is rounded down, and where nothing may be added, one may.
+/// The number of nodes that may be unavailable. A percentage is rounded down. Without surge it is
+/// at least one.
 fn unavailable(spec: &RunNodeGroupSpec) -> u32 {
     let update = &spec.policy.update;
     if update.mode == UpdateMode::Recreate {
@@ -67,45 +68,45 @@ fn unavailable(spec: &RunNodeGroupSpec) -> u32 {
 }
 
 impl Update {
-    pub(super) fn of(sight: &Sight<'_>) -> Option<Self> {
-        let spec = sight.spec?;
+    pub(super) fn of(view: &GroupView<'_>) -> Option<Self> {
+        let spec = view.spec?;
         let other = |r: &NodeRecord| r.revision != spec.revision;
-        if count(sight.records(), other) == 0 {
+        if count(view.records(), other) == 0 {
             return None;
         }
-        let within = || sight.records().filter(|r| r.slot.index < spec.count);
+        let within = || view.records().filter(|r| r.slot.index < spec.count);
         let missing = to_run(spec).saturating_sub(count(within(), serves));
-        let beside = count(sight.records(), |r| second(r).is_some());
+        let beside = count(view.records(), |r| second(r).is_some());
         let (surge_max, unavailable_max) = (surge(spec), unavailable(spec));
         let young = |r: &NodeRecord| {
             let proven =
                 |at: reconciler_core::time::Timestamp| at.after(spec.policy.update.observation);
-            serves(r) && !other(r) && ready_since(r).is_some_and(|at| proven(at) > sight.now)
+            serves(r) && !other(r) && ready_since(r).is_some_and(|at| proven(at) > view.now)
         };
         let may_add = surge_max.saturating_sub(beside) as usize;
-        let on_trial = count(sight.records(), |r| !other(r) && is_on_trial(r));
+        let on_trial = count(view.records(), |r| !other(r) && is_on_trial(r));
         let taken = missing + on_trial + count(within(), |r| young(r) && !is_on_trial(r));
-        let free = if sight.unfollowed().is_some() { 0 } else { unavailable_max };
+        let free = if view.successor_blocker().is_some() { 0 } else { unavailable_max };
         let may_take = free.saturating_sub(taken) as usize;
-        let gives_way =
+        let is_replaced =
             |r: &&NodeRecord| serves(r) && other(r) && second(r).is_none() && !is_untouchable(r);
-        let named = |r: &&NodeRecord| sight.occupied(r).is_none();
+        let named = |r: &&NodeRecord| view.occupied(r).is_none();
         let mut next: Vec<u32> =
-            within().filter(gives_way).filter(named).map(|r| r.slot.index).collect();
-        if sight.frozen().is_some() || sight.hold().is_some() || sight.awaits_update() {
+            within().filter(is_replaced).filter(named).map(|r| r.slot.index).collect();
+        if view.frozen().is_some() || view.hold().is_some() || view.awaits_update() {
             next.clear();
         }
         let replace = next.split_off(may_add.min(next.len()));
         Some(Self {
-            frozen: sight.frozen(),
-            unfollowed: sight.unfollowed(),
-            occupied: sight
+            frozen: view.frozen(),
+            successor_blocker: view.successor_blocker(),
+            occupied: view
                 .records()
-                .filter_map(|r| Some((r.slot.index, sight.occupied(r)?)))
+                .filter_map(|r| Some((r.slot.index, view.occupied(r)?)))
                 .collect(),
-            keeps: sight.keeps(),
+            keeps: view.keeps(),
             recreates: spec.policy.update.mode == UpdateMode::Recreate,
-            left: count(sight.records(), |r| other(r) && !is_destroyed(r)),
+            left: count(view.records(), |r| other(r) && !is_destroyed(r)),
             replace: replace.into_iter().take(may_take).collect(),
             beside: next,
             budget: Rule::AwaitTurn {
@@ -117,7 +118,7 @@ impl Update {
         })
     }
 
-    /// True if a node that serves gives way in this pass.
+    /// Whether a ready node is replaced in this pass.
     pub(super) fn moves(&self) -> bool {
         !self.recreates && self.replace.len() + self.beside.len() > 0
     }
@@ -126,8 +127,10 @@ impl Update {
         let index = record.slot.index;
         let missed = serves(record) || second(record).is_some();
         let beside = self.beside.contains(&index);
-        let unfollowed = self.unfollowed.is_some() || self.occupied.contains_key(&index);
-        let stays = unfollowed && !beside && if off { may_run(record) } else { may_own(record) };
+        let successor_blocker =
+            self.successor_blocker.is_some() || self.occupied.contains_key(&index);
+        let stays =
+            successor_blocker && !beside && if off { may_run(record) } else { may_own(record) };
         if self.keeps || stays {
             Turn::Waits
         } else if self.recreates || (beside && off) {
@@ -143,7 +146,8 @@ impl Update {
 
     pub(super) fn waits(&self, index: u32) -> Rule {
         let occupied = || self.occupied.get(&index).cloned();
-        let known = self.frozen.clone().or_else(occupied).or_else(|| self.unfollowed.clone());
+        let known =
+            self.frozen.clone().or_else(occupied).or_else(|| self.successor_blocker.clone());
         known.unwrap_or_else(|| self.budget.clone())
     }
 
@@ -153,8 +157,8 @@ impl Update {
     }
 }
 
-impl Sight<'_> {
-    /// What the attempt beside the present one does.
+impl GroupView<'_> {
+    /// Decides the surge attempt of a slot.
     pub(super) fn beside_it(&mut self, present: &NodeRecord, beside: &SurgeAttempt) -> Answer {
         let record = &beside.record;
         let index = present.slot.index;
@@ -188,13 +192,13 @@ impl Sight<'_> {
         let waits = self
             .holds()
             .or(other)
-            .or_else(|| self.frozen().map(|rung| wait(rung, None)))
+            .or_else(|| self.frozen().map(|rule| wait(rule, None)))
             .or_else(|| is_held(record))
             .or_else(|| backs_off(record, self.now));
         Some(waits.unwrap_or_else(|| act(Rule::Restart)))
     }
 
-    /// Where nothing is left of the present attempt, its candidate need not prove anything.
+    /// Promotes a candidate without further checks if the current attempt is destroyed.
     fn takes_over(
         &self,
         present: &NodeRecord,
@@ -206,15 +210,15 @@ impl Sight<'_> {
         (fits && free && is_live(record)).then(|| act(Rule::Promote))
     }
 
-    /// The gates of a promotion in their order (R172, R173).
+    /// Checks the conditions of a promotion, in order.
     fn promotes(&self, beside: &SurgeAttempt) -> Option<Answer> {
         let record = &beside.record;
         if is_deleting(record) {
             return None;
         }
         let stalls = self.frozen().filter(|_| self.stalled().is_some() && serves(record));
-        if let Some(rung) = stalls {
-            return Some(wait(rung, None));
+        if let Some(rule) = stalls {
+            return Some(wait(rule, None));
         }
         if record.policy.kind == GroupKind::Job && has_ended_well(record) {
             return Some(act(Rule::Promote));

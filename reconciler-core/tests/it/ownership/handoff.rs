@@ -1,5 +1,4 @@
-//! Operations from hand to hand: who may take one, when, and on what claim; nothing is changed by who may not
-//! (R143 to R145, P5).
+//! Handing an operation to another controller: who may take it, when, and with what claim.
 
 use reconciler_core::{
     id::{Fence, OperationId, PlanHash},
@@ -22,7 +21,7 @@ fn taker() -> ControllerId {
     ControllerId::of_process(2, "there")
 }
 
-/// Under fence 3, from `at(0)` to `at(900_000)`, and once handed over before.
+/// A lease under fence 3 from `at(0)` to `at(900_000)`, with one earlier handoff.
 fn lease() -> OperationLease {
     let first = OperationLease::begun(owner(), Fence::new(3), LeaseLength::default(), at(0));
     OperationLease { handoffs: 1, ..first }
@@ -48,9 +47,9 @@ fn handed(asked: &Claimed, fence: u64, now: Timestamp) -> Result<OperationLease,
     hand_off((&claim(), &lease()), asked, (taker(), Fence::new(fence), length), now)
 }
 
-/// R145: a claim of which a single part moved is refused, by the name of that part; the first of several is named.
+/// The refusal names the first part that differs.
 #[test]
-fn a_claim_is_exactly_what_stands() {
+fn claim_must_match_in_every_part() {
     let claim = claim();
     let moved = [
         (
@@ -68,16 +67,16 @@ fn a_claim_is_exactly_what_stands() {
         let stale = Err(HandoffRefusal::Stale(*part));
         assert_eq!(reclaimed(asked, 4, HolderLife::Gone, OVER), stale, "{word}");
         assert_eq!(handed(asked, 4, OVER), stale, "{word}");
-        let said = HandoffRefusal::Stale(*part).to_string();
-        assert_eq!(said, format!("its {word} does not match the one given"));
+        let message = HandoffRefusal::Stale(*part).to_string();
+        assert_eq!(message, format!("its {word} does not match the one given"));
     }
     let both = Claimed { until: at(0), fence: Fence::new(2), ..claim };
     assert_eq!(handed(&both, 4, OVER), Err(HandoffRefusal::Stale(Mismatch::Fence)));
 }
 
-/// R143, R144: a reclaim waits for the expiry unless the holder is known to have ended; a handoff waits always.
+/// A reclaim need not wait if the holder is known to have exited. A handoff always waits.
 #[test]
-fn nobody_takes_a_lease_before_its_end() {
+fn lease_cannot_be_taken_before_it_expires() {
     let last = at(900_000);
     let table = [
         (reclaimed(&claim(), 4, HolderLife::Unknown, last), false),
@@ -90,16 +89,16 @@ fn nobody_takes_a_lease_before_its_end() {
         let held = matches!(taken, Err(HandoffRefusal::Held(_)));
         assert_eq!((taken.is_ok(), held), (may, !may), "row {n}");
     }
-    let refused = handed(&claim(), 4, at(899_000)).expect_err("it is held").to_string();
+    let refused =
+        handed(&claim(), 4, at(899_000)).expect_err("the lease has not expired").to_string();
     assert_eq!(
         refused,
         "its lease has not expired: 1@here holds it under fence 3 for another 1000 ms"
     );
 }
 
-/// P5: the fence of the new hands rises above that of the old ones.
 #[test]
-fn an_operation_changes_hands_under_a_higher_fence() {
+fn handoff_needs_a_higher_fence() {
     for (given, may) in [(2, false), (3, false), (4, true), (9, true)] {
         let refused = HandoffRefusal::Fence { given: Fence::new(given), present: Fence::new(3) };
         for taken in
@@ -111,9 +110,8 @@ fn an_operation_changes_hands_under_a_higher_fence() {
     }
 }
 
-/// R145: in its new hands a lease begins now, in its full length, and counts how often it went over.
 #[test]
-fn a_lease_begins_anew_in_new_hands() {
+fn handoff_starts_a_full_lease_and_is_counted() {
     let table = [
         (reclaimed(&claim(), 4, HolderLife::Unknown, OVER), LeaseLength::default()),
         (handed(&claim(), 4, OVER), LeaseLength::from_secs(60).expect("a length")),
@@ -125,16 +123,15 @@ fn a_lease_begins_anew_in_new_hands() {
     assert_eq!(LeaseLength::default().get(), Millis::from_secs(900));
 }
 
-/// Targets and controllers are written in words that read back, and another word is none.
 #[test]
-fn hands_and_targets_have_their_words() {
+fn targets_and_controllers_round_trip_as_text() {
     for (target, word) in [(HandoffTarget::Resume, "resume"), (HandoffTarget::Rollback, "rollback")]
     {
         assert_eq!((target.as_str(), target.to_string().as_str()), (word, word));
         assert_eq!(word.parse(), Ok(target));
-        assert_eq!(serde_json::to_string(&target).expect("a word"), format!("\"{word}\""));
+        assert_eq!(serde_json::to_string(&target).expect("a valid name"), format!("\"{word}\""));
     }
-    let wrong = "resumed".parse::<HandoffTarget>().expect_err("no target").to_string();
+    let wrong = "resumed".parse::<HandoffTarget>().expect_err("an invalid target").to_string();
     assert_eq!(wrong, "`resumed` is not a valid target: it must be `resume` or `rollback`");
     let (longest, longer) = ("x".repeat(80), "x".repeat(81));
     for (name, legal) in

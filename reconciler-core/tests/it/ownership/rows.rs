@@ -1,5 +1,6 @@
-//! What the journal keeps of an attempt's property, from before its first effect until its absence was seen: what a
-//! row begins with, which effects it lets out, and when it goes (R96, R140, R141, R146 to R148).
+//! Ownership rows track an attempt's resources from before its first effect until their absence is
+//! observed. These tests cover how a row is created, which effects it allows, and when it is
+//! removed.
 
 use reconciler_core::{
     effect::{CommandKind, Intent, NodeManagerCommand},
@@ -22,7 +23,7 @@ fn node(name: StageName) -> NodeRecord {
     in_stage(&shape(&[("web", 1)]), "web-0", stage(name))
 }
 
-/// The same on its way out since `at(7)`.
+/// Like `node`, but being deleted since `at(7)`.
 fn going(name: StageName) -> NodeRecord {
     let deletion = Some(Deletion { reason: DeleteReason::Undesired, since: at(7) });
     with(node(name), |record| record.deletion = deletion)
@@ -81,9 +82,9 @@ fn evidence(nodes: u64) -> Option<Box<Admission>> {
     given.map(Box::new)
 }
 
-/// R96, R97: a row begins with the intent of its lease and no other, bound to operation, controller, fence and evidence.
+/// It is bound to the operation, controller, fence and admission.
 #[test]
-fn an_attempt_begins_to_own_with_the_intent_of_its_lease() {
+fn row_is_created_only_by_a_create_lease_intent() {
     let admitted = Intent { admission: evidence(2), ..creates() };
     let row = Ownership::begun(&admitted, &owner()).expect("a row");
     let (identity, tenure) = (&row.identity, &row.tenure);
@@ -99,9 +100,8 @@ fn an_attempt_begins_to_own_with_the_intent_of_its_lease() {
     }
 }
 
-/// D11: the proof is of the whole identity and of the fence that began it, and stays what it is from hand to hand.
 #[test]
-fn a_proof_is_of_the_whole_identity() {
+fn proof_covers_the_whole_identity_and_survives_handoffs() {
     let (row, begun) = (row(), Fence::new(3));
     let changed = |change: fn(&mut Ownership)| {
         let mut other = row.clone();
@@ -122,10 +122,8 @@ fn a_proof_is_of_the_whole_identity() {
     assert_eq!(row.clone().handed_to(&other(), Fence::new(8)).proof(), row.proof());
 }
 
-/// R140, R141: an effect of another slot, attempt or provider is refused, as is one under an older fence; each refusal
-/// says which.
 #[test]
-fn an_effect_on_what_is_not_owned_is_refused() {
+fn effect_with_a_wrong_identity_or_older_fence_is_refused() {
     let attempt = AttemptId { uuid: Uuid::from_bytes([9; 16]), ..creates().attempt };
     let identity = |part| OwnershipError::Identity { slot: slot("web-0"), part };
     let (found, present) = (Fence::new(2), Fence::new(3));
@@ -151,20 +149,20 @@ fn an_effect_on_what_is_not_owned_is_refused() {
             "cannot change web-0 under fence 2: it is owned under the newer fence 3",
         ),
     ];
-    for (intent, error, said) in rows {
-        assert_eq!(row().intended(&intent, &owner()), Err(error.clone()), "{said}");
-        assert_eq!(error.to_string(), said);
+    for (intent, error, message) in rows {
+        assert_eq!(row().intended(&intent, &owner()), Err(error.clone()), "{message}");
+        assert_eq!(error.to_string(), message);
     }
 }
 
-/// R96: who acts is who answers from then on; the fence that began it stays, as does evidence that is not renewed.
+/// The original fence is kept, and so is an admission that is not renewed.
 #[test]
-fn who_acts_answers_for_the_attempt() {
+fn acting_controller_becomes_the_owner() {
     let mut row = row();
     for (fence, given, kept) in [(3, 2, 2), (3, 0, 2), (5, 7, 7)] {
         let mut intent = Intent { operation: OperationId::new(6), ..looks_up(fence) };
         intent.admission = (given > 0).then(|| evidence(given)).flatten();
-        row = row.intended(&intent, &other()).expect("it may");
+        row = row.intended(&intent, &other()).expect("the intent is allowed");
         let tenure = &row.tenure;
         assert_eq!((tenure.operation, &tenure.controller), (OperationId::new(6), &other()));
         assert_eq!((tenure.fence, tenure.begun), (Fence::new(fence), Fence::new(3)));
@@ -172,9 +170,9 @@ fn who_acts_answers_for_the_attempt() {
     }
 }
 
-/// R148: of all states of a deletion only one lets the lease be given back; every other effect may go out in each.
+/// Other effects are allowed in every state of a deletion.
 #[test]
-fn a_lease_is_given_back_once_nothing_depends_on_it() {
+fn lease_is_destroyed_only_after_its_dependents_are_gone() {
     use FinalizerState::{Active, Quarantined, Released, Releasing};
     let table = [
         (Active, Active, Some("active")),
@@ -183,29 +181,28 @@ fn a_lease_is_given_back_once_nothing_depends_on_it() {
         (Released, Released, Some("released")),
         (Quarantined, Quarantined, Some("quarantined")),
     ];
-    for (dependents, absence, stands) in table {
+    for (dependents, absence, current) in table {
         let mut row = row();
         row.tenure.finalizers = Finalizers::of_parts(dependents, absence).expect("a legal pair");
-        row.clone().intended(&looks_up(3), &owner()).expect("no end of a lease");
-        let said = row.intended(&destroys(), &owner()).map_err(|error| error.to_string()).err();
+        row.clone().intended(&looks_up(3), &owner()).expect("a lookup is allowed");
+        let message = row.intended(&destroys(), &owner()).map_err(|error| error.to_string()).err();
         let refused = |state: &str| {
             format!(
                 "cannot destroy the lease of web-0 yet: finalizer `dependent.resources` is {state}"
             )
         };
-        assert_eq!(said, stands.map(refused), "{dependents:?} {absence:?}");
+        assert_eq!(message, current.map(refused), "{dependents:?} {absence:?}");
     }
     let words = Finalizer::ALL.map(Finalizer::as_str);
     assert_eq!(words, ["dependent.resources", "runtime.absence"]);
     for state in FinalizerState::ALL {
-        let written = serde_json::to_string(&state).expect("a word");
+        let written = serde_json::to_string(&state).expect("a valid name");
         assert_eq!(written, format!("\"{}\"", state.as_str()));
     }
 }
 
-/// R146, R147: a deletion is dated from its first intent; the row goes with the absence that was seen, and not before.
 #[test]
-fn a_row_goes_once_its_absence_was_seen() {
+fn row_is_removed_only_after_absence_is_observed() {
     let later = Deletion { reason: DeleteReason::Undesired, since: at(9) };
     let idle = with(going(StageName::EndpointKnown), |record| record.deletion = Some(later));
     let mut row = row();
@@ -215,39 +212,37 @@ fn a_row_goes_once_its_absence_was_seen() {
         (going(StageName::Dormant), Some(at(7))),
         (idle, Some(at(7))),
     ] {
-        row = row.recorded(Some(&record)).expect("its record").expect("it stays");
+        row = row.recorded(Some(&record)).expect("its record").expect("the row is kept");
         assert_eq!(dated(&row), date);
     }
     assert_eq!(row.clone().recorded(Some(&going(StageName::Destroyed))), Ok(None));
     let attempt = row.identity.attempt;
     let forgotten = OwnershipError::StillOwned { slot: slot("web-0"), attempt };
-    let stranger = with(node(StageName::Dormant), |record| {
+    let foreign = with(node(StageName::Dormant), |record| {
         record.attempt.uuid = Uuid::from_bytes([9; 16]);
     });
-    for record in [None, Some(&stranger)] {
+    for record in [None, Some(&foreign)] {
         assert_eq!(row.clone().recorded(record), Err(forgotten.clone()));
     }
-    let said = "cannot forget attempt 1 of web-0: its lease is not confirmed gone";
-    assert_eq!(forgotten.to_string(), said);
-    // Beside another attempt it is still its slot's.
+    let message = "cannot forget attempt 1 of web-0: its lease is not confirmed gone";
+    assert_eq!(forgotten.to_string(), message);
+    // A surge attempt still belongs to its slot.
     let second = Some(Box::new(SurgeAttempt::new(going(StageName::EndpointKnown))));
-    let beside = with(stranger, |record| record.second = second);
-    let stays = row.recorded(Some(&beside)).expect("its record").expect("it stays");
+    let beside = with(foreign, |record| record.second = second);
+    let stays = row.recorded(Some(&beside)).expect("its record").expect("the row is kept");
     assert!(stays.tenure.finalizers.allow_destroy());
 }
 
-/// R145: another controller answers from the handoff on, and the row says how often that happened.
 #[test]
-fn a_row_goes_from_hand_to_hand() {
+fn handoff_changes_the_controller_and_is_counted() {
     let handed = row().handed_to(&other(), Fence::new(5)).handed_to(&owner(), Fence::new(6));
     let tenure = &handed.tenure;
     assert_eq!((&tenure.controller, tenure.fence), (&owner(), Fence::new(6)));
     assert_eq!((tenure.begun, tenure.handoffs), (Fence::new(3), 2));
 }
 
-/// What an older journal's record owns has no row: it gets the one that its life so far would have led to.
 #[test]
-fn a_record_without_a_row_is_owned_as_it_stands() {
+fn row_is_derived_from_a_record_of_an_older_journal() {
     let found = |record: &NodeRecord| Ownership::found(record, &owner(), Fence::new(5));
     let up = found(&node(StageName::Dormant)).expect("it has a lease");
     let expected = Ownership { tenure: up.tenure.clone(), ..row() };
@@ -264,9 +259,8 @@ fn a_record_without_a_row_is_owned_as_it_stands() {
     }
 }
 
-/// D6, R147: what a record says of its property, in every stage, up and on its way out.
 #[test]
-fn a_record_says_how_its_property_stands() {
+fn resource_status_follows_the_stage() {
     use StageName as S;
     let since = at(7);
     let (ending, idle) = (ResourceStatus::Ending { since }, ResourceStatus::Idle { since });
@@ -281,9 +275,9 @@ fn a_record_says_how_its_property_stands() {
                 (ResourceStatus::Active, ending)
             }
         };
-        for (record, stands) in [(node(name), up), (going(name), down)] {
-            assert_eq!(standing(&record), stands, "{name:?}");
-            assert_eq!(holds(&record), stands != ResourceStatus::Absent, "{name:?}");
+        for (record, current) in [(node(name), up), (going(name), down)] {
+            assert_eq!(standing(&record), current, "{name:?}");
+            assert_eq!(holds(&record), current != ResourceStatus::Absent, "{name:?}");
         }
     }
     let (create, start) = (CommandKind::CreateLease, CommandKind::StartBootstrap);
@@ -292,14 +286,14 @@ fn a_record_says_how_its_property_stands() {
     let starting = with(going(S::New), |r| {
         (r.stage, r.ambiguity) = (lost, Some(ambiguity(start, at(9)).into()));
     });
-    for (record, stands) in [(asked, ResourceStatus::Active), (doubted, idle), (starting, ending)] {
-        assert_eq!(standing(&record), stands, "{:?}", record.stage);
+    for (record, current) in [(asked, ResourceStatus::Active), (doubted, idle), (starting, ending)]
+    {
+        assert_eq!(standing(&record), current, "{:?}", record.stage);
     }
 }
 
-/// C16, C12: whose it is, is in doubt under two holds and no other, whatever else is known.
 #[test]
-fn two_holds_leave_a_property_in_doubt() {
+fn exactly_two_holds_make_ownership_uncertain() {
     for code in HoldCode::ALL {
         let doubtful = matches!(code, HoldCode::NewerFence | HoldCode::DuplicateIdentity);
         for record in [node(StageName::Dormant), going(StageName::Destroyed)] {
@@ -309,9 +303,8 @@ fn two_holds_leave_a_property_in_doubt() {
     }
 }
 
-/// A record that a row need not follow is up, alone, and free.
 #[test]
-fn a_record_is_unremarkable_while_nothing_is_to_be_said_of_it() {
+fn only_a_live_unheld_record_without_surge_is_unremarkable() {
     let beside = Some(Box::new(SurgeAttempt::new(node(StageName::New))));
     let rows = [
         (node(StageName::Dormant), true),

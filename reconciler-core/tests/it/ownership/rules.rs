@@ -1,4 +1,4 @@
-//! The rules of ownership, row by row: leases and their ends, finalizers in their order, capacity and who holds it.
+//! Operation leases, finalizers and provider capacity.
 
 use reconciler_core::{
     desired::DesiredNodeShape,
@@ -19,33 +19,31 @@ fn lease(begun: u64) -> OperationLease {
     OperationLease::begun(owner, Fence::new(1), LeaseLength::default(), at(begun))
 }
 
-/// R143: 1 to 900 s, and nothing else.
 #[test]
-fn a_lease_has_a_length_from_1_to_900_seconds() {
+fn lease_length_is_1_to_900_seconds() {
     for (secs, legal) in [(0, false), (1, true), (900, true), (901, false), (u64::MAX, false)] {
         assert_eq!(LeaseLength::from_secs(secs).is_some(), legal, "{secs}");
     }
     assert_eq!(LeaseLength::default(), LeaseLength::from_secs(900).unwrap());
 }
 
-/// R143, D12: not takeable to its last millisecond, whatever the clock does; at once where its holder has ended.
 #[test]
-fn a_lease_is_its_owners_until_it_is_over() {
+fn lease_can_be_taken_only_after_expiry_or_its_holders_exit() {
     let lease = lease(1_000);
     let table = [(1_000, false), (1_900, false), (1_901, true)];
     for (now, free) in table {
         assert_eq!(lease.may_be_taken(HolderLife::Unknown, at(now)).is_ok(), free, "{now}");
         assert!(lease.may_be_taken(HolderLife::Gone, at(now)).is_ok(), "{now}");
     }
-    // A clock that went back by a day lengthens nothing beyond one lease.
+    // A clock that went back by a day extends the wait by at most one lease length.
     let held = lease.may_be_taken(HolderLife::Unknown, at(1)).unwrap_err();
     assert_eq!((held.until, held.left.get()), (at(901), 900_000));
     assert_eq!(held.owner.as_str(), "1@here");
 }
 
-/// R143: a write renews once a tenth has passed, and always where the clock went back.
+/// It is always renewed if the clock went back.
 #[test]
-fn a_lease_is_renewed_once_a_tenth_of_it_has_passed() {
+fn lease_is_renewed_after_a_tenth_of_its_length() {
     let lease = lease(1_000);
     let table = [
         (1_000, None),
@@ -61,9 +59,8 @@ fn a_lease_is_renewed_once_a_tenth_of_it_has_passed() {
     assert!(!lease.is_over(at(1_100)));
 }
 
-/// A host may be called anything; a controller's name can be typed as one word.
 #[test]
-fn a_controller_has_a_name_of_one_word() {
+fn controller_name_is_one_word_for_any_host_name() {
     let odd = ControllerId::of_process(7, "a host\u{1b}[31m$(x)");
     assert_eq!(odd.as_str(), "7@a-host--31m--x-");
     assert_eq!(odd.as_str().parse::<ControllerId>().unwrap(), odd);
@@ -72,9 +69,9 @@ fn a_controller_has_a_name_of_one_word() {
     }
 }
 
-/// R146 to R148: every standing on every state; nothing goes back, and the second is never released before the first.
+/// The second is never released before the first.
 #[test]
-fn finalizers_move_forwards_only() {
+fn finalizers_only_move_forward() {
     use FinalizerState::{Active, Quarantined, Released, Releasing};
     let since = at(1);
     let (ending, idle) = (ResourceStatus::Ending { since }, ResourceStatus::Idle { since });
@@ -102,7 +99,7 @@ fn finalizers_move_forwards_only() {
         let may = expected == (Released, Releasing);
         assert_eq!(after.allow_destroy(), may, "{dependents:?} {absence:?} {seen:?}");
     }
-    // Of all pairs those are legal that some deletion passes through.
+    // The legal pairs are exactly those that some deletion passes through.
     let pairs = FinalizerState::ALL.into_iter();
     let pairs = pairs.flat_map(|one| FinalizerState::ALL.map(|other| (one, other)));
     assert_eq!(
@@ -112,11 +109,11 @@ fn finalizers_move_forwards_only() {
 }
 
 fn name(text: &str) -> ProviderName {
-    text.parse().expect("a word of these tests")
+    text.parse().expect("a valid name")
 }
 
 fn group(text: &str) -> GroupId {
-    text.parse().expect("a word of these tests")
+    text.parse().expect("a valid name")
 }
 
 fn node(cpu_millis: u32, memory_mib: u32, gpus: u32) -> Demand {
@@ -128,9 +125,9 @@ fn node(cpu_millis: u32, memory_mib: u32, gpus: u32) -> Demand {
     })
 }
 
-/// R92: each resource bounds by itself; what is not declared is not there, but for nodes.
+/// An undeclared resource has capacity zero, except for the node count.
 #[test]
-fn each_resource_is_a_bound_of_its_own() {
+fn each_resource_is_limited_separately() {
     let full = Capacity {
         nodes: Some(2),
         cpu_millis: Some(1_500),
@@ -150,15 +147,15 @@ fn each_resource_is_a_bound_of_its_own() {
     for (capacity, asked, lacks) in table {
         assert_eq!(capacity.lacks(&Demand::default(), &asked), lacks, "{asked:?}");
     }
-    // What is not asked for lacks nowhere, also where more of it is taken than is there.
+    // A resource that is not requested is never short, even if it is overcommitted.
     assert_eq!(full.lacks(&node(0, 2_048, 2), &node(1, 0, 0)), None);
     let most = Demand { nodes: u64::MAX, ..Demand::default() };
     assert_eq!(full.lacks(&most, &node(0, 0, 0)), Some(Resource::Nodes), "nothing wraps");
 }
 
-/// D16: a refusal says what is asked, what is free and who holds the rest; a refused one takes nothing.
+/// A refused request reserves nothing.
 #[test]
-fn a_shortage_names_what_is_asked_and_who_holds_it() {
+fn shortage_names_the_request_and_the_holders() {
     let capacity = Capacity { nodes: Some(10), cpu_millis: Some(4_000), ..Capacity::default() };
     let mut ledger = Ledger::new([(name("box"), capacity)]);
     ledger.hold(&name("box"), &group("db"), node(1_500, 0, 0));
@@ -172,15 +169,14 @@ fn a_shortage_names_what_is_asked_and_who_holds_it() {
     let first = ledger.admit(&name("box"), &group("api"), node(500, 0, 0), at(1)).unwrap().unwrap();
     assert_eq!((first.used.nodes, first.used.cpu_millis, first.until), (4, 4_000, at(301)));
     assert_eq!(ledger.admit(&name("free"), &group("api"), node(1, 1, 1), at(1)), Ok(None));
-    // Other circumstances, another digest.
+    // Different inputs give a different digest.
     let mut again = Ledger::new([(name("box"), capacity)]);
     let other = again.admit(&name("box"), &group("api"), node(500, 0, 0), at(1)).unwrap().unwrap();
     assert_ne!(first.digest, other.digest);
 }
 
-/// D16: four holders are named, the largest first and the rest by their number; who holds none of it is none.
 #[test]
-fn a_shortage_names_the_largest_holders() {
+fn shortage_names_the_four_largest_holders() {
     let capacity = Capacity {
         nodes: Some(99),
         memory_mib: Some(1_024),
@@ -206,30 +202,27 @@ fn a_shortage_names_the_largest_holders() {
     );
 }
 
-/// R92: a ledger speaks of what is declared; where nothing is, nothing need be counted.
 #[test]
-fn a_ledger_covers_what_is_declared() {
+fn ledger_covers_only_providers_with_a_declared_capacity() {
     let ledger = Ledger::new([(name("box"), Capacity::default())]);
     assert!(ledger.covers(&name("box")) && !ledger.covers(&name("elsewhere")));
     assert!(!ledger.is_empty() && Ledger::new([]).is_empty());
     ledger.fits(&name("elsewhere"), node(1, 1, 1)).unwrap();
 }
 
-/// What one node takes away and brings back again leaves what was there, and of nothing nothing is taken.
 #[test]
-fn demands_add_up_and_come_apart() {
+fn demands_add_and_subtract_without_underflow() {
     let (one, other) = (node(1_500, 512, 1), node(250, 64, 2));
     assert_eq!(one.and(other).less(other), one);
     assert_eq!(one.less(one.times(2)), Demand::default());
     assert_eq!(one.times(3), one.and(one).and(one));
 }
 
-/// Resources are declared under their names, and told in the units of people.
 #[test]
-fn resources_have_their_words() {
-    let told = Resource::ALL.map(|resource| (resource.as_str(), resource.text(2_500)));
+fn resources_have_names_and_readable_units() {
+    let texts = Resource::ALL.map(|resource| (resource.as_str(), resource.text(2_500)));
     let words = [("nodes", "2500"), ("cpus", "2.5"), ("memory", "2500 MiB"), ("gpus", "2500")];
-    assert_eq!(told, words.map(|(word, text)| (word, text.to_owned())));
+    assert_eq!(texts, words.map(|(word, text)| (word, text.to_owned())));
     let cpus = [0, 1, 10, 1_000, 10_000].map(|millis| Resource::Cpus.text(millis));
     assert_eq!(cpus, ["0", "0.001", "0.01", "1", "10"]);
 }

@@ -1,4 +1,4 @@
-//! What a plan says of each slot, whom it leaves where it is, and what it does to availability (R91, R170, P7).
+//! The per-slot changes, blocked slots and availability impact in a plan.
 
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy, RunNodeGroupSpec},
@@ -31,8 +31,8 @@ fn plan(observed: &ClusterState, target: &ClusterShape) -> LifecyclePlan {
     plan_of(observed, target, Scope::All, T0)
 }
 
-/// What a plan from `record` alone says of its slot.
-fn said(record: NodeRecord, target: &ClusterShape) -> Option<(ChangeKind, &'static str)> {
+/// The change that a plan shows for the slot of `record`.
+fn planned_change(record: NodeRecord, target: &ClusterShape) -> Option<(ChangeKind, &'static str)> {
     let plan = plan(&state([record]), target);
     plan.changes.first().map(|change| (change.kind, change.why))
 }
@@ -49,15 +49,14 @@ fn hold(code: HoldCode) -> Hold {
     Hold { code, text: Redacted::new("a reason"), since: T0 }
 }
 
-fn rests(next_session: u64) -> NodeRecord {
+fn stopped(next_session: u64) -> NodeRecord {
     let record =
         in_stage(&web(1, 1, "v1", &policy(0, 1)), "web-0", stage(StageName::EndpointKnown));
     with(record, |record| record.next_session = SessionId::new(next_session))
 }
 
-/// R91: what a plan means for a service's node, by how it stands.
 #[test]
-fn a_plan_says_what_it_means_for_a_node() {
+fn plan_describes_the_change_for_each_service_state() {
     use ChangeKind as C;
     let target = web(1, 1, "v1", &policy(0, 1));
     let node = |name| in_stage(&target, "web-0", stage(name));
@@ -65,10 +64,10 @@ fn a_plan_says_what_it_means_for_a_node() {
     let rows = [
         (node(StageName::Dormant), None),
         (node(StageName::New), Some((C::Repair, "not ready yet"))),
-        (rests(1), Some((C::Repair, "not ready yet"))),
-        (rests(2), Some((C::Start, "start requested"))),
+        (stopped(1), Some((C::Repair, "not ready yet"))),
+        (stopped(2), Some((C::Start, "start requested"))),
         (
-            with(rests(2), |record| record.hold = Some(Box::new(hold(HoldCode::CrashLoop)))),
+            with(stopped(2), |record| record.hold = Some(Box::new(hold(HoldCode::CrashLoop)))),
             Some((C::Repair, "not ready yet")),
         ),
         (node(StageName::Failed), Some((C::Repair, "failed or no longer exists"))),
@@ -79,19 +78,18 @@ fn a_plan_says_what_it_means_for_a_node() {
     ];
     for (record, want) in rows {
         let what = format!("{record:?}");
-        assert_eq!(said(record, &target), want, "{what}");
+        assert_eq!(planned_change(record, &target), want, "{what}");
     }
     let created = plan(&state([]), &target).changes;
     assert_eq!((created[0].kind, created[0].why), (C::Create, "does not exist yet"));
 }
 
-/// C10: what a plan means for a job's node: one that is done is left alone until it is to run again.
 #[test]
-fn a_plan_says_what_it_means_for_a_job() {
+fn plan_leaves_a_completed_job_alone_until_it_is_rerun() {
     use ChangeKind as C;
     let job = gated(1, "v1", &[("web", 1, GroupKind::Job, &[])]).expect("a shape");
     let (again, off) = (
-        powered(&job, "web", DesiredRunState::anew),
+        powered(&job, "web", DesiredRunState::restarted),
         powered(&job, "web", |power| power.switched(true)),
     );
     let ended = |completed: Option<Timestamp>| {
@@ -109,13 +107,12 @@ fn a_plan_says_what_it_means_for_a_job() {
         (runs(), &off, Some((C::Stop, "stop requested"))),
     ];
     for (n, (record, target, want)) in rows.into_iter().enumerate() {
-        assert_eq!(said(record, target), want, "row {n}");
+        assert_eq!(planned_change(record, target), want, "row {n}");
     }
 }
 
-/// D10: a candidate of what is not wanted ends, and the plan says so; one that goes already, or is wanted, is no change.
 #[test]
-fn a_plan_says_that_a_candidate_ends() {
+fn plan_shows_the_removal_of_an_unwanted_candidate() {
     let (old, new) = (web(1, 1, "v1", &policy(1, 0)), web(2, 1, "v2", &policy(1, 0)));
     let node = in_stage(&old, "web-0", stage(StageName::Dormant));
     let candidate = |shape: &ClusterShape, going: bool| {
@@ -126,12 +123,12 @@ fn a_plan_says_that_a_candidate_ends() {
         record
     };
     let ends = Some((ChangeKind::Repair, "kept; its surge replacement is removed"));
-    assert_eq!(said(candidate(&new, false), &old), ends);
-    assert_eq!(said(candidate(&new, true), &old), None);
-    assert_eq!(said(candidate(&old, false), &old), None);
+    assert_eq!(planned_change(candidate(&new, false), &old), ends);
+    assert_eq!(planned_change(candidate(&new, true), &old), None);
+    assert_eq!(planned_change(candidate(&old, false), &old), None);
 }
 
-/// A database that `code` holds, and a node that waits for it.
+/// A database, and a node that waits for it.
 fn waiting() -> (ClusterShape, ClusterState) {
     let groups: [Gated<'_>; 2] =
         [("db", 1, SERVICE, &[]), ("web", 1, SERVICE, &[("db", GateCondition::Ready)])];
@@ -143,9 +140,9 @@ fn waiting() -> (ClusterShape, ClusterState) {
     (shape, state)
 }
 
-/// P7: who takes steps and then waits for what does not come is named, also while an update of its group is paused.
+/// This also holds while its group's update is paused.
 #[test]
-fn who_comes_half_the_way_is_named() {
+fn slot_that_blocks_after_some_steps_is_listed_as_blocked() {
     let (shape, state) = waiting();
     let target = shape.group(&group("web")).expect("the group").revision;
     let patience = Millis::from_secs(60);
@@ -164,9 +161,9 @@ fn who_comes_half_the_way_is_named() {
     }
 }
 
-/// D2: of what is held nothing is predicted: neither that its probes pass, nor that its job ends well.
+/// Its probes are not assumed to pass, nor its job to complete.
 #[test]
-fn nothing_good_is_predicted_of_what_is_held() {
+fn plan_predicts_no_success_for_a_held_node() {
     let waits =
         |condition| Policy { after: [(group("db"), condition)].into(), ..Policy::default() };
     let job = Policy { kind: GroupKind::Job, ..Policy::default() };
@@ -192,9 +189,8 @@ fn nothing_good_is_predicted_of_what_is_held() {
     }
 }
 
-/// R168: who goes for good goes after those that need it; who only gives way to another revision waits for nobody.
 #[test]
-fn who_is_needed_goes_last_where_all_go() {
+fn removal_waits_for_dependents_but_replacement_does_not() {
     let groups: [Gated<'_>; 2] =
         [("api", 1, SERVICE, &[("db", GateCondition::Ready)]), ("db", 1, SERVICE, &[])];
     let shape = gated(1, "v1", &groups).expect("a shape");
@@ -214,9 +210,8 @@ fn who_is_needed_goes_last_where_all_go() {
     }
 }
 
-/// R170: how many give way in the end, how many serve at least meanwhile, and whether none does for a time.
 #[test]
-fn an_impact_is_what_is_seen_on_the_way() {
+fn impact_shows_replacements_minimum_availability_and_downtime() {
     let recreate = update(|update| update.mode = reconciler_core::desired::UpdateMode::Recreate);
     let rolling = policy(0, 1);
     let node = |n: u32, image: &str, name| {

@@ -1,4 +1,4 @@
-//! The plan as a graph of complete steps, its order and waves, and its text as it is kept (R79 to R82, R91).
+//! The plan as a graph of steps: order, waves and the stored form.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ fn plan_to(observed: &ClusterState, target: &ClusterShape, parallelism: u32) -> 
     project(observed, &input, Scope::All, T0).expect("a plan that settles")
 }
 
-/// A plan with everything in it: two nodes replaced, two made, one destroyed.
+/// A plan that replaces two nodes, creates two and destroys one.
 fn rich() -> LifecyclePlan {
     let mut world = World::new(shape(&[("web", 3)]), T0);
     assert!(world.settle().is_some());
@@ -44,21 +44,20 @@ fn keys(plan: &LifecyclePlan) -> Vec<String> {
     plan.steps.iter().map(|step| step.key().to_string()).collect()
 }
 
-/// The text under its own hash, as if whoever edited it had made a new hash as well.
-fn read_anew(text: &str) -> Result<StoredPlan, StoredPlanError> {
+/// Reads the text under its own hash, as if an editor had also updated the hash.
+fn read_rehashed(text: &str) -> Result<StoredPlan, StoredPlanError> {
     StoredPlan::read(text, PlanHash::of(text.as_bytes()))
 }
 
-/// R81: every step has its conditions, its time, its key, and what undoes it or an explicit nothing.
 #[test]
-fn every_step_is_complete() {
+fn every_step_has_conditions_timeout_key_and_inverse() {
     let plan = rich();
     let mut requests = BTreeSet::new();
     for step in &plan.steps {
         assert!(step.timeout > Millis::ZERO);
         assert!(requests.insert(step.idempotency_key()), "one request, one key");
         assert_ne!((step.requires, step.brings.stage), (step.brings, step.requires.stage));
-        assert!(plan.specs.contains_key(&step.revision), "what it is made to be is shown");
+        assert!(plan.specs.contains_key(&step.revision), "the plan includes the step's spec");
         let undone = !matches!(
             command_of(step.action),
             CommandKind::LookupEndpoint | CommandKind::BootstrapConvergenceObserved
@@ -86,13 +85,13 @@ fn every_step_is_complete() {
     ];
     for step in read["steps"].as_array().expect("steps") {
         let names: Vec<_> = step.as_object().expect("a step").keys().collect();
-        assert_eq!(names, members, "an explicit none is a null, not a gap");
+        assert_eq!(names, members, "an absent value is written as null");
     }
 }
 
-/// R79: Kahn's order with ties by key: what is free comes in the order of slots, and slots order by number.
+/// Steps are sorted topologically. Ties are broken by key, and slots compare by number.
 #[test]
-fn the_order_is_fixed() {
+fn step_order_matches_the_golden_file() {
     let plan = plan_to(&state([]), &shape(&[("a", 11), ("b", 1)]), 2);
     let creates: Vec<_> = keys(&plan).into_iter().filter(|k| k.ends_with("CreateLease")).collect();
     assert_eq!(creates.first().map(String::as_str), Some("a-0.1.CreateLease"));
@@ -105,9 +104,8 @@ fn the_order_is_fixed() {
     );
 }
 
-/// R98: a wave has at most `parallelism` steps, and what a step comes after lies in earlier waves.
 #[test]
-fn waves_are_bounded_and_in_order() {
+fn waves_respect_parallelism_and_dependencies() {
     let plan = rich();
     let waves = plan.waves().expect("a graph");
     let of: BTreeMap<StepKey, u32> =
@@ -122,18 +120,16 @@ fn waves_are_bounded_and_in_order() {
     }
 }
 
-/// R80: what is kept reads back as it was made.
 #[test]
-fn a_kept_plan_reads_back() {
+fn stored_plan_round_trips() {
     let plan = rich();
     let read = StoredPlan::read(&plan.canonical(), plan.hash).expect("a plan");
     assert_eq!(read.canonical(), plan.canonical());
     assert_eq!((read.header, read.specs, read.steps), (plan.header, plan.specs, plan.steps));
 }
 
-/// R81: how an attempt stands, before and after a step, reads back from its words, whatever it is.
 #[test]
-fn a_condition_reads_back() {
+fn step_conditions_round_trip() {
     let flags = [(false, false), (false, true), (true, false), (true, true)];
     for (stage, (lease, workload)) in
         StageName::ALL.into_iter().flat_map(|stage| flags.map(|flags| (stage, flags)))
@@ -148,9 +144,8 @@ fn a_condition_reads_back() {
     }
 }
 
-/// R80: one changed byte anywhere is refused, with the hash that it has now.
 #[test]
-fn a_changed_byte_is_refused() {
+fn stored_plan_with_a_changed_byte_is_rejected() {
     let plan = rich();
     let text = plan.canonical();
     for at in (0..text.len()).step_by(7) {
@@ -164,59 +159,56 @@ fn a_changed_byte_is_refused() {
     }
 }
 
-/// R79: a duplicate, a missing dependency and a circle are told apart, each with the steps that make it.
 #[test]
-fn bad_graphs_are_named() {
+fn duplicates_missing_dependencies_and_cycles_are_named() {
     let text = plan_to(&state([]), &shape(&[("web", 1)]), 2).canonical();
     let key = |text: &str| text.parse::<StepKey>().expect("a key");
     let (create, lookup) = (key("web-0.1.CreateLease"), key("web-0.1.LookupEndpoint"));
     let twice =
         text.replace("\"key\":\"web-0.1.LookupEndpoint\"", "\"key\":\"web-0.1.CreateLease\"");
     let duplicate = StoredPlanError::Graph(GraphError::Duplicate(create.clone()));
-    assert_eq!(read_anew(&twice), Err(duplicate));
+    assert_eq!(read_rehashed(&twice), Err(duplicate));
     let gone =
         text.replace("\"after\":[\"web-0.1.CreateLease\"]", "\"after\":[\"web-7.1.CreateLease\"]");
     let needs = key("web-7.1.CreateLease");
     let missing = StoredPlanError::Graph(GraphError::Missing { step: lookup.clone(), needs });
-    assert_eq!(read_anew(&gone), Err(missing));
+    assert_eq!(read_rehashed(&gone), Err(missing));
     let round = text.replacen("\"after\":[]", "\"after\":[\"web-0.1.StartBootstrap\"]", 1);
-    let Err(StoredPlanError::Graph(GraphError::Cycle(circle))) = read_anew(&round) else {
-        panic!("a circle is refused");
+    let Err(StoredPlanError::Graph(GraphError::Cycle(cycle_text))) = read_rehashed(&round) else {
+        panic!("a cycle is rejected");
     };
-    assert_eq!(circle, [create, key("web-0.1.StartBootstrap"), lookup]);
-    let told = GraphError::Cycle(circle).to_string();
-    let way = "web-0.1.CreateLease -> web-0.1.StartBootstrap -> web-0.1.LookupEndpoint";
-    let want = format!("steps form a dependency cycle: {way} -> web-0.1.CreateLease");
-    assert_eq!(told, want);
-    // Who stands beside a circle is no part of it.
+    assert_eq!(cycle_text, [create, key("web-0.1.StartBootstrap"), lookup]);
+    let message = GraphError::Cycle(cycle_text).to_string();
+    let path = "web-0.1.CreateLease -> web-0.1.StartBootstrap -> web-0.1.LookupEndpoint";
+    let want = format!("steps form a dependency cycle: {path} -> web-0.1.CreateLease");
+    assert_eq!(message, want);
+    // A step outside the cycle is not named.
     let text = plan_to(&state([]), &shape(&[("api", 1), ("web", 1)]), 2).canonical();
-    let (before, after) = text.rsplit_once("\"after\":[]").expect("a step that waits for none");
+    let (before, after) = text.rsplit_once("\"after\":[]").expect("a step without dependencies");
     let round = format!("{before}\"after\":[\"web-0.1.StartBootstrap\"]{after}");
-    let Err(StoredPlanError::Graph(GraphError::Cycle(circle))) = read_anew(&round) else {
-        panic!("a circle is refused");
+    let Err(StoredPlanError::Graph(GraphError::Cycle(cycle_text))) = read_rehashed(&round) else {
+        panic!("a cycle is rejected");
     };
-    assert!(circle.iter().all(|key| key.slot.group == group("web")), "{circle:?}");
+    assert!(cycle_text.iter().all(|key| key.slot.group == group("web")), "{cycle_text:?}");
 }
 
-/// R80: steps in another order, another form of plan, and what is no plan at all are refused as what they are.
 #[test]
-fn what_is_no_plan_is_refused() {
+fn reordered_or_malformed_plan_is_rejected() {
     let plan = plan_to(&state([]), &shape(&[("web", 2)]), 2);
     let text = plan.canonical();
     let swapped = text.replace("web-0", "web-9");
-    assert_eq!(read_anew(&swapped), Err(StoredPlanError::Order));
+    assert_eq!(read_rehashed(&swapped), Err(StoredPlanError::Order));
     let newer = text.replace("\"schema\":\"2\"", "\"schema\":\"9\"");
-    assert_eq!(read_anew(&newer), Err(StoredPlanError::Schema("9".to_owned())));
+    assert_eq!(read_rehashed(&newer), Err(StoredPlanError::Schema("9".to_owned())));
     let spaced = text.replacen(':', ": ", 1);
-    assert!(matches!(read_anew(&spaced), Err(StoredPlanError::Text(_))));
+    assert!(matches!(read_rehashed(&spaced), Err(StoredPlanError::Text(_))));
     for junk in ["", "{}", "[]", "{\"header\":null}", "null"] {
-        assert!(read_anew(junk).is_err(), "{junk}");
+        assert!(read_rehashed(junk).is_err(), "{junk}");
     }
 }
 
-/// R91: a plan shows what nodes are made to be without anything that is secret by its name.
 #[test]
-fn a_plan_holds_no_secret() {
+fn plan_contains_no_secrets() {
     let mut spec: NodeSpec = node_spec("v1");
     spec.boot.command = ["serve", "--token", "hunter2", "--port", "80"].map(str::to_owned).into();
     spec.boot.env.insert("DB_PASSWORD".to_owned(), "hunter2".to_owned());
@@ -234,9 +226,8 @@ proptest! {
         cases: 32, failure_persistence: None, ..Default::default()
     })]
 
-    /// What follows from a plan follows from its text as well, whatever the shapes and the width.
     #[test]
-    fn every_plan_reads_back(
+    fn any_plan_round_trips(
         counts in (0_u32..5, 0_u32..5),
         parallelism in 1_u32..6,
     ) {

@@ -1,5 +1,5 @@
-//! Guardrails: what no plan may do, what must be said before one is confirmed, and that neither is lowered by the plan
-//! that runs against it.
+//! Guardrails forbid plans or require a confirmation. A plan cannot weaken a guardrail that it
+//! violates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use reconciler_core::{
 
 use crate::support::builders::{FENCE, T0, in_stage, shape, stage, state};
 
-fn rail(group: Option<&str>) -> Guardrail {
+fn guardrail(group: Option<&str>) -> Guardrail {
     Guardrail {
         group: group.map(|name| name.parse().expect("a name")),
         deny: BTreeSet::new(),
@@ -22,7 +22,7 @@ fn rail(group: Option<&str>) -> Guardrail {
     }
 }
 
-/// One ready db node and three ready web nodes.
+/// One ready `db` node and three ready `web` nodes.
 fn run() -> (ClusterShape, ClusterState) {
     let shape = shape(&[("db", 1), ("web", 3)]);
     let records = ["db-0", "web-0", "web-1", "web-2"];
@@ -38,10 +38,13 @@ fn plan(observed: &ClusterState, base: &ClusterShape, target: &ClusterShape) -> 
     project(observed, &input, Scope::All, T0).expect("a plan that settles")
 }
 
-/// What is said of a plan that leads to these counts, where these guardrails stand.
-fn judged(rails: Vec<Guardrail>, counts: &[(&str, u32)]) -> Result<Option<Demanded>, String> {
+/// Checks a plan that scales to `counts` against the guardrails.
+fn check_guardrails(
+    guardrails: Vec<Guardrail>,
+    counts: &[(&str, u32)],
+) -> Result<Option<Demanded>, String> {
     let (base, observed) = run();
-    let base = base.guarded(rails);
+    let base = base.guarded(guardrails);
     let counts = counts.iter().map(|(name, n)| (name.parse().expect("a name"), *n)).collect();
     let target = base.with_counts(&counts).expect("a shape");
     let plan = plan(&observed, &base, &target);
@@ -49,30 +52,35 @@ fn judged(rails: Vec<Guardrail>, counts: &[(&str, u32)]) -> Result<Option<Demand
 }
 
 #[test]
-fn a_denied_deed_is_refused_with_its_reason() {
-    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..rail(Some("db")) };
-    let told = judged(vec![deny.clone()], &[("db", 0)]).unwrap_err();
+fn denied_action_is_refused_with_its_reason() {
+    let deny =
+        Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..guardrail(Some("db")) };
+    let message = check_guardrails(vec![deny.clone()], &[("db", 0)]).unwrap_err();
     assert_eq!(
-        told,
+        message,
         "a guardrail of group `db` denies `destroy`, but this plan would destroy db-0: \
          because I say so"
     );
-    // What it is not about, and what it does not deny, goes its way.
-    assert_eq!(judged(vec![deny.clone()], &[("web", 0)]), Ok(None));
-    assert_eq!(judged(vec![deny], &[("db", 4)]), Ok(None));
-    let all = Guardrail { deny: BTreeSet::from([GuardedAction::Create]), ..rail(None) };
-    assert!(judged(vec![all], &[("web", 4)]).unwrap_err().contains("of the run"));
+    // Other groups and other actions are allowed.
+    assert_eq!(check_guardrails(vec![deny.clone()], &[("web", 0)]), Ok(None));
+    assert_eq!(check_guardrails(vec![deny], &[("db", 4)]), Ok(None));
+    let all = Guardrail { deny: BTreeSet::from([GuardedAction::Create]), ..guardrail(None) };
+    assert!(check_guardrails(vec![all], &[("web", 4)]).unwrap_err().contains("of the run"));
 }
 
 #[test]
-fn no_plan_destroys_more_than_it_may() {
-    let few = Guardrail { max_destroy: Some(1), ..rail(Some("web")) };
-    assert_eq!(judged(vec![few.clone()], &[("web", 2)]), Ok(None));
-    let told = judged(vec![few.clone()], &[("web", 1)]).unwrap_err();
-    assert!(told.contains("sets max_destroy = 1, but this plan destroys 2"), "{told}");
-    assert_eq!(judged(vec![few], &[("db", 0)]), Ok(None), "another group's nodes do not count");
-    let none = Guardrail { max_destroy: Some(0), ..rail(None) };
-    assert!(judged(vec![none], &[("db", 0)]).is_err());
+fn max_destroy_limits_a_plan() {
+    let few = Guardrail { max_destroy: Some(1), ..guardrail(Some("web")) };
+    assert_eq!(check_guardrails(vec![few.clone()], &[("web", 2)]), Ok(None));
+    let message = check_guardrails(vec![few.clone()], &[("web", 1)]).unwrap_err();
+    assert!(message.contains("sets max_destroy = 1, but this plan destroys 2"), "{message}");
+    assert_eq!(
+        check_guardrails(vec![few], &[("db", 0)]),
+        Ok(None),
+        "another group's nodes do not count"
+    );
+    let none = Guardrail { max_destroy: Some(0), ..guardrail(None) };
+    assert!(check_guardrails(vec![none], &[("db", 0)]).is_err());
 }
 
 fn is_met(demanded: &Demanded, typed: Option<&str>) -> bool {
@@ -80,53 +88,53 @@ fn is_met(demanded: &Demanded, typed: Option<&str>) -> bool {
 }
 
 #[test]
-fn what_must_be_said_is_the_most_that_is_asked_for() {
-    let yes = Guardrail { confirm: Some(Demand::Yes), reason: "look".to_owned(), ..rail(None) };
-    let name = Guardrail { confirm: Some(Demand::Name), ..rail(Some("db")) };
+fn strictest_confirmation_is_required() {
+    let yes =
+        Guardrail { confirm: Some(Demand::Yes), reason: "look".to_owned(), ..guardrail(None) };
+    let name = Guardrail { confirm: Some(Demand::Name), ..guardrail(Some("db")) };
     assert_eq!(
-        judged(vec![yes.clone(), name.clone()], &[("web", 9)]),
+        check_guardrails(vec![yes.clone(), name.clone()], &[("web", 9)]),
         Ok(None),
-        "it takes nothing"
+        "the plan destroys nothing"
     );
-    let one = judged(vec![yes.clone(), name.clone()], &[("web", 1)]).unwrap().unwrap();
+    let one = check_guardrails(vec![yes.clone(), name.clone()], &[("web", 1)]).unwrap().unwrap();
     assert_eq!((one.demand, one.name.as_str()), (Demand::Yes, "demo"));
     assert!(is_met(&one, Some("yes")) && is_met(&one, Some("demo")));
     assert!(!is_met(&one, None) && !is_met(&one, Some("")) && !is_met(&one, Some("web")));
-    let both = judged(vec![yes, name.clone()], &[("web", 1), ("db", 0)]).unwrap().unwrap();
+    let both =
+        check_guardrails(vec![yes, name.clone()], &[("web", 1), ("db", 0)]).unwrap().unwrap();
     assert_eq!((both.demand, both.name.as_str()), (Demand::Name, "db"));
-    assert_eq!(both.reasons.len(), 2, "every reason is told");
+    assert_eq!(both.reasons.len(), 2, "every reason is shown");
     assert!(is_met(&both, Some("db")) && !is_met(&both, Some("yes")));
-    // Where two groups want their names, that of the run stands for both.
-    let web = Guardrail { confirm: Some(Demand::Name), ..rail(Some("web")) };
-    let several = judged(vec![name, web], &[("web", 1), ("db", 0)]).unwrap().unwrap();
+    // If two groups each require their name, the run's name confirms both.
+    let web = Guardrail { confirm: Some(Demand::Name), ..guardrail(Some("web")) };
+    let several = check_guardrails(vec![name, web], &[("web", 1), ("db", 0)]).unwrap().unwrap();
     assert_eq!(several.name, "demo");
 }
 
-/// The rail stands until a plan that does nothing else has taken it away.
 #[test]
-fn a_plan_does_not_lower_the_guardrail_that_it_runs_against() {
+fn plan_cannot_remove_a_guardrail_that_it_violates() {
     let (base, observed) = run();
-    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..rail(None) };
+    let deny = Guardrail { deny: BTreeSet::from([GuardedAction::Destroy]), ..guardrail(None) };
     let guarded = base.clone().guarded(vec![deny.clone()]);
     let fewer = |shape: &ClusterShape| {
         shape.with_counts(&BTreeMap::from([("db".parse().expect("a name"), 0)])).expect("a shape")
     };
     let lowered = fewer(&guarded).guarded(Vec::new());
     assert!(judge(&plan(&observed, &guarded, &lowered), &guarded, &lowered).is_err());
-    // One that brings the rail runs against it as well.
+    // A plan that adds the guardrail is checked against it too.
     let raised = fewer(&base).guarded(vec![deny]);
     assert!(judge(&plan(&observed, &base, &raised), &base, &raised).is_err());
-    // Taking it away alone is a change like any other.
+    // Removing only the guardrail is an ordinary change.
     let freed = guarded.at_generation(guarded.generation.next()).guarded(Vec::new());
     assert_eq!(judge(&plan(&observed, &guarded, &freed), &guarded, &freed), Ok(None));
-    assert!(!guarded.same_content(&freed), "it is another generation");
+    assert!(!guarded.same_content(&freed), "the guardrails are part of the content");
 }
 
-/// Live edits keep what the file declared beside the groups.
 #[test]
-fn every_edit_of_a_shape_keeps_its_guardrails() {
+fn shape_edits_keep_guardrails() {
     let (base, _) = run();
-    let base = base.guarded(vec![rail(None)]);
+    let base = base.guarded(vec![guardrail(None)]);
     let db = base.group(&"db".parse().expect("a name")).expect("a group");
     let edited = [
         base.with_counts(&BTreeMap::new()).expect("a shape"),

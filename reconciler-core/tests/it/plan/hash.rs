@@ -1,4 +1,4 @@
-//! The plan's hash: fixed for fixed inputs, and another for each input changed alone (R78, R82, P3).
+//! The plan hash is deterministic and covers every input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ use crate::{
     },
 };
 
-/// Everything that a plan is made from.
+/// All inputs of a plan.
 #[derive(Clone)]
 struct Inputs {
     base: ClusterShape,
@@ -69,20 +69,18 @@ fn hash(inputs: &Inputs) -> PlanHash {
     planned(inputs, &state([inputs.record.clone()])).hash
 }
 
-/// R82: the hash of fixed inputs, as every machine and process computes it.
+/// The hash of `inputs()`, which is the same on every machine.
 const GOLDEN: &str = include_str!("hash.golden");
 
-/// R82: fixed inputs have a fixed hash.
 #[test]
-fn fixed_inputs_have_a_fixed_hash() {
+fn hash_matches_the_golden_file() {
     assert_eq!(hash(&inputs()).to_string(), GOLDEN.trim());
     assert_eq!(hash(&inputs()), hash(&inputs()));
 }
 
-/// One input, changed alone.
+/// A named change to one input.
 type Change = (&'static str, fn(&mut Inputs));
 
-/// R78, C14: each input changed alone gives another hash.
 #[test]
 fn each_input_changes_the_hash() {
     let patient = || Policy { stable: Millis::from_secs(99), ..Policy::default() };
@@ -136,12 +134,12 @@ fn each_input_changes_the_hash() {
     }
     let mut treated = inputs();
     treated.target = shape_with(2, &[("db", 1, "v1"), ("web", 1, "v2")], &patient());
-    assert_ne!(hash(&treated), hash(&inputs()), "how nodes are treated is shown as well");
+    assert_ne!(hash(&treated), hash(&inputs()), "the policy is part of the hash");
 }
 
-/// C14: a plan is stale once any node of it moved: each stage has a hash of its own, but that ready is ready.
+/// The ready stages share one hash.
 #[test]
-fn a_node_that_moved_makes_a_plan_stale() {
+fn stage_change_makes_a_plan_stale() {
     let mut hashes: BTreeMap<PlanHash, Vec<StageName>> = BTreeMap::new();
     for name in StageName::ALL {
         let mut inputs = inputs();
@@ -156,9 +154,8 @@ fn a_node_that_moved_makes_a_plan_stale() {
     assert!(same.is_empty(), "{same:?}");
 }
 
-/// D2: times, ages, sequences and what is steady anyway are no part of the hash.
 #[test]
-fn what_says_nothing_changes_nothing() {
+fn times_and_sequences_do_not_affect_the_hash() {
     let changes: [Change; 4] = [
         ("the moment", |i| i.now = at(1_000_000)),
         ("since", |i| i.record.since = at(5)),
@@ -177,9 +174,10 @@ proptest! {
         cases: 48, failure_persistence: None, ..Default::default()
     })]
 
-    /// R82, R84: after any history, a plan settles, and another process makes the same from the journal.
     #[test]
-    fn any_history_has_one_plan(trace in prop::collection::vec(input(), 0..50)) {
+    fn plan_is_reproducible_from_the_journal_after_any_trace(
+        trace in prop::collection::vec(input(), 0..50),
+    ) {
         let mut world = begin();
         for input in &trace {
             apply(&mut world, input);
@@ -198,9 +196,8 @@ proptest! {
     }
 }
 
-/// P3, D6: a doubt about a group is part of what a plan is made from, be it a hold or what no record accounts for.
 #[test]
-fn a_doubt_about_a_group_is_part_of_what_is_observed() {
+fn group_hold_and_orphans_affect_the_hash() {
     let record = || inputs().record;
     let text = Redacted::new("nine of ten are said to be gone");
     let hold = Hold { code: HoldCode::Implausible, text, since: T0 };
@@ -216,7 +213,7 @@ fn a_doubt_about_a_group_is_part_of_what_is_observed() {
     let _listed = strayed.fold(fact, asked_at);
     let lines = |state: &ClusterState| observation_text(state).lines().skip(1).collect::<String>();
     assert_eq!(lines(&state([record()])), "");
-    let said = r#"{"group":"web","hold":"observation.implausible","orphans":[]}"#;
-    assert_eq!(lines(&braked), said);
+    let expected = r#"{"group":"web","hold":"observation.implausible","orphans":[]}"#;
+    assert_eq!(lines(&braked), expected);
     assert_eq!(lines(&strayed), r#"{"group":"web","hold":null,"orphans":["l-9"]}"#);
 }

@@ -1,4 +1,4 @@
-//! Which images a change needs, and where a lock on one counts (D16).
+//! The images that a change needs, and when an image counts as in use.
 
 use reconciler_core::{
     desired::Policy,
@@ -14,14 +14,14 @@ use crate::{
     support::builders::{T0, group, state},
 };
 
-/// Whether nodes give way to the image and whether it is in use; nothing where it is not needed.
+/// Whether the image replaces nodes and whether it is in use, or `None` if it is not needed.
 fn need(observed: &ClusterState, from: (u32, &str), to: (u32, &str)) -> Option<(bool, bool)> {
     let [base, target] = [from, to].map(|(n, image)| web(1, n, image, &Policy::default()));
     image_needs(observed, &base, &target).first().map(|need| (need.replaces, need.is_in_use))
 }
 
 #[test]
-fn an_image_is_needed_for_further_nodes_and_for_others() {
+fn image_is_needed_for_new_and_replacement_nodes() {
     for (from, to, want) in [
         ((2, "v1"), (2, "v1"), None),
         ((2, "v1"), (1, "v1"), None),
@@ -36,7 +36,7 @@ fn an_image_is_needed_for_further_nodes_and_for_others() {
 }
 
 #[test]
-fn an_image_is_in_use_while_a_node_has_it_or_may_go_back_to_it() {
+fn image_is_in_use_while_a_node_has_it_or_may_roll_back_to_it() {
     let old = state(nodes(&[StageName::Dormant], "v1", &Policy::default()));
     let target = nodes(&[StageName::New], "v2", &Policy::default())[0].revision;
     let prior = old.group(&group("web")).unwrap().serving_beside(target).map(Box::new);

@@ -1,4 +1,4 @@
-//! When a confirmed plan opens an operation, and when what it leads to can be taken back (D3, R95, R130, C10).
+//! When a confirmed plan opens an operation, and when that operation can be rolled back.
 
 use reconciler_core::{
     checkpoint::Direction,
@@ -11,18 +11,17 @@ use reconciler_core::{
 
 use crate::support::builders::{T0, node_spec};
 
-/// D3, R95, R130: every group that a plan may touch, row by row: what is open, which way, and what holds it.
 #[test]
-fn a_plan_opens_an_operation_unless_one_covers_it_or_cannot_be_read() {
-    let ways = [None, Some(Direction::Forward), Some(Direction::Rollback)];
+fn plan_opens_an_operation_unless_one_is_open_or_unreadable() {
+    let strategies = [None, Some(Direction::Forward), Some(Direction::Rollback)];
     let holds = HoldCode::ALL.map(Some).into_iter().chain([None]);
     for hold in holds {
-        for open in ways {
+        for open in strategies {
             for bits in 0_u8..8 {
-                let [taken_back, anew, goes] = [1, 2, 4].map(|bit| bits & bit != 0);
-                let touched = Touched { open, taken_back, anew, hold, goes };
+                let [taken_back, changed, goes] = [1, 2, 4].map(|bit| bits & bit != 0);
+                let touched = Touched { open, taken_back, anew: changed, hold, goes };
                 let unreadable = hold == Some(HoldCode::PlanningIncomplete) && !goes;
-                let wanted = match (open, anew, taken_back) {
+                let wanted = match (open, changed, taken_back) {
                     (Some(_), false, _) | (Some(Direction::Rollback), true, true) => Cover::GoesOn,
                     (None, ..) | (Some(_), true, _) if unreadable => Cover::Withheld,
                     (None, ..) | (Some(_), true, _) => Cover::Opens,
@@ -33,9 +32,9 @@ fn a_plan_opens_an_operation_unless_one_covers_it_or_cannot_be_read() {
     }
 }
 
-/// C10: a way back is never taken back, neither while it is under way nor between its declaration and its beginning.
+/// This holds from the moment it is declared.
 #[test]
-fn there_is_no_way_back_from_a_way_back() {
+fn rollback_cannot_be_rolled_back() {
     let [old, new] = ["v1", "v2"].map(|image| node_spec(image).revision());
     let update = |reverts, prior: Option<&str>| Rollout {
         target: new,

@@ -1,5 +1,5 @@
-//! A plan that would act where identity, state or fence is in doubt is refused; the rest of the run is not (R160,
-//! R161, R164, D3, P4).
+//! A plan is refused if it would act where identity, state or fence is uncertain. The rest of the
+//! run is unaffected.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ fn refused(plan: Result<LifecyclePlan, ProjectError>) -> Vec<DriftKind> {
     }
 }
 
-/// Two ready web nodes and a ready db node.
+/// Two ready `web` nodes and one ready `db` node.
 fn run() -> (ClusterShape, ClusterState) {
     let shape = shape(&[("db", 1), ("web", 2)]);
     let record = |text: &str| {
@@ -60,7 +60,7 @@ fn run() -> (ClusterShape, ClusterState) {
     (shape, state)
 }
 
-/// Folds a complete listing of what the records have, and of `more`.
+/// Folds a complete listing of the records' leases plus `more`.
 fn list(state: &mut ClusterState, more: impl IntoIterator<Item = OwnedLease>, ms: u64) {
     let own = ["db-0", "web-0", "web-1"].map(|text| owned(text, of(state, text).attempt, text));
     let listing = Listing::Complete(own.into_iter().chain(more).collect());
@@ -73,9 +73,8 @@ fn twin(state: &ClusterState) -> OwnedLease {
     owned("web-0", of(state, "web-0").attempt, "web-0-again")
 }
 
-/// R160: a second lease of one attempt holds the slot, refuses plans of its group, and heals when it is gone.
 #[test]
-fn one_identity_in_two_places_refuses_until_one_is_gone() {
+fn duplicate_lease_refuses_plans_until_one_is_gone() {
     let (base, mut state) = run();
     let wider = shape(&[("db", 1), ("web", 3)]);
     let twins = [twin(&state)];
@@ -85,8 +84,8 @@ fn one_identity_in_two_places_refuses_until_one_is_gone() {
     assert!(hold.text.as_str().contains("web-0 and web-0-again"), "{}", hold.text);
     let refusal = plan(&state, &base, &wider, Scope::All);
     assert_eq!(refused(refusal.clone()), [DriftKind::DuplicateIdentity]);
-    let told = refusal.expect_err("refused").to_string();
-    assert!(told.starts_with("web-0: duplicate-identity: "), "{told}");
+    let message = refusal.expect_err("refused").to_string();
+    assert!(message.starts_with("web-0: duplicate-identity: "), "{message}");
     let reasons = reconcile(&state, &wider, T0).reasons;
     let of_slot = reasons.iter().find(|(s, _)| *s == slot("web-0")).map(|(_, r)| &r.rung);
     assert!(matches!(of_slot, Some(Rule::Held(HoldCode::DuplicateIdentity, _))), "{of_slot:?}");
@@ -95,9 +94,8 @@ fn one_identity_in_two_places_refuses_until_one_is_gone() {
     assert!(plan(&state, &base, &wider, Scope::All).is_ok());
 }
 
-/// P4: another group, a plan without steps, and repairs of other slots are not refused.
 #[test]
-fn the_rest_of_the_run_is_not_refused() {
+fn other_groups_empty_plans_and_other_repairs_are_allowed() {
     let (base, mut state) = run();
     let twins = [twin(&state)];
     list(&mut state, twins, 1);
@@ -106,12 +104,14 @@ fn the_rest_of_the_run_is_not_refused() {
     let idle = all(&base).expect("nothing to do");
     assert!(idle.steps.is_empty());
     let slots = [slot("web-1")].into();
-    assert!(plan(&state, &base, &base, Scope::Slots(&slots)).is_ok(), "a repair beside it");
+    assert!(
+        plan(&state, &base, &base, Scope::Slots(&slots)).is_ok(),
+        "a repair of another slot is allowed"
+    );
 }
 
-/// D3: a group that goes altogether goes, but for the slot that may not be ours.
 #[test]
-fn a_group_that_goes_leaves_only_what_is_in_doubt() {
+fn group_removal_skips_only_the_uncertain_slot() {
     let (base, mut state) = run();
     let twins = [twin(&state)];
     list(&mut state, twins, 1);
@@ -124,9 +124,8 @@ fn a_group_that_goes_leaves_only_what_is_in_doubt() {
     );
 }
 
-/// R161, R164: a record that makes no sense, a newer mark, and a newer controller's lease refuse as well.
 #[test]
-fn unknown_states_and_newer_fences_refuse() {
+fn inconsistent_records_and_newer_fences_refuse_plans() {
     for (code, kind) in [
         (HoldCode::Unrecognised, DriftKind::UnknownState),
         (HoldCode::NewerFence, DriftKind::Fence),
@@ -148,9 +147,9 @@ fn unknown_states_and_newer_fences_refuse() {
     let wider = shape(&[("db", 1), ("web", 3)]);
     let ours = newer(FENCE.next());
     list(&mut state, [ours], 1);
-    assert!(plan(&state, &base, &wider, Scope::All).is_ok(), "the fence that acts on the plan");
+    assert!(plan(&state, &base, &wider, Scope::All).is_ok(), "the plan's own fence is allowed");
     let theirs = newer(Fence::new(FENCE.get() + 2));
     list(&mut state, [theirs], 2);
     assert_eq!(refused(plan(&state, &base, &wider, Scope::All)), [DriftKind::Fence]);
-    assert_eq!(state.group(&group("web")).map(|g| g.held()), Some(0), "an orphan holds nobody");
+    assert_eq!(state.group(&group("web")).map(|g| g.held()), Some(0), "an orphan holds no slot");
 }

@@ -1,6 +1,6 @@
-//! The plan as a projection: its steps, what blocks it, and that a fault-free world takes exactly them (D2).
+//! The steps and blocked slots of a plan. A fault-free run executes exactly the planned steps.
 //!
-//! What binds a plan to its inputs stands in `plan_hash`.
+//! See `hash` for how a plan is bound to its inputs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,9 +73,8 @@ fn steps(slot: &str, attempt: u64, kinds: &[CommandKind]) -> Vec<(String, u64, C
     kinds.iter().map(|kind| (slot.to_owned(), attempt, *kind)).collect()
 }
 
-/// R23: a node that is not there is created in four steps, each after the one before.
 #[test]
-fn a_create_has_four_steps_in_order() {
+fn create_has_four_steps_in_order() {
     let plan = plan(&state([]), &shape(&[("web", 1)]));
     assert_eq!(actions(&plan), steps("web-0", 1, &UP));
     for (step, before) in plan.steps[1..].iter().zip(&plan.steps) {
@@ -86,9 +85,8 @@ fn a_create_has_four_steps_in_order() {
     assert_eq!(plan.counts.len(), 1);
 }
 
-/// R29, R30: a replacement takes the old attempt down before the next goes up.
 #[test]
-fn a_replacement_goes_down_before_it_goes_up() {
+fn replacement_destroys_before_it_creates() {
     let world = settled(&shape(&[("web", 1)]));
     let plan = plan(&world.state, &shape_with(2, &[("web", 1, "v2")], &Policy::default()));
     let want = [steps("web-0", 1, &DOWN), steps("web-0", 2, &UP)].concat();
@@ -96,9 +94,8 @@ fn a_replacement_goes_down_before_it_goes_up() {
     assert_eq!((plan.changes[0].kind, plan.changes[0].ready), (ChangeKind::Replace, true));
 }
 
-/// R172, R173: with surge the next attempt is up and was looked at before the old one goes.
 #[test]
-fn a_replacement_with_surge_goes_up_before_it_goes_down() {
+fn surge_replacement_creates_before_it_destroys() {
     let policy = crate::rollout::budget::policy(1, 0);
     let world = settled(&shape_with(1, &[("web", 1, "v1")], &policy));
     let plan = plan(&world.state, &shape_with(2, &[("web", 1, "v2")], &policy));
@@ -107,9 +104,8 @@ fn a_replacement_with_surge_goes_up_before_it_goes_down() {
     assert!(plan.blocked.is_empty(), "{:?}", plan.blocked);
 }
 
-/// R26 to R28: scaling and removal touch what they must and nothing else.
 #[test]
-fn scaling_plans_touch_only_what_changes() {
+fn scaling_touches_only_the_affected_slots() {
     let world = settled(&shape(&[("db", 1), ("web", 2)]));
     let up = plan(&world.state, &shape(&[("db", 1), ("web", 3)]));
     assert_eq!(actions(&up), steps("web-2", 1, &UP));
@@ -120,18 +116,16 @@ fn scaling_plans_touch_only_what_changes() {
     assert_eq!(actions(&dropped), steps("db-0", 1, &DOWN));
 }
 
-/// R90: the plan of what is as wanted is empty.
 #[test]
-fn a_converged_fleet_has_an_empty_plan() {
+fn converged_fleet_has_an_empty_plan() {
     let shape = shape(&[("db", 1), ("web", 3)]);
     let world = settled(&shape);
     assert!(plan(&world.state, &shape).is_empty());
     assert!(!plan(&state([]), &shape).is_empty());
 }
 
-/// D2: held, ambiguous and pending slots end the projection and stand in it with their reasons.
 #[test]
-fn what_cannot_move_is_named() {
+fn blocked_slots_are_listed_with_reasons() {
     let state = fleet(
         "web-0 #1 v1 destroyed hold=restart.crash-loop hold.text=\"five failures\"\n\
          web-1 #1 v1 lease-requested ambiguous=CreateLease ambiguous.look=+500\n\
@@ -143,12 +137,15 @@ fn what_cannot_move_is_named() {
     assert_eq!(blocked.len(), 2);
     assert!(matches!(&blocked[0], (s, Rule::Held(HoldCode::CrashLoop, _)) if *s == slot("web-0")));
     assert_eq!(blocked[1], (slot("web-1"), &Rule::Ambiguous(CommandKind::CreateLease.into())));
-    assert_eq!(actions(&plan), steps("web-2", 1, &UP[1..]), "what is on its way succeeds");
+    assert_eq!(
+        actions(&plan),
+        steps("web-2", 1, &UP[1..]),
+        "a pending effect is assumed to succeed"
+    );
 }
 
-/// D2: the projection waits out a backoff, also when it is about that slot alone.
 #[test]
-fn a_backoff_is_waited_out() {
+fn plan_continues_past_a_backoff() {
     let state = fleet(
         "web-0 #1 v1 destroyed failures=1 delays=1 not-before=+50000\n\
          web-1 #1 v1 dormant\n",
@@ -160,9 +157,8 @@ fn a_backoff_is_waited_out() {
     }
 }
 
-/// D2: a paused provider delays a plan and does not shorten it.
 #[test]
-fn a_pause_shortens_no_plan() {
+fn provider_pause_does_not_shorten_a_plan() {
     let shape = shape(&[("web", 1)]);
     let mut paused = state([in_stage(&shape, "web-0", NodeStage::New)]);
     let limit =
@@ -172,14 +168,13 @@ fn a_pause_shortens_no_plan() {
     assert_eq!(actions(&plan(&paused, &shape)), steps("web-0", 1, &UP));
 }
 
-/// D2: a plan about some slots alone has the steps of those and of no other.
 #[test]
-fn a_plan_may_be_about_some_slots() {
+fn scoped_plan_covers_only_its_slots() {
     let mut world = settled(&shape(&[("web", 3)]));
     for text in ["web-0", "web-2"] {
         let attempt = world.state.record(&slot(text)).expect("a record").attempt;
-        world.things.remove(&attempt.uuid);
-        world.look(&slot(text), AttemptSide::Present);
+        world.resources.remove(&attempt.uuid);
+        world.inspect(&slot(text), AttemptSide::Present);
     }
     let slots = BTreeSet::from([slot("web-2")]);
     let some = plan_of(&world.state, &world.shape, Scope::Slots(&slots), world.now);
@@ -189,8 +184,8 @@ fn a_plan_may_be_about_some_slots() {
     assert_eq!(some.steps, of_two.collect::<Vec<_>>());
 }
 
-/// Carries a plan's target out in a world without faults, `width` effects at once; what went out, in order.
-fn carried_out(world: &mut World, width: usize, backwards: bool) -> Vec<StepKey> {
+/// Runs the world without faults, `width` effects at a time, and returns the steps sent, in order.
+fn execute(world: &mut World, width: usize, backwards: bool) -> Vec<StepKey> {
     world.log.clear();
     world.endpoints_late = true;
     for _ in 0..400 {
@@ -218,10 +213,9 @@ proptest! {
         cases: 48, failure_persistence: None, ..Default::default()
     })]
 
-    /// P3: what runs is what was shown: a world without faults takes exactly the steps of the plan, each once,
-    /// and none before those that it comes after, however many go out at once and in whatever order they end.
+    /// Each step runs once and after its dependencies, for any parallelism and completion order.
     #[test]
-    fn what_runs_is_what_was_planned(
+    fn execution_matches_the_plan(
         before in (0_u32..4, 0_u32..3),
         after in (0_u32..4, 0_u32..3),
         newer in any::<bool>(),
@@ -238,22 +232,21 @@ proptest! {
         let target = shape_with(2, &groups, &policy);
         let plan = plan_of(&world.state, &target, Scope::All, world.now);
         world.reshape(target);
-        let sent = carried_out(&mut world, width, backwards);
+        let sent = execute(&mut world, width, backwards);
         let mut done = BTreeSet::new();
         for key in &sent {
             let step = plan.steps.iter().find(|step| step.key() == *key);
             let after = step.map_or(&[][..], |step| &step.after);
             prop_assert!(step.is_some(), "{key} was not planned");
             prop_assert!(after.iter().all(|before| done.contains(before)), "{key} came too early");
-            prop_assert!(done.insert(key.clone()), "{key} went out twice");
+            prop_assert!(done.insert(key.clone()), "{key} was sent twice");
         }
-        prop_assert_eq!(done.len(), plan.steps.len(), "every step of the plan went out");
+        prop_assert_eq!(done.len(), plan.steps.len(), "every planned step was sent");
     }
 }
 
-/// D2: a hold on a whole group names each slot that would move.
 #[test]
-fn a_held_group_blocks_its_slots() {
+fn held_group_blocks_its_slots() {
     let shape = shape(&[("web", 2)]);
     let mut world = settled(&shape);
     world.advance(Millis::from_secs(60));
@@ -261,7 +254,7 @@ fn a_held_group_blocks_its_slots() {
     let target = shape_with(2, &[("web", 2, "v2")], &Policy::default());
     let blocked = plan_of(&world.state, &target, Scope::All, world.now);
     assert!(blocked.steps.is_empty() && blocked.blocked.len() == 2, "{blocked:?}");
-    assert!(!blocked.is_empty(), "what it would change is shown");
+    assert!(!blocked.is_empty(), "the blocked slots are shown");
     let group = crate::support::builders::group("web");
     let _released = world.state.fold(Fact::ReleasedGroup(group), world.now);
     let free = plan_of(&world.state, &target, Scope::All, world.now);

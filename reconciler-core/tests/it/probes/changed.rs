@@ -1,5 +1,4 @@
-//! Probes that are declared otherwise while their workload runs: what goes on counting, and what has to be proved anew
-//! (R132, R172, C13).
+//! Probes that are changed while the workload runs: which results are kept and which are reset.
 
 use std::sync::Arc;
 
@@ -23,7 +22,7 @@ fn passing() -> ProbeStatus {
     ProbeStatus { verdict: ProbeVerdict::Passing, since: T0, ..ProbeStatus::default() }
 }
 
-/// A node that serves and passes all of its probes.
+/// A ready node that passes all its probes.
 fn serving(shape: &ClusterShape) -> NodeRecord {
     let (session, startup, liveness, readiness) =
         (SessionId::new(1), passing(), passing(), passing());
@@ -32,7 +31,7 @@ fn serving(shape: &ClusterShape) -> NodeRecord {
     with(in_stage(shape, "web-0", stage(StageName::Dormant)), |r| r.health = health)
 }
 
-/// The same policy with another probe of `kind`.
+/// The policy with a different probe of `kind`.
 fn another(policy: &Policy, kind: ProbeKind) -> Policy {
     let mut policy = policy.clone();
     let slower = Some(Arc::new(Probe { failures: 9, ..probe() }));
@@ -44,7 +43,7 @@ fn another(policy: &Policy, kind: ProbeKind) -> Policy {
     policy
 }
 
-/// What each probe counts as once `side` of web-0 is treated by `policy`.
+/// The probe verdicts after `policy` is applied to `side` of `web-0`.
 fn retuned(record: NodeRecord, side: AttemptSide, policy: &Policy) -> [ProbeVerdict; 3] {
     let shape = web(1, policy);
     let group = shape.groups().next().expect("a group").clone();
@@ -59,12 +58,14 @@ fn retuned(record: NodeRecord, side: AttemptSide, policy: &Policy) -> [ProbeVerd
     assert_eq!(state.fold(fact, T0), Verdict::Applied);
     let record = state.record(&slot("web-0")).and_then(|record| record.side(side).cloned());
     let record = record.expect("the attempt");
-    ALL.map(|kind| record.probe_status(kind).map_or(ProbeVerdict::Unproven, |trial| trial.verdict))
+    ALL.map(|kind| {
+        record.probe_status(kind).map_or(ProbeVerdict::Unproven, |status| status.verdict)
+    })
 }
 
-/// What came up and serves counts as that until another probe says otherwise; that it is to be kept is asked anew.
+/// Startup and readiness results are kept. The liveness result is reset.
 #[test]
-fn what_serves_goes_on_serving_under_another_probe() {
+fn ready_node_stays_ready_when_a_probe_changes() {
     let policy = probed(&ALL);
     let shape = web(1, &policy);
     for (changed, kind) in ALL.into_iter().enumerate() {
@@ -77,9 +78,8 @@ fn what_serves_goes_on_serving_under_another_probe() {
     }
 }
 
-/// A candidate proves itself anew by the probe that is another, and by no other.
 #[test]
-fn a_candidate_proves_itself_anew() {
+fn candidate_must_pass_only_the_changed_probe_again() {
     let policy = probed(&ALL);
     let shape = web(1, &policy);
     for (changed, kind) in ALL.into_iter().enumerate() {
@@ -92,9 +92,8 @@ fn a_candidate_proves_itself_anew() {
     }
 }
 
-/// What is asked no more has shown nothing, and what was not asked before is vouched for by what serves.
 #[test]
-fn what_is_asked_no_more_counts_for_nothing() {
+fn removed_probe_is_reset_and_added_probe_is_assumed_to_pass() {
     let (policy, shape) = (probed(&[Startup, Liveness]), web(1, &probed(&ALL)));
     let unproven = ProbeVerdict::Unproven;
     let verdicts = retuned(serving(&shape), AttemptSide::Present, &policy);
@@ -103,9 +102,8 @@ fn what_is_asked_no_more_counts_for_nothing() {
     assert_eq!(retuned(serving(&shape), AttemptSide::Present, &other), [ProbeVerdict::Passing; 3]);
 }
 
-/// What was proven counts from when the probe became another one: that is when it was vouched for.
 #[test]
-fn what_is_vouched_for_counts_from_then_on() {
+fn assumed_pass_is_dated_from_the_change() {
     let policy = probed(&ALL);
     let now = at(5);
     let mut state = state([serving(&web(1, &policy))]);
@@ -117,6 +115,6 @@ fn what_is_vouched_for_counts_from_then_on() {
         state.fold(Fact::Decided { slot: slot("web-0"), transition }, now),
         Verdict::Applied
     );
-    let since = |kind| of(&state, "web-0").probe_status(kind).map(|trial| trial.since);
+    let since = |kind| of(&state, "web-0").probe_status(kind).map(|status| status.since);
     assert_eq!(ALL.map(since), [Some(T0), Some(T0), Some(now)]);
 }

@@ -1,4 +1,4 @@
-//! What a failing liveness probe may cost: the budget of a slot (R176, R177) and the brake of a group (C9).
+//! Limits on liveness restarts: the budget of a slot and the brake of a group.
 
 use proptest::prelude::*;
 use reconciler_core::{
@@ -14,7 +14,7 @@ use reconciler_core::{
 use super::results::{answer, decided, failed, probed, ready, step, unknown, web};
 use crate::{
     properties::invariants::journaled,
-    rollout::budget::rung,
+    rollout::budget::rule,
     support::{
         builders::{T0, at, group, of, slot, state},
         world::{Fate, World},
@@ -31,7 +31,7 @@ fn hold(state: &ClusterState) -> Option<HoldCode> {
     state.group(&group("web")).and_then(|seen| seen.hold()).map(|hold| hold.code)
 }
 
-/// Every wanted give-up of a pass is folded.
+/// Folds every give-up transition of one pass.
 fn pass(state: &mut ClusterState, shape: &ClusterShape, now: Timestamp) {
     let mut plan = reconcile(state, shape, now);
     for (slot, transition) in plan.take_transitions() {
@@ -43,13 +43,12 @@ fn pass(state: &mut ClusterState, shape: &ClusterShape, now: Timestamp) {
     }
 }
 
-/// R176, R177: as often as the budget of the slot allows, then held; the others go on, and a restart ends nothing.
 #[test]
-fn a_node_is_replaced_as_often_as_its_budget_allows() {
+fn node_is_replaced_until_its_budget_is_used_up_and_then_held() {
     let mut policy = probed(&[ProbeKind::Liveness]);
     policy.restart.attempts = 1_000;
     policy.probes.budget.restarts = 2;
-    // The world of these tests goes by hours.
+    // The test world advances by hours.
     policy.probes.budget.window = Millis::from_secs(1_000_000_000);
     let mut world = World::new(web(3, &policy), T0);
     assert!(world.settle().is_some());
@@ -59,7 +58,7 @@ fn a_node_is_replaced_as_often_as_its_budget_allows() {
         if n < 2 {
             assert!(world.settle().is_some());
         } else {
-            // To settle is to release what is held.
+            // `settle` would release the hold, so run single passes.
             let _plan = world.pass();
         }
         let record = of(&world.state, "web-0");
@@ -72,22 +71,21 @@ fn a_node_is_replaced_as_often_as_its_budget_allows() {
     let text =
         "its liveness probe failed: connection refused; the limit of 2 liveness restarts within";
     assert!(hold.text.as_str().starts_with(text), "{}", hold.text);
-    assert_eq!(record.stage.name(), StageName::Dormant, "what is held is not ended");
-    assert!(!world.is_settled(), "what waits for a person is not as it should be");
-    assert_eq!(world.things.len(), 3, "the others are as they were");
+    assert_eq!(record.stage.name(), StageName::Dormant, "a held node keeps running");
+    assert!(!world.is_settled(), "a run with a held node is not converged");
+    assert_eq!(world.resources.len(), 3, "the other nodes are unaffected");
     world.restart();
     let _nothing = world.pass();
     assert!(of(&world.state, "web-0").hold.is_some(), "it survives a restart");
     let released = world.state.fold(Fact::ReleasedSlot(slot("web-0")), world.now);
     assert_eq!(released, Verdict::Applied);
     assert!(world.settle().is_some());
-    assert_eq!(of(&world.state, "web-0").attempt.ordinal.get(), 4, "a person said so");
+    assert_eq!(of(&world.state, "web-0").attempt.ordinal.get(), 4, "the release replaces the node");
 }
 
-/// R51, R176: a node that serves and is held is not as it should be, also where it is the only one; whoever releases it
-/// gets one new node for it, also where the budget allows none by itself.
+/// This holds even with a budget of zero. The run is not converged while the node is held.
 #[test]
-fn a_person_who_releases_a_node_gets_a_new_one() {
+fn release_replaces_a_held_node_once() {
     for restarts in [0, 1] {
         let mut policy = probed(&[ProbeKind::Liveness]);
         policy.probes.budget.restarts = restarts;
@@ -109,13 +107,12 @@ fn a_person_who_releases_a_node_gets_a_new_one() {
         pass(&mut state, &shape, at(1));
         let record = of(&state, "web-0");
         assert_eq!((&record.hold, record.stage.name()), (&None, StageName::Failed));
-        assert_eq!(hold(&state), None, "one node is no mass");
+        assert_eq!(hold(&state), None, "one node does not trip the brake");
     }
 }
 
-/// R176: what recovered before it was released is left alone.
 #[test]
-fn a_release_of_a_node_that_recovered_ends_nothing() {
+fn release_of_a_recovered_node_replaces_nothing() {
     let mut policy = probed(&[ProbeKind::Liveness]);
     policy.probes.budget.restarts = 0;
     let shape = web(1, &policy);
@@ -130,15 +127,12 @@ fn a_release_of_a_node_that_recovered_ends_nothing() {
     assert!(standing(&state, &shape).converged);
     fails(&mut state, "web-0", at(2));
     decided(&mut state, Transition::GiveUp(ProbeKind::Liveness), 2);
-    assert!(
-        of(&state, "web-0").hold.is_some(),
-        "what a person said of one failure is not said of the next"
-    );
+    assert!(of(&state, "web-0").hold.is_some(), "a release does not apply to a later failure");
 }
 
-/// R176: what was long ago costs nothing any more, and another revision begins anew.
+/// A new revision starts with a full budget.
 #[test]
-fn the_budget_is_one_of_a_window() {
+fn budget_counts_only_restarts_within_its_window() {
     let policy = probed(&[ProbeKind::Liveness]);
     let shape = web(1, &policy);
     let with = |ago: &[u64]| {
@@ -154,15 +148,15 @@ fn the_budget_is_one_of_a_window() {
     let young = with(&[300_000, 200_000, 100_000]);
     assert_eq!((young.hold, young.stage.name()), (None, StageName::Failed));
     assert_eq!(young.revived.last(), Some(&T0));
-    // What neither the budget nor the brake counts any more is forgotten.
+    // Restarts outside both the budget's and the brake's window are forgotten.
     let longest = limits::MASS_WINDOW.get();
     let kept = with(&[longest, longest - 1]).revived;
     assert_eq!(kept, [Timestamp::from_millis(T0.as_millis() + 1 - longest), T0]);
 }
 
-/// A liveness probe that could not be asked ends nothing, and one that recovers in time neither.
+/// A probe that could not run is not a failure.
 #[test]
-fn only_failures_in_a_row_end_a_node() {
+fn only_consecutive_failures_end_a_node() {
     let shape = web(1, &probed(&[ProbeKind::Liveness]));
     let mut state = state([ready(&shape, "web-0")]);
     for n in 0..100 {
@@ -175,10 +169,9 @@ fn only_failures_in_a_row_end_a_node() {
     assert_eq!(step(&state, &shape, 0), Some(Transition::GiveUp(ProbeKind::Liveness)));
 }
 
-/// C9: more failing at once than the share of a group are a sign that something else is wrong: the group is held and
-/// nobody else is replaced; who recovers ends the hold.
+/// Many failures at once suggest a shared cause. The hold ends when the nodes recover.
 #[test]
-fn a_mass_of_failing_nodes_is_held_and_not_replaced() {
+fn mass_liveness_failure_holds_the_group() {
     let shape = web(5, &probed(&[ProbeKind::Liveness]));
     let mut state = state((0..5).map(|n| ready(&shape, &format!("web-{n}"))));
     for n in 0..4 {
@@ -188,28 +181,27 @@ fn a_mass_of_failing_nodes_is_held_and_not_replaced() {
     assert_eq!(hold(&state), Some(HoldCode::MassUnhealthy));
     let ended =
         |state: &ClusterState| state.group(&group("web")).map(|g| g.in_stage(StageName::Failed));
-    assert_eq!(ended(&state), Some(2), "two of five are believed");
+    assert_eq!(ended(&state), Some(2), "two of five failures are accepted");
     let plan = reconcile(&state, &shape, T0);
-    assert_eq!(rung(&plan, "web-3"), Rule::GroupHeld(HoldCode::MassUnhealthy));
+    assert_eq!(rule(&plan, "web-3"), Rule::GroupHeld(HoldCode::MassUnhealthy));
     for _ in 0..2 {
         let _counted = answer(&mut state, "web-2", ProbeKind::Liveness, ProbeAnswer::Passed, at(1));
         assert_eq!(
             hold(&state),
             Some(HoldCode::MassUnhealthy),
-            "one is still in doubt beyond the share"
+            "one failure is still over the limit"
         );
     }
     for _ in 0..2 {
         let _counted = answer(&mut state, "web-3", ProbeKind::Liveness, ProbeAnswer::Passed, at(1));
     }
-    assert_eq!(hold(&state), None, "nobody is in doubt any more");
+    assert_eq!(hold(&state), None, "no failure is over the limit");
     assert_eq!(ended(&state), Some(2));
 }
 
-/// C9: a driver that takes over believes no more signs than the one before would have, also where no record tells of
-/// those that led to the hold.
+/// This holds even if no record shows the failures that tripped it.
 #[test]
-fn a_new_driver_lifts_no_brake() {
+fn new_driver_keeps_the_brake() {
     let shape = web(5, &probed(&[ProbeKind::Liveness]));
     let mut state = state((0..5).map(|n| ready(&shape, &format!("web-{n}"))));
     for n in 0..4 {
@@ -228,13 +220,13 @@ fn a_new_driver_lifts_no_brake() {
         fails(&mut state, "web-3", at(5));
         assert_eq!(hold(&state), Some(HoldCode::MassUnhealthy));
         fails(&mut state, "web-3", at(5).after(limits::MASS_WINDOW));
-        assert_eq!(hold(&state), None, "what was believed is long ago by then");
+        assert_eq!(hold(&state), None, "the earlier failures have left the window");
     }
 }
 
-/// C9: a person who releases the group believes its probes, all of them; one that fails over and over is one sign.
+/// Repeated failures of one node count once.
 #[test]
-fn a_person_believes_the_probes() {
+fn group_release_accepts_all_probe_failures() {
     let shape = web(5, &probed(&[ProbeKind::Liveness]));
     let mut state = state((0..5).map(|n| ready(&shape, &format!("web-{n}"))));
     for n in 0..5 {
@@ -250,14 +242,14 @@ fn a_person_believes_the_probes() {
     for n in 0..3 {
         fails(&mut one, "web-0", at(n));
         decided(&mut one, Transition::GiveUp(ProbeKind::Liveness), n);
-        assert_eq!(hold(&one), None, "one node, however often, is no mass");
+        assert_eq!(hold(&one), None, "repeated failures of one node do not trip the brake");
         let mut next = ready(&web(1, &probed(&[ProbeKind::Liveness])), "web-0");
         next.revived.clone_from(&of(&one, "web-0").revived);
         one = self::state([next]);
     }
 }
 
-/// One thing that a trace does.
+/// One step of a trace.
 #[derive(Clone, Debug)]
 enum Input {
     Answer(u32, ProbeKind, u8),
@@ -278,8 +270,8 @@ fn input() -> impl Strategy<Value = Input> {
     ]
 }
 
-/// Answers every probe that may be asked now.
-fn ask(world: &mut World, n: u32, kind: ProbeKind, what: u8) {
+/// Answers every probe that is due.
+fn answer_probes(world: &mut World, n: u32, kind: ProbeKind, what: u8) {
     let text = format!("web-{n}");
     let Some(record) = world.state.record(&slot(&text)) else { return };
     let given = match what {
@@ -292,10 +284,10 @@ fn ask(world: &mut World, n: u32, kind: ProbeKind, what: u8) {
     }
 }
 
-fn well(world: &mut World) {
+fn pass_all_probes(world: &mut World) {
     for n in 0..3 {
         for kind in ProbeKind::ALL.into_iter().flat_map(|kind| [kind, kind]) {
-            ask(world, n, kind, 4);
+            answer_probes(world, n, kind, 4);
         }
     }
 }
@@ -310,14 +302,15 @@ fn policy() -> Policy {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
-    /// Whatever the probes say and when: every pass keeps the laws of one decision, what the journal holds decides the
-    /// same, and once all is well the run converges, or somebody is held and says why.
+    /// Every pass keeps the invariants, and the journaled state decides the same.
     #[test]
-    fn whatever_probes_say_the_run_comes_to_rest(inputs in prop::collection::vec(input(), 1..80)) {
+    fn run_converges_or_holds_after_any_probe_results(
+        inputs in prop::collection::vec(input(), 1..80),
+    ) {
         let mut world = World::new(web(3, &policy()), T0);
         for input in inputs {
             match input {
-                Input::Answer(n, kind, what) => ask(&mut world, n, kind, what),
+                Input::Answer(n, kind, what) => answer_probes(&mut world, n, kind, what),
                 Input::Pass => drop(world.pass()),
                 Input::Deliver(at) => world.deliver(at, Fate::Succeed),
                 Input::Tick(length) => world.advance(Millis::new(length)),
@@ -327,7 +320,7 @@ proptest! {
         let again = journaled(&world.state, world.seen);
         prop_assert_eq!(of_all(&again), of_all(&world.state));
         for _ in 0..40 {
-            well(&mut world);
+            pass_all_probes(&mut world);
             let _plan = world.pass();
             while !world.flights.is_empty() {
                 world.deliver(0, Fate::Succeed);
@@ -347,16 +340,15 @@ fn of_all(state: &ClusterState) -> Vec<Option<Box<reconciler_core::observed::Hea
     state.groups().flat_map(|(_, group)| group.records()).map(|r| r.health.clone()).collect()
 }
 
-/// C9: a slot that counted as a sign of a broken group is no further sign within the window of signs; later it is one.
 #[test]
-fn one_slot_is_one_sign_within_a_window() {
+fn slot_counts_once_per_brake_window() {
     let window = limits::MASS_WINDOW.get();
     for (ago, braked) in [(1, false), (window - 1, false), (window, true), (window + 1, true)] {
         let shape = web(5, &probed(&[ProbeKind::Liveness]));
         let mut record = ready(&shape, "web-0");
         record.revived = vec![Timestamp::from_millis(T0.as_millis() - ago)];
         let mut state = state((1..5).map(|n| ready(&shape, &format!("web-{n}"))).chain([record]));
-        // Two of five are believed, and the others take what the earlier sign leaves of that.
+        // Two of five failures are accepted, less the earlier one if it is still in the window.
         for text in ["web-2", "web-1", "web-0"].into_iter().skip(usize::from(ago < window)) {
             fails(&mut state, text, T0);
             pass(&mut state, &shape, T0);

@@ -1,4 +1,4 @@
-//! Probes in plans and in texts: what is predicted, when somebody is asked first, and what reads back.
+//! Probes in plans, schedules, explanations and stored state.
 
 use std::sync::Arc;
 
@@ -19,18 +19,17 @@ use crate::{
     support::builders::{RUN, T0, at, in_stage, of, pending, slot, stage, state},
 };
 
-/// A plan takes it that every probe passes, as everything else: it settles, and says nothing of waiting.
 #[test]
-fn a_plan_comes_to_its_end_with_probes() {
+fn plan_assumes_that_probes_pass() {
     let shape = web(3, &probed(&ProbeKind::ALL));
     let plan = plan_of(&state([]), &shape, Scope::All, T0);
     assert!(plan.blocked.is_empty(), "{:?}", plan.blocked);
     assert_eq!(plan.steps.len(), 3 * 4);
 }
 
-/// When a probe may be asked first: after the start, and for the others after the startup probe passed.
+/// Liveness and readiness probes start after the startup probe has passed.
 #[test]
-fn a_probe_is_asked_after_its_delay() {
+fn probe_starts_after_its_initial_delay() {
     let mut policy = probed(&ProbeKind::ALL);
     for probe in [&mut policy.probes.startup, &mut policy.probes.readiness] {
         Arc::make_mut(probe.as_mut().expect("a probe")).initial_delay = Millis::from_secs(7);
@@ -52,9 +51,8 @@ fn a_probe_is_asked_after_its_delay() {
     );
 }
 
-/// What probes have shown reads back from the text of a fleet, and from the journal.
 #[test]
-fn trials_read_back() {
+fn probe_status_round_trips() {
     let shape = web(1, &probed(&ProbeKind::ALL));
     let mut state = state([ready(&shape, "web-0")]);
     for _ in 0..2 {
@@ -70,74 +68,71 @@ fn trials_read_back() {
     assert!(text.contains(trouble), "{text}");
     let read = parse(&text, &catalogue).unwrap_or_else(|error| panic!("{error}\n{text}"));
     assert_eq!(of(&read, "web-0").health, of(&state, "web-0").health);
-    let kept = serde_json::to_string(&*of(&state, "web-0")).expect("it can be written");
-    let back: NodeRecord = serde_json::from_str(&kept).expect("it can be read");
+    let kept = serde_json::to_string(&*of(&state, "web-0")).expect("it serializes");
+    let back: NodeRecord = serde_json::from_str(&kept).expect("it deserializes");
     assert_eq!(back.health, of(&state, "web-0").health);
 }
 
-/// P7, R162: a node that joined and whose readiness fails is said neither to be ready since then nor to become stable,
-/// and nothing of it falls due; once it serves it is told from when.
 #[test]
-fn who_does_not_serve_is_not_ready_since() {
+fn unready_node_has_no_ready_time_or_stable_deadline() {
     let policy = probed(&[ProbeKind::Readiness]);
     let mut policy = Policy { stable: Millis::from_secs(10), ..policy };
     policy.update.observation = Millis::from_secs(10);
     let shape = web(1, &policy);
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::HandedOff))]);
-    let told = |state: &ClusterState, now| {
+    let explained = |state: &ClusterState, now| {
         let plan = reconcile(state, &shape, now);
         let reason = plan.reasons.first().map(|(_, reason)| reason);
         explain(&slot("web-0"), reason, state, &shape, now)
     };
     let at_once = at(1_000);
-    let names = |told: &Explanation| told.facts.iter().map(|(name, _)| *name).collect::<Vec<_>>();
+    let names =
+        |explained: &Explanation| explained.facts.iter().map(|(name, _)| *name).collect::<Vec<_>>();
     for given in [None, Some(failed()), Some(failed()), Some(failed())] {
         let _counted =
             given.map(|given| answer(&mut state, "web-0", ProbeKind::Readiness, given, at_once));
-        let told = told(&state, at_once);
-        let names = names(&told);
-        assert!(!names.contains(&"ready since") && !names.contains(&"stable at"), "{told}");
-        assert_eq!((told.due, state.next_due()), (None, None), "{told}");
+        let explained = explained(&state, at_once);
+        let names = names(&explained);
+        assert!(!names.contains(&"ready since") && !names.contains(&"stable at"), "{explained}");
+        assert_eq!((explained.due, state.next_due()), (None, None), "{explained}");
     }
     for _ in 0..2 {
         let _counted =
             answer(&mut state, "web-0", ProbeKind::Readiness, ProbeAnswer::Passed, at(2_000));
     }
-    let told = told(&state, at(2_000));
-    let known = |name| told.facts.iter().find(|(of, _)| *of == name).map(|(_, known)| known);
-    assert_eq!(known("ready since"), Some(&Known::At(at(2_000))), "{told}");
-    assert_eq!(known("stable at"), Some(&Known::At(at(12_000))), "{told}");
-    assert_eq!((told.due, state.next_due()), (Some(at(12_000)), Some(at(12_000))));
+    let explained = explained(&state, at(2_000));
+    let known = |name| explained.facts.iter().find(|(of, _)| *of == name).map(|(_, known)| known);
+    assert_eq!(known("ready since"), Some(&Known::At(at(2_000))), "{explained}");
+    assert_eq!(known("stable at"), Some(&Known::At(at(12_000))), "{explained}");
+    assert_eq!((explained.due, state.next_due()), (Some(at(12_000)), Some(at(12_000))));
 }
 
-/// R132: an answer is known before it is counted just if counting it changes nothing, whatever was answered before; so
-/// that who asks need not tell it.
+/// The prober can therefore drop such answers.
 #[test]
-fn what_is_known_of_a_probe_changes_nothing() {
+fn answer_is_known_exactly_when_folding_it_changes_nothing() {
     let shape = web(1, &probed(&[ProbeKind::Liveness]));
     let given = [ProbeAnswer::Passed, failed(), unknown()];
-    let mut stories = vec![state([ready(&shape, "web-0")])];
+    let mut histories = vec![state([ready(&shape, "web-0")])];
     for _ in 0..5 {
         let mut next = Vec::new();
         for (before, given) in
-            stories.iter().flat_map(|story| given.iter().map(move |g| (story, g)))
+            histories.iter().flat_map(|history| given.iter().map(move |g| (history, g)))
         {
             let record = of(before, "web-0");
-            let trial = record.probe_status(ProbeKind::Liveness);
-            let known = trial.is_some_and(|trial| trial.knows(given));
+            let status = record.probe_status(ProbeKind::Liveness);
+            let known = status.is_some_and(|status| status.knows(given));
             let mut after = before.clone();
             let verdict = answer(&mut after, "web-0", ProbeKind::Liveness, given.clone(), T0);
-            assert_eq!(verdict == Verdict::Unchanged, known, "{trial:?} {given:?}");
-            assert_eq!(of(&after, "web-0").health == record.health, known, "{trial:?} {given:?}");
+            assert_eq!(verdict == Verdict::Unchanged, known, "{status:?} {given:?}");
+            assert_eq!(of(&after, "web-0").health == record.health, known, "{status:?} {given:?}");
             next.push(after);
         }
-        stories = next;
+        histories = next;
     }
 }
 
-/// D8, R81: nothing is asked of a workload that goes, nor of one that is being ended.
 #[test]
-fn nothing_is_asked_of_what_is_to_end() {
+fn stopping_workload_is_not_probed() {
     let shape = web(1, &probed(&[ProbeKind::Liveness]));
     let cancel = || Some(pending(CommandKind::CancelBootstrap, 1, at(9)));
     let deletion = || Some(Deletion { reason: DeleteReason::Undesired, since: T0 });
@@ -149,10 +144,8 @@ fn nothing_is_asked_of_what_is_to_end() {
     }
 }
 
-/// P7: what a probe has shown is told in counts, in its own words where they mean something, and with its time once it
-/// is proven.
 #[test]
-fn a_trial_is_told_in_counts_and_words() {
+fn explanation_shows_probe_counts_message_and_time() {
     let shape = web(1, &probed(&[ProbeKind::Liveness]));
     let rows = [
         ("p", Some("unproven, 1 of 2 passes")),
@@ -166,8 +159,9 @@ fn a_trial_is_told_in_counts_and_words() {
     ];
     for (answers, want) in rows {
         let state = answered(&shape, answers);
-        let told = explain(&slot("web-0"), None, &state, &shape, T0);
-        let known = |name| told.facts.iter().find(|(of, _)| *of == name).map(|(_, known)| known);
+        let explained = explain(&slot("web-0"), None, &state, &shape, T0);
+        let known =
+            |name| explained.facts.iter().find(|(of, _)| *of == name).map(|(_, known)| known);
         let words = known("liveness probe").map(ToString::to_string);
         assert_eq!(words.as_deref(), want, "{answers}");
         let proven = want.is_some_and(|want| !want.starts_with("unproven"));
@@ -176,8 +170,8 @@ fn a_trial_is_told_in_counts_and_words() {
     }
     let mut record = ready(&shape, "web-0");
     record.revived = vec![T0];
-    let told = explain(&slot("web-0"), None, &state([record]), &shape, T0);
-    let known = told.facts.iter().find(|(of, _)| *of == "replaced for liveness");
+    let explained = explain(&slot("web-0"), None, &state([record]), &shape, T0);
+    let known = explained.facts.iter().find(|(of, _)| *of == "replaced for liveness");
     let budget = probed(&[]).probes.budget.restarts;
     assert_eq!(known.map(|(_, known)| known.to_string()), Some(format!("1 of {budget} times")));
     let over = Rule::GiveUp(ProbeKind::Liveness).to_string();

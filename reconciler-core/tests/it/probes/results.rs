@@ -1,4 +1,4 @@
-//! Probes: what their answers amount to, and what waits for them (R132, R169, R172).
+//! How probe answers add up to a verdict, and what waits for that verdict.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    rollout::budget::rung,
+    rollout::budget::rule,
     support::builders::{
         T0, at, group, in_stage, lease, member, node_spec, of, present, shape_with, slot, stage,
         state,
@@ -57,7 +57,7 @@ pub(crate) fn unknown() -> ProbeAnswer {
     ProbeAnswer::Unknown(Redacted::new("no room"))
 }
 
-/// Answers the probe of `kind` of the present attempt of `text`.
+/// Answers the `kind` probe of the current attempt in the slot `text`.
 pub(crate) fn answer(
     state: &mut ClusterState,
     text: &str,
@@ -72,7 +72,7 @@ pub(crate) fn answer(
     state.fold(Fact::Probed { slot, attempt, session, kind, probe, answer }, now)
 }
 
-/// A node of `shape` whose liveness was answered so: `p` passed, `f` failed, and `?` could not be asked.
+/// A node with these liveness answers: `p` passed, `f` failed, `?` could not run.
 pub(crate) fn answered(shape: &ClusterShape, answers: &str) -> ClusterState {
     let mut state = state([ready(shape, "web-0")]);
     for letter in answers.chars() {
@@ -80,7 +80,7 @@ pub(crate) fn answered(shape: &ClusterShape, answers: &str) -> ClusterState {
             'p' => ProbeAnswer::Passed,
             'f' => failed(),
             '?' => unknown(),
-            other => panic!("`{other}` is no answer"),
+            other => panic!("`{other}` is not a probe answer"),
         };
         let _counted = answer(&mut state, "web-0", ProbeKind::Liveness, given, T0);
     }
@@ -93,7 +93,7 @@ pub(crate) fn ready(shape: &ClusterShape, text: &str) -> NodeRecord {
     in_stage(shape, text, stage)
 }
 
-/// A node that joined, and whose readiness probe passes.
+/// Joined nodes whose readiness probes pass.
 pub(crate) fn serving(shape: &ClusterShape, count: u32) -> ClusterState {
     let mut state = state((0..count).map(|n| ready(shape, &format!("web-{n}"))));
     for n in 0..count {
@@ -111,9 +111,9 @@ pub(crate) fn serving(shape: &ClusterShape, count: u32) -> ClusterState {
     state
 }
 
-/// So many passes or failures in a row count, a broken row begins anew, and what could not be asked counts as nothing.
+/// An unknown answer counts as neither a pass nor a failure.
 #[test]
-fn answers_count_in_rows() {
+fn thresholds_count_consecutive_answers() {
     use ProbeVerdict::{Failing, Passing, Unproven};
     let table: [(&str, ProbeVerdict); 12] = [
         ("", Unproven),
@@ -136,25 +136,24 @@ fn answers_count_in_rows() {
     }
 }
 
-/// What tells nothing new changes nothing, so that a fleet that is well writes nothing.
+/// A healthy fleet therefore writes nothing to the journal.
 #[test]
-fn an_answer_that_tells_nothing_new_changes_nothing() {
+fn repeated_answer_changes_nothing() {
     let shape = web(1, &probed(&[ProbeKind::Readiness]));
     let mut state = serving(&shape, 1);
-    let mut ask = |given| answer(&mut state, "web-0", ProbeKind::Readiness, given, at(9));
-    assert_eq!(ask(ProbeAnswer::Passed), Verdict::Unchanged);
-    assert_eq!(ask(unknown()), Verdict::Applied, "that it cannot be asked is news once");
-    assert_eq!(ask(unknown()), Verdict::Unchanged);
-    assert_eq!(ask(ProbeAnswer::Passed), Verdict::Applied);
+    let mut respond = |given| answer(&mut state, "web-0", ProbeKind::Readiness, given, at(9));
+    assert_eq!(respond(ProbeAnswer::Passed), Verdict::Unchanged);
+    assert_eq!(respond(unknown()), Verdict::Applied, "the first unknown answer is a change");
+    assert_eq!(respond(unknown()), Verdict::Unchanged);
+    assert_eq!(respond(ProbeAnswer::Passed), Verdict::Applied);
     for _ in 0..3 {
-        assert_eq!(ask(failed()), Verdict::Applied);
+        assert_eq!(respond(failed()), Verdict::Applied);
     }
-    assert_eq!(ask(failed()), Verdict::Unchanged, "it fails already");
+    assert_eq!(respond(failed()), Verdict::Unchanged, "the probe is already failing");
 }
 
-/// An answer of another session, another attempt or another probe, or out of its turn, says nothing.
 #[test]
-fn a_stale_answer_is_not_taken() {
+fn stale_answer_is_ignored() {
     let policy = probed(&ProbeKind::ALL);
     let shape = web(1, &policy);
     let record = in_stage(&shape, "web-0", stage(StageName::BootstrapRunning));
@@ -190,16 +189,15 @@ fn a_stale_answer_is_not_taken() {
     assert_eq!(state.fold(gone, T0), Verdict::Stale);
 }
 
-/// A node joins once its startup probe passed, however long it ran; failing, that probe ends the attempt.
 #[test]
-fn startup_is_waited_for_and_its_failure_is_the_end() {
+fn node_joins_when_its_startup_probe_passes_and_fails_when_it_fails() {
     let shape = web(1, &probed(&[ProbeKind::Startup]));
     let begun = || state([in_stage(&shape, "web-0", stage(StageName::BootstrapRunning))]);
     let startup = |state: &mut ClusterState, given| {
         answer(state, "web-0", ProbeKind::Startup, given, at(500))
     };
     let mut coming = begun();
-    let awaits = rung(&reconcile(&coming, &shape, at(5_000)), "web-0");
+    let awaits = rule(&reconcile(&coming, &shape, at(5_000)), "web-0");
     assert_eq!(awaits.to_string(), "waiting for its startup probe to pass");
     let _one = startup(&mut coming, ProbeAnswer::Passed);
     let _two = startup(&mut coming, ProbeAnswer::Passed);
@@ -213,7 +211,7 @@ fn startup_is_waited_for_and_its_failure_is_the_end() {
     assert_eq!(
         startup(&mut going, ProbeAnswer::Passed),
         Verdict::Stale,
-        "it is not asked any more"
+        "the startup probe no longer runs"
     );
     decided(&mut going, Transition::GiveUp(ProbeKind::Startup), 5_000);
     let record = of(&going, "web-0");
@@ -222,9 +220,8 @@ fn startup_is_waited_for_and_its_failure_is_the_end() {
     assert_eq!((record.backoff.failures, record.health.is_none()), (1, true));
 }
 
-/// With `join = probe` nothing but the startup probe is waited for.
 #[test]
-fn who_joins_by_its_probe_waits_for_no_time() {
+fn probe_join_mode_has_no_settle_time() {
     let policy = probed(&[ProbeKind::Startup]);
     let spec = NodeSpec { join: JoinMode::Probe, ..node_spec("v1") };
     assert_ne!(spec.revision(), node_spec("v1").revision());
@@ -238,9 +235,9 @@ fn who_joins_by_its_probe_waits_for_no_time() {
     assert_eq!(step(&state, &shape, 0), Some(Transition::Settle));
 }
 
-/// R176: a node that does not serve is counted as missing and kept, however long; what waits for it, waits.
+/// The node counts as unavailable, and its dependents wait.
 #[test]
-fn readiness_never_ends_a_node() {
+fn readiness_failure_never_ends_a_node() {
     let shape = web(2, &probed(&[ProbeKind::Readiness]));
     let mut state = serving(&shape, 2);
     assert!(converged(&state, &shape));
@@ -250,12 +247,13 @@ fn readiness_never_ends_a_node() {
     let plan = reconcile(&state, &shape, at(20_000_000));
     assert!(plan.is_empty(), "{plan:?}");
     let why = "its readiness probe fails: connection refused";
-    assert_eq!(rung(&plan, "web-1").to_string(), why);
+    assert_eq!(rule(&plan, "web-1").to_string(), why);
     assert_eq!(state.group(&group("web")).map(|seen| seen.ready()), Some(1));
-    assert!(!converged(&state, &shape), "who does not serve is not as wanted");
+    assert!(!converged(&state, &shape), "an unready node is not converged");
     let (web, reason) = (slot("web-1"), plan.reasons.iter().find(|(at, _)| *at == slot("web-1")));
-    let told = explain(&web, reason.map(|(_, r)| r), &state, &shape, at(20_000_000)).to_string();
-    assert!(told.contains("readiness probe: failing: connection refused"), "{told}");
+    let explained =
+        explain(&web, reason.map(|(_, r)| r), &state, &shape, at(20_000_000)).to_string();
+    assert!(explained.contains("readiness probe: failing: connection refused"), "{explained}");
     for _ in 0..2 {
         let _counted =
             answer(&mut state, "web-1", ProbeKind::Readiness, ProbeAnswer::Passed, at(20_000_001));
@@ -264,9 +262,8 @@ fn readiness_never_ends_a_node() {
     assert_eq!(of(&state, "web-1").attempt.ordinal.get(), 1, "it is the same node");
 }
 
-/// R167: the gate `ready` opens when the readiness probe of each node passes, and not by running.
 #[test]
-fn the_gate_ready_waits_for_readiness() {
+fn ready_gate_waits_for_readiness_probes() {
     let policy = probed(&[ProbeKind::Readiness]);
     let waits = [(group("db"), GateCondition::Ready)].into_iter().collect();
     let web = Policy { after: waits, ..Policy::default() };
@@ -284,9 +281,9 @@ fn the_gate_ready_waits_for_readiness() {
     assert_eq!(lack(&state), None);
 }
 
-/// R172, R173: a candidate takes over once startup, liveness and readiness passed, in that order, and not before.
+/// The order is startup, liveness, readiness.
 #[test]
-fn a_promotion_waits_for_every_probe() {
+fn promotion_waits_for_every_probe() {
     let mut policy = probed(&ProbeKind::ALL);
     policy.update.max_surge = reconciler_core::desired::Amount::Nodes(1);
     let (one, two) = (web(1, &policy), shape_with(2, &[("web", 1, "v2")], &policy));
@@ -315,7 +312,11 @@ fn a_promotion_waits_for_every_probe() {
             assert_eq!(state.fold(fact, at(90)), Verdict::Applied);
         }
     }
-    assert_eq!(why(&state), Some(Rule::Verifying), "a look from before the probes passed is none");
+    assert_eq!(
+        why(&state),
+        Some(Rule::Verifying),
+        "an inspection from before the probes passed does not count"
+    );
     let attempt = of(&state, "web-0").second.as_ref().expect("a candidate").record.attempt;
     let look = present("l-1", WorkloadState::Running { workload: ProviderMetadata::default() });
     let visibility = Millis::ZERO;
@@ -325,9 +326,8 @@ fn a_promotion_waits_for_every_probe() {
     assert_eq!(plan.transitions, [(slot("web-0"), Transition::Promote)]);
 }
 
-/// A probe that is declared, changed or removed replaces nothing, and what serves goes on serving until it answers.
 #[test]
-fn another_probe_is_no_other_node() {
+fn changing_a_probe_replaces_no_node() {
     let (none, probing) = (web(1, &Policy::default()), web(1, &probed(&[ProbeKind::Readiness])));
     let revision = |shape: &ClusterShape| shape.group(&group("web")).expect("a group").revision;
     assert_eq!(revision(&none), revision(&probing));
@@ -335,19 +335,18 @@ fn another_probe_is_no_other_node() {
     let plan = reconcile(&state, &probing, T0);
     let Some((_, Transition::Retune(spec))) = plan.transitions.first() else { panic!("{plan:?}") };
     decided(&mut state, Transition::Retune(spec.clone()), 0);
-    assert!(of(&state, "web-0").is_ready(), "it served, and nothing says otherwise");
+    assert!(of(&state, "web-0").is_ready(), "a ready node stays ready until a probe fails");
     for _ in 0..3 {
         let _counted = answer(&mut state, "web-0", ProbeKind::Readiness, failed(), T0);
     }
     assert!(!of(&state, "web-0").is_ready());
 }
 
-/// The stable interval of a node begins when it serves.
 #[test]
-fn a_node_is_stable_by_the_time_that_it_served() {
+fn stable_time_starts_when_the_node_is_ready() {
     let shape = web(1, &probed(&[ProbeKind::Readiness]));
     let mut state = state([in_stage(&shape, "web-0", stage(StageName::HandedOff))]);
-    assert_eq!(step(&state, &shape, 60_000), None, "it does not serve");
+    assert_eq!(step(&state, &shape, 60_000), None, "the node is not ready");
     for _ in 0..2 {
         let _counted =
             answer(&mut state, "web-0", ProbeKind::Readiness, ProbeAnswer::Passed, at(60_000));
@@ -362,7 +361,7 @@ fn converged(state: &ClusterState, shape: &ClusterShape) -> bool {
     group_converged(state.group(&name).map(AsRef::as_ref), shape.group(&name).map(AsRef::as_ref))
 }
 
-/// The transition that the present attempt of `web-0` takes.
+/// The transition decided for the current attempt of `web-0`.
 pub(crate) fn step(state: &ClusterState, shape: &ClusterShape, now: u64) -> Option<Transition> {
     let plan = reconcile(state, shape, at(now));
     plan.transitions.into_iter().find(|(at, _)| *at == slot("web-0")).map(|(_, what)| what)

@@ -1,4 +1,4 @@
-//! What a loop may rely on: triggers fall together, and the vocabulary is closed (R10, R14).
+//! Guarantees to the control loop: triggers are coalesced, and the stages and commands are fixed.
 
 use reconciler_core::{
     effect::{Action, CommandKind, NodeManagerCommand},
@@ -8,9 +8,8 @@ use reconciler_core::{
 
 use crate::support::builders::{T0, group, in_stage, shape, slot, stage, state};
 
-/// R10: however many triggers come once a pass has taken its slots, they are work for exactly one more.
 #[test]
-fn triggers_during_a_pass_make_exactly_one_more() {
+fn triggers_during_a_pass_cause_exactly_one_more_pass() {
     for triggers in 1..=5 {
         let mut state =
             state([in_stage(&shape(&[("web", 2)]), "web-0", stage(StageName::Dormant))]);
@@ -25,10 +24,10 @@ fn triggers_during_a_pass_make_exactly_one_more() {
     }
 }
 
-/// R14: there are ten stages; with another one this does not compile.
+/// Adding a stage breaks the build of this test.
 #[test]
-fn the_stages_are_the_ten() {
-    let place = |name| match stage(name) {
+fn there_are_ten_stages() {
+    let position_of = |name| match stage(name) {
         NodeStage::New => 0,
         NodeStage::LeaseRequested => 1,
         NodeStage::LeaseCreated { .. } => 2,
@@ -40,13 +39,13 @@ fn the_stages_are_the_ten() {
         NodeStage::Failed { .. } => 8,
         NodeStage::Destroyed { .. } => 9,
     };
-    assert!(StageName::ALL.into_iter().map(place).eq(0..10));
+    assert!(StageName::ALL.into_iter().map(position_of).eq(0..10));
 }
 
-/// R14: there are six commands; with another one this does not compile.
+/// Adding a command breaks the build of this test.
 #[test]
-fn the_commands_are_the_six() {
-    let place = |command: &NodeManagerCommand| match command {
+fn there_are_six_commands() {
+    let position_of = |command: &NodeManagerCommand| match command {
         NodeManagerCommand::CreateLease { .. } => 0,
         NodeManagerCommand::LookupEndpoint { .. } => 1,
         NodeManagerCommand::StartBootstrap { .. } => 2,
@@ -59,7 +58,7 @@ fn the_commands_are_the_six() {
         let plan = reconcile(&state([in_stage(&shape, "web-0", stage(name))]), &shape, T0);
         for (_, action) in plan.per_node {
             if let Action::Command(command) = action {
-                assert_eq!(CommandKind::ALL[place(&command)], command.kind());
+                assert_eq!(CommandKind::ALL[position_of(&command)], command.kind());
             }
         }
     }

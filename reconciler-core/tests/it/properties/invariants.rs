@@ -1,4 +1,4 @@
-//! The laws of one decision and of one state, asked in every pass of every trace.
+//! Invariants of a single decision or state, checked in every pass of every trace.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,12 +17,11 @@ use reconciler_core::{
 
 use crate::model::agrees;
 
-/// Every record of a state.
 pub(crate) fn records(state: &ClusterState) -> Vec<Shared<NodeRecord>> {
     state.groups().flat_map(|(_, group)| group.records().cloned()).collect()
 }
 
-/// Decides in full and for `slots` alone, and checks every law of one decision.
+/// Decides both the whole state and only `slots`, and checks the invariants of a decision.
 pub(crate) fn decide(
     state: &ClusterState,
     shape: &ClusterShape,
@@ -31,30 +30,34 @@ pub(crate) fn decide(
 ) -> ReconcilePlan {
     let before = records(state);
     let full = reconcile(state, shape, now);
-    assert_eq!(reconcile(state, shape, now), full, "the same question has the same answer (R2)");
+    assert_eq!(reconcile(state, shape, now), full, "reconciling is deterministic");
     agrees(state, shape, now, &full);
     let mut all: Slots = before.iter().map(|r| r.slot.clone()).collect();
     all.extend(shape.expand().into_iter().map(|spec| spec.slot));
-    assert_eq!(reconcile_some(state, shape, now, &all), full, "all of some is everything");
+    assert_eq!(
+        reconcile_some(state, shape, now, &all),
+        full,
+        "reconciling all slots equals a full pass"
+    );
     let mut by_group: BTreeMap<GroupId, Slots> = BTreeMap::new();
     for slot in all.iter() {
         by_group.entry(slot.group.clone()).or_default().extend([slot]);
     }
     let alone = by_group.values().map(|slots| reconcile_some(state, shape, now, slots));
-    assert_eq!(merged(alone), full, "each group by itself is decided the same (R13)");
+    assert_eq!(merged(alone), full, "groups are decided independently");
     let some = reconcile_some(state, shape, now, slots);
-    assert_eq!(acts(&some), acts(&full), "who was not asked had nothing to say (R5)");
-    assert_eq!(records(state), before, "a decision changes nothing (R3)");
+    assert_eq!(acts(&some), acts(&full), "slots that were not requested have nothing to do");
+    assert_eq!(records(state), before, "reconciling does not change the state");
     one_step_each(&full);
     room(state, shape, &full);
     let lacks = !outlook(state, shape, &full, now).outstanding.is_empty();
-    let stands = standing(state, shape);
-    assert_eq!(lacks, !stands.converged, "what is not there is named (P7)");
-    assert!(stands.ready <= stands.want, "never more are ready than are wanted: {stands:?}");
+    let status = standing(state, shape);
+    assert_eq!(lacks, !status.converged, "the outlook is empty exactly when the run is converged");
+    assert!(status.ready <= status.want, "the ready count exceeds the desired count: {status:?}");
     some
 }
 
-/// The plans of single groups as one, in the order of the groups.
+/// Merges per-group plans, in group order.
 fn merged(plans: impl Iterator<Item = ReconcilePlan>) -> ReconcilePlan {
     plans.fold(ReconcilePlan::default(), |mut all, one| {
         let ReconcilePlan { requeue_at, .. } = one;
@@ -75,14 +78,14 @@ fn merged(plans: impl Iterator<Item = ReconcilePlan>) -> ReconcilePlan {
     })
 }
 
-/// The part of a plan that makes something happen.
+/// The part of a plan that causes changes.
 fn acts(plan: &ReconcilePlan) -> ReconcilePlan {
     let (requeue_at, reasons, second_reasons) = (None, Vec::new(), Vec::new());
     let (waiting, parked) = (Vec::new(), Vec::new());
     ReconcilePlan { requeue_at, reasons, second_reasons, waiting, parked, ..plan.clone() }
 }
 
-/// An attempt gets a command or a transition, and one of them at most, in the order of the slots (D1, R34, R46).
+/// Each attempt gets at most one command or transition, in slot order.
 fn one_step_each(plan: &ReconcilePlan) {
     let beside = |(_, t): &&(LogicalNodeId, Transition)| matches!(t, Transition::Beside(_));
     let moves = plan.transitions.iter().filter(beside).map(|(slot, _)| slot);
@@ -92,7 +95,10 @@ fn one_step_each(plan: &ReconcilePlan) {
     assert!(moves.chain(commands).all(|slot| seen.insert(slot)), "one step per attempt and pass");
     let promoted = |(_, t): &&(LogicalNodeId, Transition)| matches!(t, Transition::Promote);
     let promoted: Vec<_> = plan.transitions.iter().filter(promoted).map(|(slot, _)| slot).collect();
-    assert!(!promoted.iter().any(|slot| seen.contains(slot)), "a promotion is all of its slot");
+    assert!(
+        !promoted.iter().any(|slot| seen.contains(slot)),
+        "a promotion is its slot's only step"
+    );
     present_steps(plan);
 }
 
@@ -103,12 +109,12 @@ fn present_steps(plan: &ReconcilePlan) {
     let present = |(_, t): &&(LogicalNodeId, Transition)| !matches!(t, Transition::Beside(_));
     let moves: Vec<_> = plan.transitions.iter().filter(present).map(|(slot, _)| slot).collect();
     let lists = [starts, goes, commands, moves];
-    assert!(lists.iter().all(|list| list.is_sorted()), "a plan is in the order of its slots");
+    assert!(lists.iter().all(|list| list.is_sorted()), "a plan is in slot order");
     let mut seen = BTreeSet::new();
     assert!(lists.iter().flatten().all(|slot| seen.insert(*slot)), "one step per slot and pass");
 }
 
-/// A lease is asked for only by a record without one, and only while there is room (R35, D10).
+/// A lease is requested only for a record that has none, and only if the group has room.
 fn room(state: &ClusterState, shape: &ClusterShape, plan: &ReconcilePlan) {
     let mut creates: BTreeMap<&GroupId, u32> = BTreeMap::new();
     let present = plan.per_node.iter().map(|(slot, command)| (slot, AttemptSide::Present, command));
@@ -116,7 +122,7 @@ fn room(state: &ClusterState, shape: &ClusterShape, plan: &ReconcilePlan) {
     for (slot, side, command) in present.chain(second) {
         if command.kind() == CommandKind::CreateLease {
             let record = state.record(slot).and_then(|record| record.side(side));
-            let record = record.expect("a command is for a record");
+            let record = record.expect("a command has a record");
             assert!(record.stage.lease().is_none() && record.hold.is_none());
             *creates.entry(&slot.group).or_default() += 1;
         }
@@ -125,11 +131,11 @@ fn room(state: &ClusterState, shape: &ClusterShape, plan: &ReconcilePlan) {
         let group = state.group(name).expect("a group with commands");
         let orphans = group.strays();
         let most = shape.group(name).map_or(0, |g| g.count + g.policy.update.surge(g.count));
-        assert!(group.owning() + orphans + creates <= most, "never beyond count and surge (D10)");
+        assert!(group.owning() + orphans + creates <= most, "count plus surge is never exceeded");
     }
 }
 
-/// An attempt that begins has an identity that none had before, also where its slot was reaped meanwhile (D2).
+/// A new attempt has an unused identity, even if its slot was reaped in between.
 pub(crate) fn new_identity(used: &mut BTreeSet<Uuid>, transition: &Transition) {
     match transition {
         Transition::Insert(spec) | Transition::Restart(spec) | Transition::Candidate(spec) => {
@@ -151,7 +157,7 @@ pub(crate) fn new_identity(used: &mut BTreeSet<Uuid>, transition: &Transition) {
     }
 }
 
-/// The counts and the due index agree with the records.
+/// The counters and the due index agree with the records.
 pub(crate) fn consistent(state: &ClusterState, now: Timestamp) {
     for (_, group) in state.groups() {
         counts_agree(group);
@@ -197,10 +203,11 @@ pub(crate) fn counts_agree(group: &GroupState) {
     }
 }
 
-/// The state as another driver reads it from the journal: equal records, holds and decisions.
+/// Restores the state as another driver would from the journal, and checks that the records are
+/// equal.
 pub(crate) fn journaled(state: &ClusterState, now: Timestamp) -> ClusterState {
-    let written = serde_json::to_string(&records(state)).expect("records are written");
-    let read: Vec<NodeRecord> = serde_json::from_str(&written).expect("records are read");
+    let written = serde_json::to_string(&records(state)).expect("records serialize");
+    let read: Vec<NodeRecord> = serde_json::from_str(&written).expect("records deserialize");
     let holds: Vec<(GroupId, Hold)> = state
         .groups()
         .filter_map(|(name, group)| Some((name.clone(), group.hold()?.clone())))
@@ -210,15 +217,15 @@ pub(crate) fn journaled(state: &ClusterState, now: Timestamp) -> ClusterState {
     let restored = ClusterState::restore(read, holds, now).with_rollouts(rollouts, now);
     for (one, other) in records(state).iter().zip(records(&restored)) {
         let due = |record: &NodeRecord| next_due(record, now);
-        assert_eq!(due(one), due(&other), "a restart moves no due time (C6)");
-        let one = serde_json::to_value(one.as_ref()).expect("a record is written");
-        assert_eq!(serde_json::to_value(other.as_ref()).expect("a record is written"), one);
+        assert_eq!(due(one), due(&other), "a restart keeps due times");
+        let one = serde_json::to_value(one.as_ref()).expect("a record serializes");
+        assert_eq!(serde_json::to_value(other.as_ref()).expect("a record serializes"), one);
     }
     assert_eq!(state.len(), restored.len());
     restored
 }
 
-/// Two states of one run decide the same.
+/// Asserts that two states give the same decisions.
 pub(crate) fn decide_the_same(
     one: &ClusterState,
     other: &ClusterState,

@@ -1,4 +1,4 @@
-//! One machine: what is folded and what is decided are two readings of the same record (R8, R9, R15, R16, D1).
+//! The fold and the reconciler implement the same state machine.
 
 use proptest::prelude::*;
 use reconciler_core::{
@@ -12,7 +12,7 @@ use reconciler_core::{
 
 use super::invariants::records;
 use crate::{
-    model::{Dice, NOW, agrees},
+    model::{Generator, NOW, agrees},
     rules::table::rows,
     support::{
         builders::{RUN, T0, at, definite, pending, shape, slot},
@@ -20,28 +20,28 @@ use crate::{
     },
 };
 
-/// The identity of one side of a slot.
+/// The attempt on one side of a slot.
 fn attempt(state: &ClusterState, slot: &LogicalNodeId, side: AttemptSide) -> AttemptId {
     let record = state.record(slot).and_then(|record| record.side(side));
-    record.expect("a step is for a record").attempt
+    record.expect("a step has a record").attempt
 }
 
-/// Folds all that was decided; everything is legal.
+/// Folds the whole plan and asserts that every part is legal.
 fn folded(state: &mut ClusterState, mut plan: ReconcilePlan) -> Result<(), TestCaseError> {
     let steps = plan.per_node.drain(..).map(|(slot, step)| (slot, AttemptSide::Present, step));
     let beside = plan.per_second.drain(..).map(|(slot, step)| (slot, AttemptSide::Second, step));
     let steps: Vec<_> = steps.chain(beside).collect();
     for (slot, transition) in plan.take_transitions() {
-        let told = format!("{slot}: {transition:?}");
+        let context = format!("{slot}: {transition:?}");
         let verdict = state.fold(Fact::Decided { slot, transition }, at(NOW));
-        prop_assert_eq!(verdict, Verdict::Applied, "{}", told);
+        prop_assert_eq!(verdict, Verdict::Applied, "{}", context);
     }
     for (slot, side, step) in steps {
         let attempt = attempt(state, &slot, side);
-        let told = format!("{slot}: {step:?}");
+        let context = format!("{slot}: {step:?}");
         let pending = pending(step.kind(), 7, at(NOW + 1));
         let verdict = state.fold(Fact::Dispatched { slot, attempt, pending }, at(NOW));
-        prop_assert_eq!(verdict, Verdict::Applied, "{}", told);
+        prop_assert_eq!(verdict, Verdict::Applied, "{}", context);
     }
     Ok(())
 }
@@ -51,24 +51,22 @@ proptest! {
         failure_persistence: None, max_shrink_iters: 0, ..Default::default()
     })]
 
-    /// R15: whatever is decided of whatever record, the fold takes it: one machine, read in two ways.
     #[test]
-    fn what_is_decided_is_always_legal(seed: u64) {
-        let mut dice = Dice::new(seed);
-        let shape = dice.shape();
-        let mut state = dice.state(&shape);
+    fn fold_accepts_every_decision(seed: u64) {
+        let mut rng = Generator::new(seed);
+        let shape = rng.shape();
+        let mut state = rng.state(&shape);
         let plan = reconcile(&state, &shape, at(NOW));
         folded(&mut state, plan)?;
         let next = reconcile(&state, &shape, at(NOW));
         agrees(&state, &shape, at(NOW), &next);
     }
 
-    /// R9: who carries effects out only reports, and what nobody asked for changes no record.
     #[test]
-    fn a_report_of_a_step_that_nobody_took_changes_nothing(seed: u64) {
-        let mut dice = Dice::new(seed);
-        let shape = dice.shape();
-        let mut state = dice.state(&shape);
+    fn report_of_an_unknown_step_changes_nothing(seed: u64) {
+        let mut rng = Generator::new(seed);
+        let shape = rng.shape();
+        let mut state = rng.state(&shape);
         let before = records(&state);
         let results = [Ok(EffectOutcome::Released), Ok(EffectOutcome::Closed),
             Err(definite(FailureClass::Workload))];
@@ -85,13 +83,12 @@ proptest! {
         prop_assert_eq!(records(&state), before);
     }
 
-    /// R16: nothing of a provider but its name is known here, and no decision asks for the name.
     #[test]
-    fn a_provider_of_another_name_is_decided_the_same(seed: u64) {
+    fn decisions_do_not_depend_on_the_provider_name(seed: u64) {
         let decided = |provider: &str| {
-            let mut dice = Dice::of_provider(seed, provider);
-            let shape = dice.shape();
-            let state = dice.state(&shape);
+            let mut rng = Generator::of_provider(seed, provider);
+            let shape = rng.shape();
+            let state = rng.state(&shape);
             let plan = reconcile(&state, &shape, at(NOW));
             (plan.reasons, plan.second_reasons, plan.looks, plan.requeue_at)
         };
@@ -99,9 +96,8 @@ proptest! {
     }
 }
 
-/// R8: who was given a record may change what it was given, and changes nothing of what is known.
 #[test]
-fn what_is_handed_out_is_no_way_in() {
+fn changing_a_returned_record_does_not_change_the_state() {
     let mut world = World::new(shape(&[("web", 2)]), T0);
     assert!(world.settle().is_some());
     let (before, snapshot) = (records(&world.state), world.state.snapshot());
@@ -109,16 +105,15 @@ fn what_is_handed_out_is_no_way_in() {
     Shared::make_mut(&mut mine).pending =
         Some(pending(reconciler_core::effect::CommandKind::DestroyLease, 1, at(1)));
     assert_eq!(records(&world.state), before);
-    // Nor does what is folded later change what was handed out before.
+    // Later folds do not change a record that was returned earlier.
     world.reshape(shape(&[("web", 0)]));
     assert!(world.settle().is_some());
     assert!(world.state.is_empty());
     assert_eq!(records(&snapshot), before);
 }
 
-/// R15: a node asked by itself gives the step that the pass gives it.
 #[test]
-fn a_node_alone_and_in_a_pass_takes_the_same_step() {
+fn node_takes_the_same_step_alone_and_in_a_pass() {
     for row in rows() {
         let (record, shape, now) = (row.record(), row.shape(), row.now());
         let Some(spec) = shape.expand().pop().filter(|_| record.hold.is_none()) else { continue };
@@ -129,10 +124,9 @@ fn a_node_alone_and_in_a_pass_takes_the_same_step() {
     }
 }
 
-/// D1, R44, R46: a node that goes does so one step a pass: the mark, the end of its workload, that of its lease, the
-/// proof that nothing is left, and last its record.
+/// The steps are: mark for deletion, stop the workload, destroy the lease, mark as destroyed, reap.
 #[test]
-fn a_node_goes_one_step_a_pass() {
+fn deletion_takes_one_step_per_pass() {
     let mut world = World::new(shape(&[("web", 1)]), T0);
     assert!(world.settle().is_some());
     world.reshape(shape(&[("web", 0)]));

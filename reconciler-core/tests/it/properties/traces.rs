@@ -1,6 +1,6 @@
-//! The laws over random traces: R1 to R7, R12, R46, R59, R72 to R74, D10.
+//! Properties of whole random traces.
 //!
-//! The laws of each single pass are checked by `laws_single`, which every pass of a world goes through.
+//! `invariants` has the checks that run in each single pass.
 
 use proptest::{prelude::*, test_runner::Config};
 use reconciler_core::{
@@ -15,12 +15,12 @@ use crate::{
     plan::steps::plan_of,
     support::{
         builders::{T0, shape, slot},
-        trace::{Asked, Input, apply, begin, input},
+        trace::{Input, RunRequest, apply, begin, input},
         world::{Fate, World},
     },
 };
 
-/// So many cases, unless `PROPTEST_CASES` asks for another number.
+/// Runs `cases` cases, unless `PROPTEST_CASES` is set.
 fn config(cases: u32) -> Config {
     let asked = std::env::var_os("PROPTEST_CASES").map(|_| Config::default().cases);
     Config { cases: asked.unwrap_or(cases), failure_persistence: None, ..Config::default() }
@@ -34,7 +34,7 @@ fn run(inputs: &[Input]) -> World {
     world
 }
 
-/// The most that may own anything in a group, as seen over a trace.
+/// Per group, the number of attempts that own resources, and count plus surge.
 fn owning(world: &World) -> Vec<(String, u32, u32)> {
     let groups = world.state.groups();
     groups
@@ -49,28 +49,29 @@ fn owning(world: &World) -> Vec<(String, u32, u32)> {
 proptest! {
     #![proptest_config(config(64))]
 
-    /// Once faults stop, a fair world converges in at most 64 rounds, and then nothing is left to do (R72, R73).
+    /// It takes at most 64 rounds, and nothing is left to do afterwards.
     #[test]
-    fn a_fair_world_converges(inputs in prop::collection::vec(input(), 0..80)) {
+    fn world_converges_once_faults_stop(inputs in prop::collection::vec(input(), 0..80)) {
         let mut world = run(&inputs);
-        // Whoever waits for what is switched off waits for ever, and says so.
-        apply(&mut world, &Input::Ask(0, Asked::On));
+        // Dependents of a stopped group would wait forever, so start it.
+        apply(&mut world, &Input::SetRunState(0, RunRequest::On));
         let rounds = world.settle();
         prop_assert!(rounds.is_some(), "{:#?}", records(&world.state));
-        prop_assert!(world.pass().is_empty(), "the forced pass of a settled fleet is empty (R73)");
+        prop_assert!(world.pass().is_empty(), "a forced pass of a converged fleet is empty");
         let known: Vec<_> = records(&world.state).iter().map(|r| r.slot.clone()).collect();
         let wanted: Vec<_> = world.shape.expand().into_iter().map(|spec| spec.slot).collect();
         prop_assert_eq!(known, wanted);
-        // What was off from its beginning never got a lease.
+        // A node that was stopped from the start never got a lease.
         let leased = records(&world.state).iter().filter(|r| r.stage.lease().is_some()).count();
-        let rests = |name| world.shape.group(name).is_some_and(|spec| spec.count_on() == 0);
-        prop_assert!(world.state.rollouts().all(|(name, _)| rests(name)), "what runs is updated");
-        prop_assert_eq!(world.things.len(), leased, "nothing leaks");
+        let stopped = |name| world.shape.group(name).is_some_and(|spec| spec.count_on() == 0);
+        prop_assert!(world.state.rollouts().all(|(name, _)| stopped(name)), "only a stopped group may have an unfinished update");
+        prop_assert_eq!(world.resources.len(), leased, "nothing leaks");
     }
 
-    /// Whatever has happened there is a plan, and it is read back as it was made (D2, R79, R80).
     #[test]
-    fn every_state_has_a_plan(inputs in prop::collection::vec((input(), 0_usize..6), 0..30)) {
+    fn every_state_has_a_plan_that_round_trips(
+        inputs in prop::collection::vec((input(), 0_usize..6), 0..30),
+    ) {
         let mut world = begin();
         for (input, seconds) in &inputs {
             crate::rollout::outcomes::run(&mut world, *seconds, |_, _| Fate::Succeed);
@@ -81,17 +82,17 @@ proptest! {
         prop_assert_eq!(read, Ok(plan.steps));
     }
 
-    /// The same trace gives the same world, record by record (R2, R74).
     #[test]
-    fn a_trace_replays(inputs in prop::collection::vec(input(), 0..60)) {
+    fn trace_is_deterministic(inputs in prop::collection::vec(input(), 0..60)) {
         let (one, other) = (run(&inputs), run(&inputs));
         prop_assert_eq!(records(&one.state), records(&other.state));
         prop_assert_eq!(one.log, other.log);
     }
 
-    /// What may own something at a provider never grows beyond count and surge (D10, C10).
     #[test]
-    fn ownership_stays_within_the_count(inputs in prop::collection::vec(input(), 0..80)) {
+    fn owned_resources_stay_within_count_plus_surge(
+        inputs in prop::collection::vec(input(), 0..80),
+    ) {
         let mut world = begin();
         for input in &inputs {
             let before = owning(&world);
@@ -103,9 +104,8 @@ proptest! {
         }
     }
 
-    /// A state that went through the journal is the same state and decides the same (C6).
     #[test]
-    fn a_journaled_state_decides_the_same(inputs in prop::collection::vec(input(), 0..60)) {
+    fn journaled_state_decides_the_same(inputs in prop::collection::vec(input(), 0..60)) {
         let world = run(&inputs);
         let orphans = world.state.groups().any(|(_, group)| group.orphans().next().is_some());
         let paused = world.state.providers().values().any(|p| p.paused_until.is_some());
@@ -115,9 +115,10 @@ proptest! {
         }
     }
 
-    /// In whatever order effects end, the fleet ends the same (R74).
     #[test]
-    fn the_order_of_results_is_no_input(last_first in any::<bool>(), count in 1_u32..6) {
+    fn order_of_results_does_not_affect_the_outcome(
+        last_first in any::<bool>(), count in 1_u32..6,
+    ) {
         let mut ends = Vec::new();
         for backwards in [last_first, false] {
             let mut world = World::new(shape(&[("web", count)]), T0);
@@ -135,9 +136,8 @@ proptest! {
     }
 }
 
-/// One node that fails for ever delays no other (R12, P4).
 #[test]
-fn a_node_that_always_fails_delays_no_other() {
+fn failing_node_delays_no_other() {
     let mut world = World::new(shape(&[("web", 5)]), T0);
     for _ in 0..200 {
         let _plan = world.pass();
@@ -157,9 +157,8 @@ fn a_node_that_always_fails_delays_no_other() {
     assert_eq!(ready, ["web-0", "web-1", "web-3", "web-4"]);
 }
 
-/// A pass may be forced at any time: twice in a row the second finds every effect of the first (R6, R7).
 #[test]
-fn an_effect_that_is_reflected_is_not_asked_for_again() {
+fn second_pass_does_not_repeat_an_effect() {
     let mut world = World::new(shape(&[("web", 3)]), T0);
     for _ in 0..20 {
         let _first = world.pass();
@@ -173,21 +172,19 @@ fn an_effect_that_is_reflected_is_not_asked_for_again() {
     }
 }
 
-/// Dropping a group takes down all of its nodes and nothing else (R28).
 #[test]
-fn a_dropped_group_goes_whole_and_alone() {
+fn dropping_a_group_removes_only_its_nodes() {
     let mut world = World::new(shape(&[("db", 2), ("web", 3)]), T0);
     assert!(world.settle().is_some());
     world.reshape(shape(&[("db", 2)]));
     assert!(world.settle().is_some());
     let left: Vec<_> = records(&world.state).iter().map(|r| r.slot.to_string()).collect();
     assert_eq!(left, ["db-0", "db-1"]);
-    assert!(world.things.values().all(|thing| thing.slot.group.as_str() == "db"));
+    assert!(world.resources.values().all(|resource| resource.slot.group.as_str() == "db"));
 }
 
-/// Shapes in between that were never reached are skipped (R32).
 #[test]
-fn the_latest_shape_wins() {
+fn intermediate_shapes_are_skipped() {
     let mut world = World::new(shape(&[("web", 1)]), T0);
     assert!(world.settle().is_some());
     world.reshape(shape(&[("batch", 2), ("web", 1)]));
@@ -196,13 +193,12 @@ fn the_latest_shape_wins() {
     assert!(world.log.iter().all(|(slot, ..)| slot.group.as_str() == "web"));
 }
 
-/// R72, R173: an update that has no way back ends by a promotion.
 #[test]
-fn a_fair_world_promotes() {
-    let (pass, off) = (Input::Pass(usize::MAX), Input::Ask(0, Asked::Off));
+fn update_without_a_rollback_target_ends_in_a_promotion() {
+    let (pass, off) = (Input::Pass(usize::MAX), Input::SetRunState(0, RunRequest::Off));
     let ends = |at| Input::Deliver(at, Fate::Succeed);
     let begun = [Input::Shape(0, 3, true, 0), off.clone(), off, pass.clone(), pass.clone()];
     let leased = [ends(1), ends(0), pass, Input::Shape(0, 0, false, 0)];
-    let changed = [Input::Shape(1, 1, false, 1), Input::Ask(0, Asked::On)];
+    let changed = [Input::Shape(1, 1, false, 1), Input::SetRunState(0, RunRequest::On)];
     assert!(run(&[&begun[..], &leased, &changed].concat()).settle().is_some());
 }

@@ -1,4 +1,4 @@
-//! Which held slots the decider retries, and when.
+//! Which held slots the reconciler retries, and when.
 
 use reconciler_core::{
     desired::{ClusterShape, Policy, ProbeKind},
@@ -14,7 +14,7 @@ use reconciler_core::{
 use crate::{
     probes::results::{answer, decided, failed, probed, ready, web},
     support::builders::{
-        T0, ambiguous, at, command, dispatch, failure, in_stage, looked, of, provider, record,
+        T0, ambiguous, at, command, dispatch, failure, in_stage, inspected, of, provider, record,
         reported, state,
     },
 };
@@ -52,7 +52,7 @@ fn is_retried(mut state: ClusterState, shape: &ClusterShape) -> bool {
 }
 
 #[test]
-fn a_hold_of_the_previous_release_is_retried_if_that_is_free() {
+fn hold_from_release_0_1_is_retried_if_retries_are_free() {
     let shape = web(1, &Policy::default());
     for (class, unlimited, expected) in [
         (FailureClass::Workload, true, true),
@@ -65,7 +65,7 @@ fn a_hold_of_the_previous_release_is_retried_if_that_is_free() {
 }
 
 #[test]
-fn a_limit_that_is_added_or_removed_applies_to_a_held_slot() {
+fn adding_or_removing_a_retry_limit_applies_to_a_held_slot() {
     let mut policy = Policy::default();
     let unlimited = web(1, &policy);
     policy.restart.attempts = 2;
@@ -76,7 +76,7 @@ fn a_limit_that_is_added_or_removed_applies_to_a_held_slot() {
 }
 
 #[test]
-fn an_ambiguous_outage_is_retried_once_it_is_known_that_no_lease_was_made() {
+fn ambiguous_outage_is_retried_once_no_lease_is_found() {
     let mut policy = Policy::default();
     policy.restart.attempts = 1;
     let shape = web(1, &policy);
@@ -85,7 +85,7 @@ fn an_ambiguous_outage_is_retried_once_it_is_known_that_no_lease_was_made() {
         let _sent = dispatch(&mut state, "web-0", CommandKind::CreateLease, 1, T0);
         let _failed = reported(&mut state, "web-0", 1, Err(ambiguous(class)), T0);
         for nth in 1..=3 {
-            let _absent = looked(&mut state, "web-0", Inspection::Absent, at(nth * 100_000));
+            let _absent = inspected(&mut state, "web-0", Inspection::Absent, at(nth * 100_000));
         }
         assert!(of(&state, "web-0").hold.is_some(), "{:?}", of(&state, "web-0"));
         let next = command(&reconcile(&state, &shape, at(400_000)));
@@ -107,7 +107,7 @@ fn out_of_liveness_budget(shape: &ClusterShape) -> ClusterState {
 }
 
 #[test]
-fn a_hung_node_is_replaced_again_when_its_liveness_budget_allows() {
+fn hung_node_is_replaced_again_when_its_liveness_budget_allows() {
     let shape = web(1, &probed(&[ProbeKind::Liveness]));
     let mut state = out_of_liveness_budget(&shape);
     assert_eq!(state.next_due(), Some(at(300_000)));
@@ -118,7 +118,7 @@ fn a_hung_node_is_replaced_again_when_its_liveness_budget_allows() {
 }
 
 #[test]
-fn a_liveness_hold_ends_when_the_probe_passes_again() {
+fn liveness_hold_ends_when_the_probe_passes_again() {
     let mut state = out_of_liveness_budget(&web(1, &probed(&[ProbeKind::Liveness])));
     for _ in 0..2 {
         let _counted = answer(&mut state, "web-0", ProbeKind::Liveness, ProbeAnswer::Passed, at(1));

@@ -18,7 +18,7 @@ use crate::{
 const GAP: u64 = 8 * 3_600_000;
 
 #[test]
-fn a_gap_postpones_the_deadlines_of_a_node() {
+fn time_gap_postpones_node_deadlines() {
     let shape = web(1, &probed(&[ProbeKind::Startup]));
     let node = |stage| in_stage(&shape, "web-0", stage);
     let joining = node(stage(StageName::BootstrapRunning));

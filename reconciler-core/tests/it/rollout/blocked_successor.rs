@@ -1,5 +1,5 @@
-//! What goes is followed: while a successor could not be made, since a resource without a record has its place or a gate
-//! is closed, nothing goes to make room for one (P3, C4, C10, D10, R167).
+//! An update removes no node while its successor could not be created, either because an orphan
+//! uses the room or because a gate is closed.
 
 use reconciler_core::{
     desired::{
@@ -17,7 +17,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::budget::{nodes, policy, rung, web, with};
+use super::budget::{nodes, policy, rule, web, with};
 use crate::{
     model::agrees,
     plan::steps::plan_of,
@@ -29,8 +29,8 @@ use crate::{
 
 const READY: StageName = StageName::Dormant;
 
-/// The provider holds what it should for these records, and `strays` that no record accounts for.
-fn beside(records: Vec<NodeRecord>, strays: u8) -> ClusterState {
+/// A state of these records whose provider also lists `strays` orphans.
+fn with_orphans(records: Vec<NodeRecord>, strays: u8) -> ClusterState {
     let known = records.iter().filter_map(|record| {
         let lease = record.stage.lease()?.id.to_string();
         Some(owned(&record.slot.to_string(), record.attempt, &lease))
@@ -48,8 +48,8 @@ fn beside(records: Vec<NodeRecord>, strays: u8) -> ClusterState {
     state
 }
 
-/// Who begins to go, of what is decided at present.
-fn going(state: &ClusterState, shape: &ClusterShape) -> Vec<String> {
+/// The slots that the next pass marks for deletion.
+fn deleted_slots(state: &ClusterState, shape: &ClusterShape) -> Vec<String> {
     let plan = reconcile(state, shape, at(1));
     agrees(state, shape, at(1), &plan);
     let goes = |reason: &Rule| matches!(reason, Rule::BeginDelete(_));
@@ -57,89 +57,90 @@ fn going(state: &ClusterState, shape: &ClusterShape) -> Vec<String> {
     goes.map(|(slot, _)| slot.to_string()).collect()
 }
 
-/// How many steps of a plan end something.
-fn ends(plan: &LifecyclePlan) -> usize {
-    let ends = [CommandKind::CancelBootstrap, CommandKind::DestroyLease].map(ActionKind::from);
-    plan.steps.iter().filter(|step| ends.contains(&step.action)).count()
+/// The number of steps in a plan that stop or destroy something.
+fn teardown_steps(plan: &LifecyclePlan) -> usize {
+    let teardown_steps =
+        [CommandKind::CancelBootstrap, CommandKind::DestroyLease].map(ActionKind::from);
+    plan.steps.iter().filter(|step| teardown_steps.contains(&step.action)).count()
 }
 
-/// P3: however an update is declared, no node that is there goes for a successor that could not be made; the plan says
-/// so, and ends nothing; who was on its way comes up as it was.
+/// The plan shows the slots as blocked. A node that was starting comes up at its old revision.
 #[test]
-fn nothing_goes_that_could_not_be_followed() {
+fn no_node_is_removed_while_its_successor_is_blocked() {
     let recreate = with(|update| update.mode = UpdateMode::Recreate);
     for policy in [policy(0, 1), policy(0, 3), recreate] {
         for name in [READY, StageName::HandedOff, StageName::BootstrapRunning] {
-            let state = beside(nodes(&[name, READY, READY], "v1", &policy), 1);
+            let state = with_orphans(nodes(&[name, READY, READY], "v1", &policy), 1);
             let shape = web(2, 3, "v2", &policy);
-            assert_eq!(going(&state, &shape), [""; 0], "{policy:?} {name:?}");
-            let why = rung(&reconcile(&state, &shape, at(1)), "web-1");
+            assert_eq!(deleted_slots(&state, &shape), [""; 0], "{policy:?} {name:?}");
+            let why = rule(&reconcile(&state, &shape, at(1)), "web-1");
             assert_eq!(why, Rule::Overshoot { owning: 3, orphans: 1, count: 3 });
             let plan = plan_of(&state, &shape, Scope::All, at(1));
-            assert_eq!(ends(&plan), 0, "{:?}", plan.steps);
-            assert_eq!(plan.blocked.len(), 3, "each says why: {:?}", plan.blocked);
+            assert_eq!(teardown_steps(&plan), 0, "{:?}", plan.steps);
+            assert_eq!(plan.blocked.len(), 3, "each slot has a reason: {:?}", plan.blocked);
         }
     }
 }
 
-/// C10: once nothing has the place any more, the update goes on.
 #[test]
-fn it_goes_on_once_there_is_room() {
+fn update_continues_once_there_is_room() {
     let policy = policy(0, 1);
     let shape = web(2, 3, "v2", &policy);
     let records = || nodes(&[READY; 3], "v1", &policy);
-    assert_eq!(going(&beside(records(), 0), &shape), ["web-0"]);
-    // A place that is free all the same is one for the stray.
-    assert_eq!(going(&beside(records(), 1), &web(2, 4, "v2", &self::policy(0, 2))), ["web-0"]);
-    assert_eq!(going(&beside(records(), 2), &web(2, 4, "v2", &self::policy(0, 2))), [""; 0]);
-    // What goes for good makes no room: it is beyond the count.
-    let shrunk = reconcile(&beside(records(), 1), &web(2, 2, "v2", &policy), at(1));
+    assert_eq!(deleted_slots(&with_orphans(records(), 0), &shape), ["web-0"]);
+    // The orphan uses room that was free anyway.
+    assert_eq!(
+        deleted_slots(&with_orphans(records(), 1), &web(2, 4, "v2", &self::policy(0, 2))),
+        ["web-0"]
+    );
+    assert_eq!(
+        deleted_slots(&with_orphans(records(), 2), &web(2, 4, "v2", &self::policy(0, 2))),
+        [""; 0]
+    );
+    // Removing a node beyond the count frees no room.
+    let shrunk = reconcile(&with_orphans(records(), 1), &web(2, 2, "v2", &policy), at(1));
     assert_eq!(shrunk.to_destroy.len(), 1, "{shrunk:?}");
-    assert_eq!(shrunk.transitions.len(), 0, "and nobody else goes: {shrunk:?}");
+    assert_eq!(shrunk.transitions.len(), 0, "no other node is removed: {shrunk:?}");
 }
 
-/// C10: what owns nothing costs nothing and takes over what is wanted; what failed is cleaned up in any case.
 #[test]
-fn what_is_not_there_changes_and_what_failed_goes() {
+fn empty_records_are_updated_and_failed_ones_cleaned_up() {
     let policy = policy(0, 1);
     let shape = web(2, 3, "v2", &policy);
     let stages = [StageName::New, StageName::Failed, READY];
-    let state = beside(nodes(&stages, "v1", &policy), 2);
-    assert_eq!(going(&state, &shape), ["web-0", "web-1"]);
+    let state = with_orphans(nodes(&stages, "v1", &policy), 2);
+    assert_eq!(deleted_slots(&state, &shape), ["web-0", "web-1"]);
     let plan = reconcile(&state, &shape, at(1));
-    assert_eq!(rung(&plan, "web-1"), Rule::BeginDelete(DeleteReason::Failed));
+    assert_eq!(rule(&plan, "web-1"), Rule::BeginDelete(DeleteReason::Failed));
 }
 
-/// D10: a candidate that has no place waits, and what serves goes on serving.
 #[test]
-fn a_candidate_waits_for_its_place() {
+fn candidate_waits_for_room() {
     let policy = policy(1, 0);
     let shape = web(2, 3, "v2", &policy);
-    let state = beside(nodes(&[READY; 3], "v1", &policy), 1);
+    let state = with_orphans(nodes(&[READY; 3], "v1", &policy), 1);
     let plan = plan_of(&state, &shape, Scope::All, at(1));
-    assert_eq!(ends(&plan), 0, "{:?}", plan.steps);
-    assert_eq!(going(&state, &shape), [""; 0]);
+    assert_eq!(teardown_steps(&plan), 0, "{:?}", plan.steps);
+    assert_eq!(deleted_slots(&state, &shape), [""; 0]);
 }
 
-/// R27: a job that is to run again keeps what it has until it could.
 #[test]
-fn a_job_runs_again_once_it_has_a_place() {
+fn job_rerun_waits_for_room() {
     let policy = Policy { kind: GroupKind::Job, ..Policy::default() };
     let spec = RunNodeGroupSpec::new(group("web"), 1, node_spec("v1"), policy);
     let name = "demo".parse().expect("a name");
     let once = ClusterShape::new(name, RUN, Generation::new(1), [spec]).expect("a shape");
-    let again = powered(&once, "web", DesiredRunState::anew);
+    let again = powered(&once, "web", DesiredRunState::restarted);
     let records = || vec![in_stage(&once, "web-0", stage(READY))];
-    assert_eq!(going(&beside(records(), 0), &again), ["web-0"]);
-    assert_eq!(going(&beside(records(), 1), &again), [""; 0]);
-    let plan = plan_of(&beside(records(), 1), &again, Scope::All, T0);
-    assert!(ends(&plan) == 0 && plan.changes[0].kind == ChangeKind::Restart, "{plan:?}");
+    assert_eq!(deleted_slots(&with_orphans(records(), 0), &again), ["web-0"]);
+    assert_eq!(deleted_slots(&with_orphans(records(), 1), &again), [""; 0]);
+    let plan = plan_of(&with_orphans(records(), 1), &again, Scope::All, T0);
+    assert!(teardown_steps(&plan) == 0 && plan.changes[0].kind == ChangeKind::Restart, "{plan:?}");
 }
 
-/// R167: an update ends nothing of a group whose gates are closed: what would follow could not start. What is declared
-/// is what counts, however long what the group waits for is held.
+/// The declared gates apply, however long the dependency is held.
 #[test]
-fn nothing_goes_while_a_gate_is_closed() {
+fn no_node_is_removed_while_a_gate_is_closed() {
     let of = |generation, image| {
         let after = [("db", GateCondition::Ready)];
         let groups: [Gated<'_>; 2] =
@@ -151,13 +152,13 @@ fn nothing_goes_while_a_gate_is_closed() {
     let hold = Hold { code: HoldCode::CrashLoop, text: Redacted::new("often"), since: T0 };
     let db = with_hold(in_stage(&new, "db-0", stage(StageName::Destroyed)), hold);
     let fleet = state([db, web(0, READY), web(1, READY)]);
-    assert_eq!(going(&fleet, &new), [""; 0]);
+    assert_eq!(deleted_slots(&fleet, &new), [""; 0]);
     let plan = plan_of(&fleet, &new, Scope::All, at(1));
     assert!(plan.steps.is_empty(), "{:?}", plan.steps);
     let waits = |n: usize| matches!(plan.blocked[n].1.rung, Rule::Gate(_));
     assert!(waits(1) && waits(2), "{:?}", plan.blocked);
     let ready = state([in_stage(&new, "db-0", stage(READY)), web(0, READY), web(1, READY)]);
-    assert_eq!(going(&ready, &new), ["web-0"]);
+    assert_eq!(deleted_slots(&ready, &new), ["web-0"]);
 }
 
 fn with_hold(mut record: NodeRecord, hold: Hold) -> NodeRecord {

@@ -1,6 +1,6 @@
-//! Updates row by row: who gives way, who waits and why, and what a promotion needs (R169 to R173, D10, C10).
+//! The update budget: which nodes are replaced, which wait, and what a promotion requires.
 //!
-//! How whole updates go, and how they end, stands in `rollout_ends`.
+//! See `outcomes` for whole updates.
 
 use reconciler_core::{
     desired::{Amount, ClusterShape, Policy, UpdateMode, UpdatePolicy},
@@ -38,7 +38,7 @@ pub(crate) fn web(generation: u64, count: u32, image: &str, policy: &Policy) -> 
     shape_with(generation, &[("web", count, image)], policy)
 }
 
-/// The slots that something happens to, with what it is.
+/// The affected slots, each with a description of its change.
 fn moves(plan: &ReconcilePlan) -> Vec<(String, String)> {
     let word = |transition: &Transition| match transition {
         Transition::BeginDelete(reason) => format!("goes: {}", reason.as_str()),
@@ -61,12 +61,12 @@ fn moves(plan: &ReconcilePlan) -> Vec<(String, String)> {
     plan.transitions.iter().map(|(slot, t)| (slot.to_string(), word(t))).collect()
 }
 
-pub(crate) fn rung(plan: &ReconcilePlan, text: &str) -> Rule {
+pub(crate) fn rule(plan: &ReconcilePlan, text: &str) -> Rule {
     let found = plan.reasons.iter().find(|(at, _)| *at == slot(text));
     found.map_or(Rule::Steady, |(_, reason)| reason.rung.clone())
 }
 
-/// Nodes of `image` in these stages, in the order of their indices.
+/// Nodes of `image` in these stages, in index order.
 pub(crate) fn nodes(stages: &[StageName], image: &str, policy: &Policy) -> Vec<NodeRecord> {
     let count = u32::try_from(stages.len()).expect("few");
     let shape = web(1, count, image, policy);
@@ -76,7 +76,7 @@ pub(crate) fn nodes(stages: &[StageName], image: &str, policy: &Policy) -> Vec<N
     stages.iter().enumerate().map(one).collect()
 }
 
-/// A record with a second attempt in `stage`, made for `shape`.
+/// Adds a surge attempt in `stage`, created for `shape`.
 pub(crate) fn beside(
     mut record: NodeRecord,
     shape: &ClusterShape,
@@ -93,21 +93,20 @@ pub(crate) fn beside(
 
 const READY: StageName = StageName::Dormant;
 
-/// R170: one at a time, the lowest first; the others say which budget they wait for.
+/// The lowest index goes first. The others name the budget that they wait for.
 #[test]
-fn without_surge_as_many_go_as_may_be_missing() {
+fn without_surge_up_to_max_unavailable_nodes_are_replaced() {
     let policy = policy(0, 2);
     let plan = reconcile(&state(nodes(&[READY; 4], "v1", &policy)), &web(2, 4, "v2", &policy), T0);
     let goes = |text: &str| (text.to_owned(), "goes: replaced by another revision".to_owned());
     assert_eq!(moves(&plan), [goes("web-0"), goes("web-1")]);
     let waits = Rule::AwaitTurn { unavailable: 0, unavailable_max: 2, surge: 0, surge_max: 0 };
-    assert_eq!((rung(&plan, "web-2"), rung(&plan, "web-3")), (waits.clone(), waits.clone()));
+    assert_eq!((rule(&plan, "web-2"), rule(&plan, "web-3")), (waits.clone(), waits.clone()));
     assert!(waits.to_string().contains("0 unavailable (max 2)"), "{waits}");
 }
 
-/// C10: what does not serve is replaced at once and never waited for, whatever the budget.
 #[test]
-fn a_node_that_does_not_serve_gives_way_first() {
+fn unready_node_is_replaced_first_regardless_of_the_budget() {
     let policy = policy(0, 1);
     let stages = [READY, READY, StageName::BootstrapRunning];
     let plan = reconcile(&state(nodes(&stages, "v1", &policy)), &web(2, 3, "v2", &policy), T0);
@@ -120,17 +119,16 @@ fn a_node_that_does_not_serve_gives_way_first() {
     assert_eq!(moves(&plan), [("web-2".to_owned(), "goes: it failed".to_owned())]);
     let none = [StageName::BootstrapRunning; 3];
     let plan = reconcile(&state(nodes(&none, "v1", &policy)), &web(2, 3, "v2", &policy), T0);
-    assert_eq!(moves(&plan).len(), 3, "an update of what does not serve cannot be stuck");
+    assert_eq!(moves(&plan).len(), 3, "unready nodes never block an update");
 }
 
-/// C10: low availability is not made worse: a group that grows waits until it is whole.
 #[test]
-fn a_group_that_is_short_of_nodes_replaces_none_that_serves() {
+fn group_short_of_nodes_replaces_no_ready_node() {
     let policy = policy(0, 1);
     let two = state(nodes(&[READY; 2], "v1", &policy));
     let plan = reconcile(&two, &web(2, 4, "v2", &policy), T0);
     assert_eq!((moves(&plan).len(), plan.to_start.len()), (0, 2));
-    // What is beyond the count does not help the others.
+    // A node beyond the count does not add to the availability.
     let three = state(nodes(&[READY, StageName::New, READY], "v1", &policy));
     let plan = reconcile(&three, &web(2, 2, "v2", &policy), T0);
     assert_eq!(
@@ -140,26 +138,24 @@ fn a_group_that_is_short_of_nodes_replaces_none_that_serves() {
     assert_eq!(plan.to_destroy, [slot("web-2")]);
 }
 
-/// R169: with surge a candidate comes first, and what serves goes on serving.
 #[test]
-fn with_surge_a_candidate_begins_beside() {
+fn with_surge_a_candidate_starts_while_the_old_node_serves() {
     let policy = policy(1, 0);
     let two = web(2, 3, "v2", &policy);
     let plan = reconcile(&state(nodes(&[READY; 3], "v1", &policy)), &two, T0);
     assert_eq!(moves(&plan), [("web-0".to_owned(), "candidate 2".to_owned())]);
-    assert!(matches!(rung(&plan, "web-1"), Rule::AwaitTurn { surge: 0, surge_max: 1, .. }));
+    assert!(matches!(rule(&plan, "web-1"), Rule::AwaitTurn { surge: 0, surge_max: 1, .. }));
     let mut records = nodes(&[READY; 3], "v1", &policy);
     records[0] = beside(records[0].clone(), &two, 2, NodeStage::New);
     let plan = reconcile(&state(records), &two, T0);
     assert_eq!(moves(&plan), []);
     assert_eq!(plan.per_second.len(), 1);
-    assert_eq!(rung(&plan, "web-0"), Rule::AwaitCandidate(AttemptOrdinal::new(2)));
-    assert!(matches!(rung(&plan, "web-1"), Rule::AwaitTurn { surge: 1, surge_max: 1, .. }));
+    assert_eq!(rule(&plan, "web-0"), Rule::AwaitCandidate(AttemptOrdinal::new(2)));
+    assert!(matches!(rule(&plan, "web-1"), Rule::AwaitTurn { surge: 1, surge_max: 1, .. }));
 }
 
-/// R170: where all old nodes go first, none comes before the last of them is gone.
 #[test]
-fn recreate_takes_all_down_before_it_makes_one() {
+fn recreate_destroys_all_nodes_before_creating_any() {
     let policy = with(|update| update.mode = UpdateMode::Recreate);
     let two = web(2, 3, "v2", &policy);
     let plan = reconcile(&state(nodes(&[READY; 3], "v1", &policy)), &two, T0);
@@ -170,14 +166,14 @@ fn recreate_takes_all_down_before_it_makes_one() {
         moves(&plan),
         [("web-1".to_owned(), "goes: replaced by another revision".to_owned())]
     );
-    assert_eq!(rung(&plan, "web-0"), Rule::AwaitOthersGone { left: 1 });
+    assert_eq!(rule(&plan, "web-0"), Rule::AwaitOthersGone { left: 1 });
     let plan = reconcile(&state(nodes(&[StageName::Destroyed; 3], "v1", &policy)), &two, T0);
     assert!(moves(&plan).iter().all(|(_, what)| what == "restarts as 2"), "{plan:?}");
 }
 
-/// Shares: surge rounds up, unavailability down, and both nothing is one (C10).
+/// Surge rounds up and unavailability rounds down. If both are zero, one node may be unavailable.
 #[test]
-fn shares_are_rounded_to_the_safe_side() {
+fn percentages_round_to_the_safe_side() {
     let share = |surge, unavailable| {
         let policy = with(|update| {
             update.max_surge = Amount::Percent(surge);
@@ -190,9 +186,8 @@ fn shares_are_rounded_to_the_safe_side() {
     assert_eq!(share(100, 100)(u32::MAX), (u32::MAX, u32::MAX));
 }
 
-/// R172, R173: ready, observed for long enough, seen to run just now; nothing less promotes.
 #[test]
-fn a_candidate_takes_over_after_every_gate() {
+fn promotion_needs_readiness_observation_and_a_fresh_inspection() {
     let policy = {
         let mut policy = policy(1, 0);
         policy.update.observation = Millis::from_secs(5);
@@ -221,14 +216,17 @@ fn a_candidate_takes_over_after_every_gate() {
         let plan = reconcile(&seen, &two, now);
         matches!(plan.transitions.as_slice(), [(_, Transition::Promote)])
     };
-    assert!(!promotes(&seen(at(4_999)), at(5_000)), "a look from before the gate proves nothing");
+    assert!(
+        !promotes(&seen(at(4_999)), at(5_000)),
+        "an inspection during the observation period does not count"
+    );
     assert!(promotes(&seen(at(5_000)), at(5_001)));
-    assert!(!promotes(&seen(at(5_000)), at(60_000)), "an old look proves nothing");
+    assert!(!promotes(&seen(at(5_000)), at(60_000)), "a stale inspection does not count");
 }
 
-/// R173: a look that does not show a running workload is no proof; one that shows its end is a failure.
+/// An inspection that shows an exit fails the candidate.
 #[test]
-fn an_unclear_look_promotes_nobody() {
+fn inconclusive_inspection_does_not_promote() {
     let policy = policy(1, 0);
     let two = web(2, 1, "v2", &policy);
     let old = nodes(&[READY], "v1", &policy).remove(0);
@@ -253,9 +251,8 @@ fn second(state: &ClusterState) -> NodeRecord {
     record.side(AttemptSide::Second).expect("a second attempt").clone()
 }
 
-/// One fold makes the candidate the present attempt and lets the other go; no ordinal comes twice.
 #[test]
-fn a_promotion_is_one_swap() {
+fn promotion_swaps_the_attempts_in_one_fold() {
     let policy = policy(1, 0);
     let two = web(2, 1, "v2", &policy);
     let old = nodes(&[READY], "v1", &policy).remove(0);
@@ -277,9 +274,8 @@ fn a_promotion_is_one_swap() {
     assert_eq!(decided(&mut state, Transition::Promote), Verdict::Illegal, "once");
 }
 
-/// A candidate whose shape is no longer wanted goes; the node that it stood beside stays.
 #[test]
-fn a_candidate_follows_the_latest_shape() {
+fn candidate_of_a_superseded_shape_is_removed() {
     let policy = policy(1, 0);
     let two = web(2, 1, "v2", &policy);
     let record = beside(nodes(&[READY], "v1", &policy).remove(0), &two, 2, stage(READY));
@@ -292,9 +288,8 @@ fn a_candidate_follows_the_latest_shape() {
     assert_eq!(moves(&none), goes("Undesired"));
 }
 
-/// A node that is lost while its candidate comes up is followed by the candidate as it stands.
 #[test]
-fn a_candidate_takes_an_empty_slot_at_once() {
+fn candidate_takes_an_empty_slot_at_once() {
     let policy = policy(1, 0);
     let two = web(2, 1, "v2", &policy);
     let gone = nodes(&[StageName::Destroyed], "v1", &policy).remove(0);
@@ -303,9 +298,8 @@ fn a_candidate_takes_an_empty_slot_at_once() {
     assert!(matches!(plan.transitions.as_slice(), [(_, Transition::Promote)]), "{plan:?}");
 }
 
-/// Facts find their attempt: what happens to a candidate says nothing of what serves (R59).
 #[test]
-fn a_fact_is_about_its_attempt_alone() {
+fn fact_affects_only_its_own_attempt() {
     let policy = policy(1, 0);
     let two = web(2, 1, "v2", &policy);
     let old = nodes(&[READY], "v1", &policy).remove(0);
@@ -326,7 +320,7 @@ fn a_fact_is_about_its_attempt_alone() {
 }
 
 #[test]
-fn a_candidate_serves_as_its_revision_from_its_promotion_on() {
+fn candidate_counts_for_its_revision_once_promoted() {
     let mut state = fleet("web-0 #1 v1 dormant\nbeside web-0 #2 v2 dormant");
     let promoted = Fact::Decided { slot: slot("web-0"), transition: Transition::Promote };
     assert_eq!(state.fold(promoted, T0), Verdict::Applied);

@@ -1,5 +1,4 @@
-//! The attempt beside the present one, moment by moment: when it begins anew, is looked at, and takes over (R172, R173,
-//! D10).
+//! When a surge candidate is restarted, inspected and promoted.
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
@@ -15,7 +14,7 @@ use reconciler_core::{
 use super::budget::{beside, nodes, policy, web};
 use crate::support::builders::{T0, at, group, slot, stage, state};
 
-/// How long a candidate is observed here.
+/// The observation period, in milliseconds.
 const OBSERVED: u64 = 5_000;
 
 fn observing() -> Policy {
@@ -28,7 +27,7 @@ fn wanted() -> ClusterShape {
     web(2, 1, "v2", &observing())
 }
 
-/// A node in `present` with a candidate in `second`, which `change` makes something else.
+/// A node in stage `present` with a candidate in stage `second`, modified by `change`.
 fn pair(
     present: StageName,
     second: StageName,
@@ -42,7 +41,7 @@ fn pair(
     record
 }
 
-/// A reason of the candidate alone.
+/// Applies a change to the candidate's record.
 fn change_of(second: impl FnOnce(&mut NodeRecord)) -> impl FnOnce(&mut SurgeAttempt) {
     move |beside| second(&mut beside.record)
 }
@@ -55,12 +54,12 @@ fn why(plan: &ReconcilePlan) -> Option<Reason> {
     plan.second_reasons.first().map(|(_, reason)| reason.clone())
 }
 
-/// What is known at `now`: no look lies ahead of that.
-fn known(record: NodeRecord, now: Timestamp) -> ClusterState {
+/// The state at `now`, with no inspection later than that.
+fn state_at(record: NodeRecord, now: Timestamp) -> ClusterState {
     ClusterState::restore([record], [], now)
 }
 
-/// What happens to the slot, in a word.
+/// A short description of what the plan does to the slot.
 fn happens(plan: &ReconcilePlan) -> Option<&'static str> {
     let (_, transition) = plan.transitions.first()?;
     let beside = if let Transition::Beside(inner) = transition { Some(&**inner) } else { None };
@@ -76,9 +75,9 @@ fn happens(plan: &ReconcilePlan) -> Option<&'static str> {
     words.into_iter().find_map(|(is, word)| is.then_some(word)).or(Some("something else"))
 }
 
-/// The group's update is held: it has failed, and nothing takes it back.
+/// A state whose update has failed and is held without a rollback.
 fn stalled(record: NodeRecord, now: Timestamp) -> ClusterState {
-    let mut state = known(record, now);
+    let mut state = state_at(record, now);
     let target = wanted().group(&group("web")).expect("a group").revision;
     let patience = Millis::from_secs(60);
     let begin = RolloutChange::Begin { target, prior: None, reverts: false, patience };
@@ -89,49 +88,47 @@ fn stalled(record: NodeRecord, now: Timestamp) -> ClusterState {
     state
 }
 
-/// P7, R172: who waits for an observed candidate is due when that wait ends; any other wait keeps its own time.
+/// Other waits keep their own deadline.
 #[test]
-fn the_end_of_the_observation_is_explained() {
+fn explanation_shows_the_end_of_the_observation_period() {
     let record = pair(StageName::Dormant, StageName::HandedOff, |second| {
         if let NodeStage::HandedOff { stable_at, .. } = &mut second.record.stage {
             *stable_at = at(1_000);
         }
     });
-    let state = known(record, T0);
-    let told = |own: &Reason, beside: &Reason| {
-        let mut told = explain(&slot("web-0"), Some(own), &state, &wanted(), T0);
-        told.add_beside(beside, &state, &wanted());
-        let end = told.facts.into_iter().find(|(name, _)| *name == "observed until");
-        (told.due, end.map(|(_, end)| end))
+    let state = state_at(record, T0);
+    let explained = |own: &Reason, beside: &Reason| {
+        let mut explained = explain(&slot("web-0"), Some(own), &state, &wanted(), T0);
+        explained.add_beside(beside, &state, &wanted());
+        let end = explained.facts.into_iter().find(|(name, _)| *name == "observed until");
+        (explained.due, end.map(|(_, end)| end))
     };
     let plan = decided(&state, T0);
     let (own, beside) = (&plan.reasons[0].1, &plan.second_reasons[0].1);
     let other = Reason { rung: Rule::ProviderPaused, until: Some(at(7)) };
     let end = Some(Known::At(at(OBSERVED)));
-    assert_eq!(told(own, beside), (Some(at(OBSERVED)), end.clone()));
-    assert_eq!(told(&other, beside), (Some(at(7)), end));
-    assert_eq!(told(own, &other).1, None);
+    assert_eq!(explained(own, beside), (Some(at(OBSERVED)), end.clone()));
+    assert_eq!(explained(&other, beside), (Some(at(7)), end));
+    assert_eq!(explained(own, &other).1, None);
 }
 
-/// A look counts from the moment at which the candidate is proven, and for as long as it is fresh.
 #[test]
-fn a_look_is_fresh_for_its_time() {
+fn inspection_counts_from_the_end_of_observation_until_it_is_stale() {
     let fresh = limits::FRESH_LOOK.get();
     let seen = |seen| {
         let at_seen = at(seen);
         pair(StageName::Dormant, StageName::HandedOff, move |second| second.seen = Some(at_seen))
     };
     let promotes =
-        |record: NodeRecord, now| happens(&decided(&known(record, now), now)) == Some("promote");
+        |record: NodeRecord, now| happens(&decided(&state_at(record, now), now)) == Some("promote");
     assert!(promotes(seen(OBSERVED), at(OBSERVED)), "at the first moment");
     assert!(promotes(seen(OBSERVED), at(OBSERVED + fresh)), "at the last moment");
     assert!(!promotes(seen(OBSERVED), at(OBSERVED + fresh + 1)));
     assert!(!promotes(seen(OBSERVED - 1), at(OBSERVED)));
 }
 
-/// A look that told nothing is repeated when it is due, and not before.
 #[test]
-fn a_look_is_repeated_when_it_is_due() {
+fn inconclusive_inspection_is_repeated_when_due() {
     let record =
         pair(StageName::Dormant, StageName::HandedOff, |second| second.look_at = Some(at(7_000)));
     let state = state([record]);
@@ -142,9 +139,8 @@ fn a_look_is_repeated_when_it_is_due() {
     assert_eq!((why(&due).map(|reason| reason.until), due.second_looks.len()), (Some(None), 1));
 }
 
-/// A candidate of which nothing is left begins anew when its backoff is over, as an attempt of its own.
 #[test]
-fn a_candidate_begins_anew_after_its_backoff() {
+fn destroyed_candidate_restarts_after_its_backoff() {
     let change = change_of(|record| record.backoff.not_before = Some(at(9_000)));
     let state = state([pair(StageName::Dormant, StageName::Destroyed, change)]);
     let early = decided(&state, at(8_999));
@@ -154,9 +150,9 @@ fn a_candidate_begins_anew_after_its_backoff() {
     assert_eq!(happens(&decided(&state, at(9_000))), Some("restart as 3"));
 }
 
-/// Nothing begins anew beside what does not serve, nor at a revision that is wanted no more; a hold keeps it away.
+/// It does not restart beside an unready node, at a superseded revision, or under a hold.
 #[test]
-fn what_is_left_of_a_candidate_goes_where_none_is_wanted() {
+fn destroyed_candidate_is_not_restarted_unless_needed() {
     let gone = |present| pair(present, StageName::Destroyed, |_| {});
     assert_eq!(happens(&decided(&state([gone(StageName::BootstrapRunning)]), T0)), Some("reap"));
     let plan = reconcile(&state([gone(StageName::Dormant)]), &web(3, 1, "v3", &observing()), T0);
@@ -165,38 +161,36 @@ fn what_is_left_of_a_candidate_goes_where_none_is_wanted() {
     let failures = Hold { code: HoldCode::CrashLoop, text, since: T0 };
     let held = change_of(|record| record.hold = Some(Box::new(failures)));
     let plan = decided(&state([pair(StageName::Dormant, StageName::Destroyed, held)]), T0);
-    let rung = why(&plan).expect("a reason").rung;
-    assert!(matches!(rung, Rule::Held(HoldCode::CrashLoop, _)) && happens(&plan).is_none());
+    let rule = why(&plan).expect("a reason").rung;
+    assert!(matches!(rule, Rule::Held(HoldCode::CrashLoop, _)) && happens(&plan).is_none());
 }
 
-/// R175: while its update is stalled a candidate neither begins anew nor takes over, not even an empty slot.
 #[test]
-fn a_stalled_update_keeps_its_candidate_where_it_is() {
+fn stalled_update_neither_restarts_nor_promotes_its_candidate() {
     let seen = |second: &mut SurgeAttempt| second.seen = Some(at(OBSERVED));
     let now = at(OBSERVED);
     let rows = [
         (pair(StageName::Dormant, StageName::Destroyed, |_| {}), None),
         (pair(StageName::Dormant, StageName::HandedOff, seen), None),
-        // What is lost meanwhile comes back as it was.
+        // A node that is lost meanwhile is repaired at its old revision.
         (pair(StageName::Destroyed, StageName::HandedOff, seen), Some("comes back")),
     ];
     for (record, stays) in rows {
         let name = record.second.as_ref().map(|second| second.record.stage.name());
-        let free = happens(&decided(&known(record.clone(), now), now));
+        let free = happens(&decided(&state_at(record.clone(), now), now));
         assert!(free.is_some() && free != stays, "{name:?}: {free:?}");
         let plan = decided(&stalled(record, now), now);
         assert_eq!(happens(&plan), stays, "{name:?}: {plan:?}");
     }
-    let known = stalled(pair(StageName::Dormant, StageName::HandedOff, seen), now);
-    let Rollout { done, paused, .. } = known.rollout(&group("web")).expect("an update").clone();
+    let state_at = stalled(pair(StageName::Dormant, StageName::HandedOff, seen), now);
+    let Rollout { done, paused, .. } = state_at.rollout(&group("web")).expect("an update").clone();
     assert_eq!((done, paused), (0, false));
-    let rung = why(&decided(&known, now)).expect("a reason").rung;
-    assert_eq!(rung, Rule::GroupHeld(HoldCode::UpdateStalled));
+    let rule = why(&decided(&state_at, now)).expect("a reason").rung;
+    assert_eq!(rule, Rule::GroupHeld(HoldCode::UpdateStalled));
 }
 
-/// A candidate is treated as its group is from now on.
 #[test]
-fn a_candidate_is_treated_as_its_group() {
+fn candidate_follows_policy_changes() {
     let record = pair(StageName::Dormant, StageName::BootstrapRunning, |_| {});
     let mut other = observing();
     other.stop_grace = Millis::from_secs(77);
@@ -207,9 +201,8 @@ fn a_candidate_is_treated_as_its_group() {
     assert!(beside, "{plan:?}");
 }
 
-/// D4: whoever failed too often or was refused is stuck, on either side of a slot, and counts for the revision it has.
 #[test]
-fn who_is_stuck_counts_for_its_own_revision() {
+fn stuck_attempt_counts_for_its_own_revision() {
     let wants = |shape: &ClusterShape| shape.group(&group("web")).expect("a group").revision;
     let (old, new) = (wants(&web(1, 1, "v1", &observing())), wants(&wanted()));
     for code in HoldCode::ALL {

@@ -1,4 +1,4 @@
-//! The deadline of an update counts the time in which it can move, and no other (R175, C8, C10).
+//! An update's deadline counts only the time in which the update can progress.
 
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, Policy, RunNodeGroupSpec},
@@ -18,7 +18,7 @@ use crate::support::{
 
 const PATIENCE: Millis = Millis::from_secs(30);
 
-/// Three of `web` behind a `db`; those of the image `slow` never prove themselves.
+/// Three `web` nodes that depend on `db`. Nodes of the image `slow` never become ready.
 fn shape(image: &str, surge: u32) -> ClusterShape {
     let after = [(group("db"), GateCondition::Ready)].into();
     let mut web = Policy { after, ..policy(surge, 1 - surge) };
@@ -34,16 +34,16 @@ fn shape(image: &str, surge: u32) -> ClusterShape {
 
 fn up() -> World {
     let mut world = World::new(shape("v1", 0), T0);
-    live(&mut world, 40);
+    run_for(&mut world, 40);
     world
 }
 
-fn live(world: &mut World, seconds: usize) {
+fn run_for(world: &mut World, seconds: usize) {
     run(world, seconds, |_, _| Fate::Succeed);
 }
 
 fn gets_through(world: &mut World) {
-    live(world, 90);
+    run_for(world, 90);
     assert_eq!((standing(&world.state, &world.shape).converged, world.reverts), (true, 0));
 }
 
@@ -51,13 +51,13 @@ fn shut(shape: &ClusterShape) -> ClusterShape {
     powered(shape, "db", |power| power.switched(true))
 }
 
-/// R175, C8: neither the time without a driver counts, nor that in which one waits for its first plan.
+/// Nor does the time until a new driver's first plan.
 #[test]
-fn an_update_does_not_fail_while_nobody_drives() {
+fn time_without_a_driver_does_not_count() {
     for (surge, seconds) in [(0, 2), (0, 12), (1, 2), (1, 7)] {
         let mut world = up();
         world.reshape(shape("v2", surge));
-        live(&mut world, seconds);
+        run_for(&mut world, seconds);
         world.advance(PATIENCE);
         world.restart();
         world.advance(PATIENCE);
@@ -65,46 +65,42 @@ fn an_update_does_not_fail_while_nobody_drives() {
     }
 }
 
-/// R175, C10: drivers that die again and again do not keep an update alive that does not come on.
 #[test]
-fn takeovers_give_time_only_so_often() {
+fn takeovers_extend_the_deadline_a_limited_number_of_times() {
     let mut world = up();
     world.reshape(shape("slow", 1));
     for _ in 0..=limits::UPDATE_TAKEOVERS_MAX {
-        live(&mut world, 20);
+        run_for(&mut world, 20);
         assert_eq!(world.reverts, 0);
         world.restart();
     }
-    live(&mut world, 20);
+    run_for(&mut world, 20);
     assert_eq!(world.reverts, 1);
 }
 
-/// R167, R175: the clock stands at a closed gate.
 #[test]
-fn an_update_does_not_fail_at_a_gate() {
+fn time_at_a_closed_gate_does_not_count() {
     for surge in [0, 1] {
         let mut world = up();
         world.reshape(shut(&shape("v2", surge)));
-        live(&mut world, 90);
+        run_for(&mut world, 90);
         world.reshape(shape("v2", surge));
         gets_through(&mut world);
     }
 }
 
-/// R175, C10: a gate that closes behind a new node does not excuse it.
 #[test]
-fn what_runs_is_judged_whatever_the_gates_say() {
+fn deadline_applies_to_a_started_node_despite_a_closed_gate() {
     let mut world = up();
     world.reshape(shape("slow", 1));
-    live(&mut world, 10);
+    run_for(&mut world, 10);
     world.reshape(shut(&world.shape));
-    live(&mut world, 22);
+    run_for(&mut world, 22);
     assert_eq!(world.reverts, 1);
 }
 
-/// R175, C4: the clock stands while an orphan has the place or the name of the next node.
 #[test]
-fn an_update_does_not_fail_for_an_orphan() {
+fn time_blocked_by_an_orphan_does_not_count() {
     for (surge, name, spent) in [(1, "web-3", false), (0, "web-3", false), (1, "web-2", true)] {
         let mut world = up();
         let mut all = world.inventory();
@@ -114,21 +110,20 @@ fn an_update_does_not_fail_for_an_orphan() {
         all.push(stray);
         world.list(Listing::Complete(all));
         world.reshape(shape("v2", surge));
-        live(&mut world, 90);
+        run_for(&mut world, 90);
         assert!(world.state.rollout(&group("web")).is_some_and(|update| update.deadline.is_none()));
         world.list(Listing::Complete(world.inventory()));
         gets_through(&mut world);
     }
 }
 
-/// Nothing but an update with these facts.
+/// A state that has only an update with these facts.
 fn updating(facts: &str) -> ClusterState {
     fleet(&format!("update web target={} patience=900 {facts}", node_spec("v2").revision()))
 }
 
-/// R175: however late the clock is read.
 #[test]
-fn an_update_comes_up_for_decision_from_its_deadline_on() {
+fn update_is_due_at_any_time_after_its_deadline() {
     for (now, due) in [(899, false), (900, true), (901, true)] {
         let mut state = updating("deadline=+900");
         state.mark_due(at(now));
@@ -137,12 +132,12 @@ fn an_update_comes_up_for_decision_from_its_deadline_on() {
 }
 
 #[test]
-fn takeovers_are_written_down_only_where_there_were_any() {
+fn zero_takeovers_are_not_serialized() {
     for takeovers in [0, 1] {
         let state = updating(&format!("takeovers={takeovers}"));
         assert_eq!(lines(&state).concat().contains("takeovers="), takeovers > 0);
         let update = state.rollout(&group("web")).expect("an update");
-        let written = serde_json::to_string(update).expect("written");
+        let written = serde_json::to_string(update).expect("it serializes");
         assert_eq!(written.contains("respite"), takeovers > 0);
         assert_eq!(serde_json::from_str::<Rollout>(&written).expect("read"), *update);
     }

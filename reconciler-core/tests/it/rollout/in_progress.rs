@@ -1,6 +1,6 @@
-//! An update that is under way, state by state: its clock, its gates, and how its old nodes are treated (R167, R175, C10).
+//! An update in progress: its deadline, its gates and the policy of its old nodes.
 //!
-//! What a plan and an outlook say of such states stands in `midway_told`.
+//! See `in_progress_plan` for plans and outlooks of these states.
 
 use StageName::{Destroyed, Dormant, EndpointKnown, New};
 use reconciler_core::{
@@ -14,7 +14,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use super::budget::{beside, policy, rung, web};
+use super::budget::{beside, policy, rule, web};
 use crate::{
     probes::results::{answered, probed},
     support::{
@@ -36,7 +36,7 @@ pub(crate) fn hold(code: HoldCode) -> Hold {
     Hold { code, text: Redacted::new("a reason"), since: T0 }
 }
 
-/// The state after `change` of the update of `web`.
+/// Folds `change` into the update of `web`.
 pub(crate) fn changed(mut state: ClusterState, change: RolloutChange) -> ClusterState {
     assert_eq!(state.fold(Fact::Rollout { group: group("web"), change }, T0), Verdict::Applied);
     state
@@ -51,7 +51,7 @@ const fn progress(done: u32) -> RolloutChange {
     RolloutChange::Progress { done, patience: PATIENCE }
 }
 
-/// These records under an update of `web` that began at `T0`.
+/// A state of these records with an update of `web` that began at `T0`.
 pub(crate) fn updating(
     records: impl IntoIterator<Item = NodeRecord>,
     to: &ClusterShape,
@@ -81,7 +81,7 @@ fn waiting(condition: GateCondition, count: u32, image: &str, then: &Policy) -> 
         .expect("a shape")
 }
 
-/// `count` of `web` that wait for one `db` to be ready, all of `image`.
+/// `count` nodes of `web` that wait for one `db` node to be ready, all of `image`.
 pub(crate) fn behind(count: u32, image: &str, then: &Policy) -> ClusterShape {
     waiting(GateCondition::Ready, count, image, then)
 }
@@ -90,9 +90,8 @@ fn decided(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Vec<Ro
     reconcile(state, shape, now).rollouts.into_iter().map(|(_, change)| change).collect()
 }
 
-/// R175: progress winds the clock up, and a closed gate stops it in the same pass; a paused one is not running.
 #[test]
-fn progress_behind_a_closed_gate_leaves_the_clock_standing() {
+fn progress_behind_a_closed_gate_resets_and_suspends_the_deadline() {
     let [old, new] = ["v1", "v2"].map(|image| behind(2, image, &policy(0, 1)));
     let records = [node(&new, "web-0", Dormant), node(&old, "web-1", Dormant)];
     let state = changed(updating(records, &new), progress(0));
@@ -100,18 +99,16 @@ fn progress_behind_a_closed_gate_leaves_the_clock_standing() {
     assert_eq!(decided(&paused(state), &new, T0), [progress(1)]);
 }
 
-/// R172, R175: a closed gate does not excuse a new node that has yet to pass its liveness probe.
 #[test]
-fn the_clock_runs_while_liveness_is_owed() {
+fn deadline_runs_while_a_new_node_has_not_passed_liveness() {
     let new = behind(1, "v2", &probed(&[ProbeKind::Liveness]));
     assert_eq!(decided(&updating([node(&new, "web-0", Dormant)], &new), &new, T0), []);
 }
 
-/// R172, R175: at a closed gate the clock stands once the candidate was observed and has passed every probe.
 #[test]
-fn the_clock_runs_until_a_candidate_has_proved_itself() {
+fn deadline_runs_until_a_gated_candidate_passes_all_checks() {
     let asked = [ProbeKind::Liveness];
-    for (kinds, now, stands) in
+    for (kinds, now, current) in
         [(&asked[..], 5_000, false), (&[], 4_999, false), (&[], 5_000, true)]
     {
         let mut then = Policy { probes: probed(kinds).probes, ..policy(1, 0) };
@@ -119,13 +116,13 @@ fn the_clock_runs_until_a_candidate_has_proved_itself() {
         let [old, new] = ["v1", "v2"].map(|image| behind(1, image, &then));
         let both = beside(node(&old, "web-0", Dormant), &new, 2, stage(Dormant));
         let clock = decided(&updating([both], &new), &new, at(now));
-        assert_eq!(clock, stands.then_some(RolloutChange::Wait).as_slice(), "{kinds:?} {now}");
+        assert_eq!(clock, current.then_some(RolloutChange::Wait).as_slice(), "{kinds:?} {now}");
     }
 }
 
-/// R175, C4: surge is room for a candidate alone, and a name is needed only by who has no lease yet.
+/// Surge room is for candidates only, and only a node without a lease needs its name.
 #[test]
-fn an_orphan_stops_the_clock_only_where_it_is_in_the_way() {
+fn orphan_suspends_the_deadline_only_if_it_blocks_the_update() {
     let [old, new] = ["v1", "v2"].map(|image| web(1, 2, image, &policy(2, 0)));
     let rows = [
         (&old, [Dormant, Dormant], "web-5", false, false),
@@ -133,7 +130,7 @@ fn an_orphan_stops_the_clock_only_where_it_is_in_the_way() {
         (&new, [New, New], "web-0", true, true),
         (&new, [Dormant, New], "web-0", true, false),
     ];
-    for (shape, stages, name, spent, stands) in rows {
+    for (shape, stages, name, spent, current) in rows {
         let records = [node(shape, "web-0", stages[0]), node(shape, "web-1", stages[1])];
         let mut stray = owned(name, record(shape, "web-9").attempt, "l-9");
         stray.site.spent = spent;
@@ -150,13 +147,12 @@ fn an_orphan_stops_the_clock_only_where_it_is_in_the_way() {
         };
         assert_eq!(state.fold(fact, at(1)), Verdict::Applied);
         let clock = decided(&state, &new, at(1));
-        assert_eq!(clock, stands.then_some(RolloutChange::Wait).as_slice(), "{stages:?} {name}");
+        assert_eq!(clock, current.then_some(RolloutChange::Wait).as_slice(), "{stages:?} {name}");
     }
 }
 
-/// R175: an update that runs out of time says whether readiness or liveness was lacking.
 #[test]
-fn a_late_update_says_what_did_not_come() {
+fn timed_out_update_says_whether_readiness_or_liveness_was_missing() {
     let new = web(2, 1, "v2", &probed(&[ProbeKind::Liveness]));
     for (name, why) in [(Dormant, "pass its liveness probe in time"), (New, "became ready in time")]
     {
@@ -166,30 +162,27 @@ fn a_late_update_says_what_did_not_come() {
     }
 }
 
-/// With no old node left and none to start, an update does not last for a job that its group waits for.
 #[test]
-fn the_update_of_a_group_that_rests_ends_before_its_job() {
+fn update_of_a_stopped_group_does_not_wait_for_its_job() {
     let new = waiting(GateCondition::Completed, 1, "v2", &policy(0, 1));
     let off = powered(&new, "web", |power| power.switched(true));
     let state = updating([node(&off, "db-0", Dormant), node(&off, "web-0", New)], &off);
     assert_eq!(decided(&state, &off, T0), [RolloutChange::End]);
 }
 
-/// R167: a revision that has served, in this update or before a failed one, starts beside any that it waits for.
 #[test]
-fn a_revision_that_has_served_waits_for_no_other_update() {
+fn revision_that_has_served_does_not_wait_for_other_updates() {
     let [old, new] = ["v1", "v2"].map(|image| behind(1, image, &policy(0, 1)));
     for (reverts, done, starts) in [(false, 0, false), (false, 1, true), (true, 0, true)] {
         let state = state([node(&old, "db-0", Dormant), node(&new, "web-0", EndpointKnown)]);
         let state = changed(changed(state, begin(&new, reverts)), progress(done));
-        let why = rung(&reconcile(&state, &new, T0), "web-0");
+        let why = rule(&reconcile(&state, &new, T0), "web-0");
         assert_eq!(why == Rule::Step(CommandKind::StartBootstrap.into()), starts, "{why:?}");
     }
 }
 
-/// From before an update is noted until it is over, all of its slots are asked when a gate opens; at no other time.
 #[test]
-fn a_gate_that_opens_calls_every_slot_of_an_update() {
+fn opening_gate_requeues_all_slots_only_during_an_update() {
     let [old, new] = ["v1", "v2"].map(|image| behind(2, image, &policy(0, 1)));
     for (shape, noted, called) in [(&old, false, 2), (&new, true, 2), (&new, false, 0)] {
         let [shut, open] = [New, Dormant].map(|db| {
@@ -208,7 +201,7 @@ fn a_gate_that_opens_calls_every_slot_of_an_update() {
 }
 
 /// The policy that the only node gets next.
-fn treatment(state: &ClusterState, shape: &ClusterShape) -> Policy {
+fn next_policy(state: &ClusterState, shape: &ClusterShape) -> Policy {
     let plan = reconcile(state, shape, T0);
     let [(_, Transition::Retune(spec) | Transition::Restart(spec))] = &plan.transitions[..] else {
         panic!("{plan:?}")
@@ -216,33 +209,30 @@ fn treatment(state: &ClusterState, shape: &ClusterShape) -> Policy {
     Policy::clone(&spec.policy)
 }
 
-/// C10: whether it serves on or comes back, an old node takes over all of a new policy but the probes.
 #[test]
-fn an_old_node_keeps_its_own_probes() {
+fn old_node_takes_the_new_policy_but_keeps_its_probes() {
     let own = probed(&[ProbeKind::Liveness]);
     let wanted = Policy { settle: Millis::new(7), ..probed(&[ProbeKind::Readiness]) };
     let (old, new) = (web(1, 1, "v1", &own), web(2, 1, "v2", &wanted));
     let mixed = Policy { probes: own.probes, ..wanted };
     for name in [Dormant, Destroyed] {
         let state = paused(updating([node(&old, "web-0", name)], &new));
-        assert_eq!(treatment(&state, &new), mixed, "{name:?}");
+        assert_eq!(next_policy(&state, &new), mixed, "{name:?}");
     }
 }
 
-/// C9, C10: an old node is rid of the probe that holds its group, and gets none of the new revision for it.
 #[test]
-fn a_withdrawn_probe_is_all_that_an_old_node_changes() {
+fn old_node_drops_a_removed_probe_and_gains_no_new_one() {
     let old = web(1, 1, "v1", &probed(&[ProbeKind::Liveness]));
     let failing = NodeRecord::clone(&of(&answered(&old, "ppfff"), "web-0"));
     let state =
         ClusterState::restore([failing], [(group("web"), hold(HoldCode::MassUnhealthy))], T0);
     let new = web(2, 1, "v2", &probed(&[ProbeKind::Readiness]));
-    assert_eq!(treatment(&state, &new), probed(&[]));
+    assert_eq!(next_policy(&state, &new), probed(&[]));
 }
 
-/// R167, R169: an old node begins anew where a gate or what has its name keeps its update from replacing it.
 #[test]
-fn what_an_update_cannot_replace_begins_anew() {
+fn old_node_restarts_if_the_update_cannot_replace_it() {
     let [old, new] = ["v1", "v2"].map(|image| behind(1, image, &policy(1, 0)));
     for (db, occupied) in [(&old, false), (&new, true)] {
         let mut state = updating([node(db, "db-0", Dormant), node(&old, "web-0", Dormant)], &new);
@@ -254,8 +244,8 @@ fn what_an_update_cannot_replace_begins_anew() {
         let (provider, asked_at) = (provider(), at(1));
         let fact = Fact::Listed { provider, listing, asked_at, grace: GRACE, fence: FENCE };
         let _verdict = state.fold(fact, at(1));
-        let anew = powered(&new, "web", |power| power.restarted_slot(0));
+        let restarted = powered(&new, "web", |power| power.restarted_slot(0));
         let stops = Rule::Step(CommandKind::CancelBootstrap.into());
-        assert_eq!(rung(&reconcile(&state, &anew, at(1)), "web-0"), stops, "{occupied}");
+        assert_eq!(rule(&reconcile(&state, &restarted, at(1)), "web-0"), stops, "{occupied}");
     }
 }

@@ -1,4 +1,4 @@
-//! What a plan and an outlook say of an update that is under way (R170, P3, P7).
+//! Plans and outlooks of an update in progress.
 
 use std::collections::BTreeSet;
 
@@ -23,9 +23,8 @@ use crate::{
     support::builders::{T0, command_of, powered, slot, stage, state, with},
 };
 
-/// P3: under a pause a node is replaced only by a candidate that is still there.
 #[test]
-fn a_paused_update_replaces_nothing_by_a_candidate_that_is_gone() {
+fn paused_update_plans_no_replacement_by_a_destroyed_candidate() {
     let [old, new] = ["v1", "v2"].map(|image| web(1, 1, image, &policy(1, 0)));
     for (name, changes) in [(BootstrapRunning, 1), (Destroyed, 0)] {
         let both = beside(node(&old, "web-0", Dormant), &new, 2, stage(name));
@@ -34,9 +33,8 @@ fn a_paused_update_replaces_nothing_by_a_candidate_that_is_gone() {
     }
 }
 
-/// P3: a plan says that it ends a pause where there is one, and only there.
 #[test]
-fn a_third_revision_ends_a_pause() {
+fn plan_says_when_a_third_revision_ends_a_pause() {
     let [old, new, third] = ["v1", "v2", "v3"].map(|image| web(1, 1, image, &policy(0, 1)));
     let why = |state: &ClusterState| plan_of(state, &third, Scope::All, T0).changes[0].why;
     let state = updating([node(&old, "web-0", Dormant)], &new);
@@ -44,32 +42,30 @@ fn a_third_revision_ends_a_pause() {
     assert_eq!(why(&paused(state)), "configuration changed, which ends the pause");
 }
 
-/// R170: of several nodes it is said how they give way.
 #[test]
-fn an_impact_names_its_mode() {
+fn impact_names_the_update_mode() {
     for (mode, how) in [
         (UpdateMode::Rolling, "nodes in a rolling update"),
         (UpdateMode::Recreate, "nodes all at once"),
     ] {
-        let way = update(|update| update.mode = mode);
-        let state = state(nodes(&[Dormant; 2], "v1", &way));
-        let said = plan_of(&state, &web(2, 2, "v2", &way), Scope::All, T0).impacts[0].summary();
-        assert!(said.starts_with(&format!("replaces 2 {how}:")), "{said}");
+        let strategy = update(|update| update.mode = mode);
+        let state = state(nodes(&[Dormant; 2], "v1", &strategy));
+        let shown =
+            plan_of(&state, &web(2, 2, "v2", &strategy), Scope::All, T0).impacts[0].summary();
+        assert!(shown.starts_with(&format!("replaces 2 {how}:")), "{shown}");
     }
 }
 
-/// R170: a slot that waits at a gate before and after is not replaced, whichever revision it waits with.
 #[test]
-fn who_only_waits_on_is_not_replaced() {
+fn slot_that_stays_gated_is_not_counted_as_replaced() {
     let [old, new] = ["v1", "v2"].map(|image| behind(1, image, &policy(0, 1)));
     let shut = powered(&new, "db", |power| power.switched(true));
     let plan = plan_of(&state([node(&old, "web-0", New)]), &shut, Scope::All, T0);
     assert_eq!((plan.blocked.len(), plan.impacts), (1, vec![]));
 }
 
-/// R170: a node that is held at its revision takes nothing off those that are replaced.
 #[test]
-fn who_is_replaced_beside_a_held_node_counts() {
+fn held_node_does_not_reduce_the_replacement_count() {
     let mut records = nodes(&[BootstrapRunning; 2], "v1", &policy(0, 1));
     records[0].hold = Some(Box::new(hold(HoldCode::Unrecognised)));
     let both = BTreeSet::from(["web-0", "web-1"].map(slot));
@@ -77,9 +73,8 @@ fn who_is_replaced_beside_a_held_node_counts() {
     assert_eq!((plan.blocked.len(), plan.impacts[0].replaced), (1, 1));
 }
 
-/// P3: in a plan an old node passes its own probes, also where the target declares none.
 #[test]
-fn a_plan_answers_the_probes_of_an_old_node() {
+fn plan_assumes_that_an_old_node_passes_its_own_probes() {
     let old = web(1, 1, "v1", &probed(&ProbeKind::ALL));
     let new = web(2, 1, "v2", &probed(&[]));
     let state = paused(updating([node(&old, "web-0", EndpointKnown)], &new));
@@ -88,9 +83,8 @@ fn a_plan_answers_the_probes_of_an_old_node() {
     assert_eq!(steps, [CommandKind::StartBootstrap, CommandKind::BootstrapConvergenceObserved]);
 }
 
-/// P7: a slot whose node moves is told by that, though its candidate waits for a person.
 #[test]
-fn a_held_candidate_does_not_speak_for_a_node_that_moves() {
+fn held_candidate_does_not_make_a_progressing_slot_stuck() {
     let [old, new] = ["v1", "v2"].map(|image| web(1, 1, image, &policy(1, 0)));
     let mut both = beside(node(&old, "web-0", Failed), &new, 2, stage(New));
     both.second.as_mut().expect("a candidate").record.hold =
@@ -101,9 +95,9 @@ fn a_held_candidate_does_not_speak_for_a_node_that_moves() {
     assert_eq!(whys, [Why::Rung(Rule::BeginDelete(DeleteReason::Failed))]);
 }
 
-/// P7, R172: liveness is awaited of new nodes that are not held; once the update has stalled, no time ends that wait.
+/// Held nodes are left out. Once the update has stalled, the wait has no deadline.
 #[test]
-fn an_outlook_names_whose_liveness_is_awaited() {
+fn outlook_names_the_nodes_whose_liveness_is_awaited() {
     let [old, new] = ["v1", "v2"].map(|image| web(1, 3, image, &probed(&[ProbeKind::Liveness])));
     let awaited = |state: &ClusterState| {
         let rows = outlook(state, &new, &reconcile(state, &new, T0), T0).outstanding.into_iter();
@@ -120,9 +114,8 @@ fn an_outlook_names_whose_liveness_is_awaited() {
     assert_eq!(awaited(&changed(state, fails)), [(Some(slot("web-0")), 1, WaitsFor::Person)]);
 }
 
-/// R80, R81: a plan has the spec of every revision that it touches, and reads back whatever its length and its kinds.
 #[test]
-fn a_plan_of_many_revisions_shows_each_and_reads_back() {
+fn plan_includes_the_spec_of_every_revision_and_round_trips() {
     let rolling = policy(0, 1);
     let old = |n| node(&web(1, 40, &format!("old-{n}"), &rolling), &format!("web-{n}"), Dormant);
     let plan = plan_of(&state((0..40).map(old)), &web(2, 40, "v2", &rolling), Scope::All, T0);
@@ -130,9 +123,8 @@ fn a_plan_of_many_revisions_shows_each_and_reads_back() {
     assert_eq!(StoredPlan::read(&plan.canonical(), plan.hash).map(|it| it.steps), Ok(plan.steps));
 }
 
-/// R81: also of one that a single step is about.
 #[test]
-fn a_plan_shows_the_revision_of_a_single_step() {
+fn plan_includes_the_revision_of_a_single_step() {
     let old = nodes(&[StageName::EndpointKnown; 1], "v1", &policy(0, 1));
     let other = node(&web(1, 2, "v2", &policy(0, 1)), "web-1", StageName::EndpointKnown);
     let none = web(2, 0, "v2", &policy(0, 1));
@@ -140,9 +132,9 @@ fn a_plan_shows_the_revision_of_a_single_step() {
     assert_eq!((plan.steps.len(), plan.specs.len()), (2, 2));
 }
 
-/// R138: a node that is switched on again behind its pre-stop hook ends its stop and starts; drained, it would not serve.
+/// The workload has drained and would not serve, so it is stopped and started again.
 #[test]
-fn a_stop_that_is_called_off_behind_its_hook_is_finished() {
+fn stop_cancelled_after_its_pre_stop_hook_still_finishes() {
     let shape = web(1, 1, "v1", &policy(0, 1));
     for name in [BootstrapRunning, StageName::HandedOff, Dormant] {
         let mut record = node(&shape, "web-0", name);

@@ -1,4 +1,4 @@
-//! Liveness is a gate of every update, with a candidate or without (R172, C9, C10).
+//! Every update waits for liveness, with or without surge.
 
 use reconciler_core::{
     desired::{Policy, ProbeKind, UpdateMode},
@@ -23,12 +23,12 @@ use crate::{
     },
 };
 
-/// In place, beside, and all at once.
-pub(crate) fn ways() -> [Policy; 3] {
+/// Policies that update in place, with surge, and all at once.
+pub(crate) fn strategies() -> [Policy; 3] {
     [policy(0, 1), policy(1, 0), with(|update| update.mode = UpdateMode::Recreate)]
 }
 
-/// Two nodes of `v1` that are stable.
+/// Two stable nodes of `v1`.
 pub(crate) fn up(policy: &Policy) -> World {
     let mut world = World::new(web(1, 2, "v1", policy), T0);
     run(&mut world, 40, |_, _| Fate::Succeed);
@@ -37,13 +37,13 @@ pub(crate) fn up(policy: &Policy) -> World {
     world
 }
 
-/// True if the run has converged at `image`.
+/// Whether the run has converged at `image`.
 pub(crate) fn serves(world: &World, image: &str) -> bool {
     let all = records(&world.state).iter().all(|record| *record.spec == node_spec(image));
     all && standing(&world.state, &world.shape).converged
 }
 
-fn asked(policy: &Policy) -> Policy {
+fn with_liveness(policy: &Policy) -> Policy {
     Policy { probes: probed(&[ProbeKind::Liveness]).probes, ..policy.clone() }
 }
 
@@ -51,8 +51,8 @@ fn held(world: &World) -> Option<HoldCode> {
     world.state.group(&group("web"))?.hold().map(|hold| hold.code)
 }
 
-/// So many seconds in which every node that is ready gives `answer`.
-fn live(world: &mut World, seconds: usize, answer: &ProbeAnswer) {
+/// Runs for `seconds`, with every ready node giving `answer`.
+fn run_for(world: &mut World, seconds: usize, answer: &ProbeAnswer) {
     for _ in 0..seconds {
         run(world, 1, |_, _| Fate::Succeed);
         let all = records(&world.state);
@@ -68,59 +68,59 @@ fn live(world: &mut World, seconds: usize, answer: &ProbeAnswer) {
 }
 
 #[test]
-fn an_update_neither_goes_on_nor_ends_before_liveness_passed() {
-    for way in ways() {
-        let mut world = up(&way);
-        world.reshape(web(2, 2, "v2", &asked(&way)));
+fn update_waits_for_liveness() {
+    for strategy in strategies() {
+        let mut world = up(&strategy);
+        world.reshape(web(2, 2, "v2", &with_liveness(&strategy)));
         assert_eq!(plan_of(&world.state, &world.shape, Scope::All, world.now).blocked, []);
-        live(&mut world, 60, &unknown());
+        run_for(&mut world, 60, &unknown());
         let second = world.log.iter().any(|(at, ..)| *at == slot("web-1"));
-        assert_eq!(second, way.update.mode == UpdateMode::Recreate);
+        assert_eq!(second, strategy.update.mode == UpdateMode::Recreate);
         assert!(!standing(&world.state, &world.shape).converged);
-        live(&mut world, 60, &ProbeAnswer::Passed);
+        run_for(&mut world, 60, &ProbeAnswer::Passed);
         assert!(serves(&world, "v2") && world.state.rollouts().next().is_none());
     }
 }
 
-/// At once where the probe fails, and at the deadline where it says nothing.
+/// This happens at once if the probe fails, and at the deadline if it gives no verdict.
 #[test]
-fn a_revision_that_never_passes_liveness_is_taken_back() {
-    for way in ways() {
+fn revision_that_never_passes_liveness_is_rolled_back() {
+    for strategy in strategies() {
         for (answer, seconds) in [(failed(), 60), (unknown(), 400)] {
-            let mut world = up(&way);
-            world.reshape(web(2, 2, "v2", &asked(&way)));
-            live(&mut world, seconds, &answer);
-            assert_eq!((world.reverts, held(&world)), (1, None), "{answer:?} {way:?}");
+            let mut world = up(&strategy);
+            world.reshape(web(2, 2, "v2", &with_liveness(&strategy)));
+            run_for(&mut world, seconds, &answer);
+            assert_eq!((world.reverts, held(&world)), (1, None), "{answer:?} {strategy:?}");
             assert!(serves(&world, "v1"));
         }
     }
 }
 
 #[test]
-fn a_node_that_had_passed_liveness_does_not_fail_its_update() {
-    let way = asked(&policy(0, 1));
+fn liveness_failure_after_a_pass_does_not_fail_the_update() {
+    let strategy = with_liveness(&policy(0, 1));
     let mut world = up(&policy(0, 1));
-    world.reshape(web(2, 2, "v2", &way));
-    live(&mut world, 60, &unknown());
-    live(&mut world, 2, &ProbeAnswer::Passed);
-    live(&mut world, 3, &failed());
-    live(&mut world, 60, &ProbeAnswer::Passed);
+    world.reshape(web(2, 2, "v2", &strategy));
+    run_for(&mut world, 60, &unknown());
+    run_for(&mut world, 2, &ProbeAnswer::Passed);
+    run_for(&mut world, 3, &failed());
+    run_for(&mut world, 60, &ProbeAnswer::Passed);
     assert!(serves(&world, "v2"));
     assert_eq!(records(&world.state)[0].revived.len(), 1);
 }
 
 #[test]
-fn a_probe_holds_its_group_only_while_it_is_declared() {
+fn probe_holds_its_group_only_while_declared() {
     let plain = policy(0, 1);
     for image in ["v1", "v2"] {
-        let mut world = up(&asked(&plain));
-        live(&mut world, 10, &failed());
-        world.reshape(web(2, 2, image, &asked(&plain)));
-        live(&mut world, 10, &failed());
+        let mut world = up(&with_liveness(&plain));
+        run_for(&mut world, 10, &failed());
+        world.reshape(web(2, 2, image, &with_liveness(&plain)));
+        run_for(&mut world, 10, &failed());
         assert_eq!(held(&world), Some(HoldCode::MassUnhealthy));
         world.reshape(web(3, 2, image, &plain));
         assert_eq!(plan_of(&world.state, &world.shape, Scope::All, world.now).blocked, []);
-        live(&mut world, 60, &failed());
+        run_for(&mut world, 60, &failed());
         assert!(serves(&world, image));
     }
 }

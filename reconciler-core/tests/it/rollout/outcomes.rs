@@ -1,6 +1,6 @@
-//! Whole updates on a world: how they come on, fail, are held, paused and taken back (R171, R174, R175, D4, C10).
+//! Whole updates in a simulated world: progress, failure, holds, pauses and rollbacks.
 //!
-//! Who gives way within them stands in `rollout`.
+//! See `budget` for the choice of nodes to replace.
 
 use proptest::{prelude::*, test_runner::Config};
 use reconciler_core::{
@@ -15,8 +15,8 @@ use reconciler_core::{
 };
 
 use super::{
-    budget::{policy, rung, web, with},
-    liveness::{serves, up, ways},
+    budget::{policy, rule, web, with},
+    liveness::{serves, strategies, up},
 };
 use crate::{
     plan::steps::plan_of,
@@ -27,9 +27,8 @@ use crate::{
     },
 };
 
-/// A failed candidate backs off and begins again beside; its ordinals rise, and no lease is left.
 #[test]
-fn a_failed_candidate_begins_again_beside() {
+fn failed_candidate_is_retried_without_leaking_leases() {
     let policy = policy(1, 0);
     let mut world = World::new(web(1, 1, "v1", &policy), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
@@ -42,10 +41,10 @@ fn a_failed_candidate_begins_again_beside() {
     run(&mut world, 30, |_, _| Fate::Succeed);
     let record = world.state.record(&slot("web-0")).expect("a record").clone();
     assert_eq!((record.attempt.ordinal.get(), record.second.is_none()), (3, true));
-    assert_eq!(world.things.len(), 1);
+    assert_eq!(world.resources.len(), 1);
 }
 
-/// What `fate` says of each effect, and a second for each round.
+/// Runs `rounds` rounds of one second each. `fate` decides the result of each effect.
 pub(crate) fn run(world: &mut World, rounds: usize, fate: impl Fn(u64, ActionKind) -> Fate) {
     for _ in 0..rounds {
         let _plan = world.pass();
@@ -66,13 +65,12 @@ fn begun(world: &World) -> Option<(bool, bool, u32)> {
     Some((rollout.prior.is_some(), rollout.reverts, rollout.done))
 }
 
-/// R175: an update begins with what served, moves with each node that is ready, and is over at the end.
 #[test]
-fn an_update_is_kept_from_its_beginning_to_its_end() {
+fn update_is_tracked_from_start_to_finish() {
     let policy = policy(0, 1);
     let mut world = World::new(web(1, 2, "v1", &policy), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
-    assert_eq!(begun(&world), None, "the first nodes are no update");
+    assert_eq!(begun(&world), None, "the initial creation is not an update");
     world.reshape(web(2, 2, "v2", &policy));
     run(&mut world, 1, |_, _| Fate::Succeed);
     assert_eq!(begun(&world), Some((true, false, 0)));
@@ -83,9 +81,8 @@ fn an_update_is_kept_from_its_beginning_to_its_end() {
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// C10, D4: a new revision that never comes up is taken back; nothing that served was lost beyond the budget.
 #[test]
-fn an_update_that_fails_goes_back() {
+fn failed_update_rolls_back_within_its_budget() {
     for (surge, unavailable) in [(0, 1), (1, 0)] {
         let policy = policy(surge, unavailable);
         let mut world = World::new(web(1, 3, "v1", &policy), T0);
@@ -110,31 +107,30 @@ fn an_update_that_fails_goes_back() {
     }
 }
 
-/// C10: the way back is not taken back itself; it holds the group and names the way out.
 #[test]
-fn never_a_revert_of_a_revert() {
+fn failed_rollback_holds_the_group() {
     let policy = with(|update| update.progress_deadline = Millis::from_secs(60));
     let mut world = World::new(web(1, 2, "v1", &policy), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
     world.reshape(web(2, 2, "v2", &policy));
-    // From now on nothing starts any more, whatever its revision.
+    // From now on every start fails, at any revision.
     run(&mut world, 300, |n, kind| refuse(n > 1 && kind == CommandKind::StartBootstrap));
     assert_eq!(world.reverts, 1);
     let hold = world.state.group(&group("web")).and_then(|g| g.hold().cloned()).expect("a hold");
     assert_eq!(hold.code, HoldCode::RestoredHealthFailed);
     assert!(hold.text.to_string().contains("it was already a rollback"), "{}", hold.text);
-    // Going down is planned to its end, though the group is held.
+    // A teardown is planned in full although the group is held.
     let down = plan_of(&world.state, &world.shape.emptied(), Scope::All, world.now);
     assert!(down.changes.iter().all(|change| change.kind == ChangeKind::Destroy), "{down:?}");
-    // A newer shape lifts it: what stalled is not wanted any more.
+    // A newer shape lifts the hold, because the stalled revision is no longer desired.
     world.reshape(web(9, 2, "v3", &policy));
     run(&mut world, 60, |_, _| Fate::Succeed);
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// D4: by policy a failed update is held where it stands; a release gives it its time again.
+/// A release restarts the deadline.
 #[test]
-fn a_failed_update_may_be_held_instead() {
+fn failure_policy_can_hold_instead_of_rolling_back() {
     let policy = with(|update| {
         update.on_failure = OnFailure::Hold;
         update.progress_deadline = Millis::from_secs(60);
@@ -158,9 +154,8 @@ fn a_failed_update_may_be_held_instead() {
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// A paused update lets no serving node give way, and no deadline runs; resumed, it goes on.
 #[test]
-fn a_paused_update_waits_and_does_not_fail() {
+fn paused_update_replaces_nothing_and_does_not_time_out() {
     let policy = policy(0, 1);
     let mut world = World::new(web(1, 3, "v1", &policy), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
@@ -175,7 +170,7 @@ fn a_paused_update_waits_and_does_not_fail() {
     paused(&mut world, true);
     run(&mut world, 500, |_, _| Fate::Succeed);
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert_eq!((rung(&plan, "web-2"), plan.is_empty()), (Rule::UpdatePaused, true));
+    assert_eq!((rule(&plan, "web-2"), plan.is_empty()), (Rule::UpdatePaused, true));
     let ready = world.state.group(&group("web")).map(|g| g.ready());
     assert_eq!((ready, world.reverts), (Some(3), 0));
     paused(&mut world, false);
@@ -183,9 +178,8 @@ fn a_paused_update_waits_and_does_not_fail() {
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// What a newer shape finds half done never served: the way back leads to what did.
 #[test]
-fn the_prior_revision_is_the_one_that_served() {
+fn rollback_target_skips_a_half_finished_revision() {
     let policy = policy(0, 1);
     let mut world = World::new(web(1, 3, "v1", &policy), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
@@ -196,7 +190,7 @@ fn the_prior_revision_is_the_one_that_served() {
     run(&mut world, 1, |_, _| Fate::Succeed);
     let rollout = world.state.rollout(&group("web")).expect("an update").clone();
     assert_eq!(rollout.prior.map(|prior| prior.revision), Some(first));
-    // Going back by hand is a way back as well.
+    // Declaring the old revision by hand also counts as a rollback.
     world.reshape(web(4, 3, "v1", &policy));
     let plan = reconcile(&world.state, &world.shape, world.now);
     let reverts = |(_, change): &(_, RolloutChange)| {
@@ -208,10 +202,9 @@ fn the_prior_revision_is_the_one_that_served() {
 proptest! {
     #![proptest_config(Config { cases: 32, failure_persistence: None, ..Config::default() })]
 
-    /// R170: in a world without faults no update takes more away or adds more than its budget, whatever the order
-    /// in which effects end, and whatever else is declared meanwhile.
+    /// This holds in a fault-free world for any completion order and any shapes declared meanwhile.
     #[test]
-    fn an_update_stays_within_its_budget(
+    fn update_stays_within_its_budget(
         count in 1_u32..7,
         nth in 0_usize..5,
         images in prop::collection::vec(0_usize..3, 1..4),
@@ -238,7 +231,7 @@ proptest! {
             let seen = world.state.group(&group("web")).expect("a group");
             prop_assert!(seen.ready() >= least, "{} ready of at least {}", seen.ready(), least);
             prop_assert!(seen.owning() <= most, "{} owned of at most {}", seen.owning(), most);
-            prop_assert!(world.things.len() <= most as usize);
+            prop_assert!(world.resources.len() <= most as usize);
         }
         for _ in 0..600 {
             if standing(&world.state, &world.shape).converged {
@@ -251,7 +244,7 @@ proptest! {
     }
 }
 
-/// A `web` beside what serves, behind a `db` that is on or off.
+/// A `web` group with surge that depends on a running or stopped `db`.
 fn behind(generation: u64, image: &str, off: bool) -> ClusterShape {
     let after = [(group("db"), GateCondition::Ready)].into();
     let web = Policy { after, ..policy(1, 0) };
@@ -264,9 +257,8 @@ fn behind(generation: u64, image: &str, off: bool) -> ClusterShape {
     powered(&shape.expect("a shape"), "db", |power| power.switched(off))
 }
 
-/// R167, D10: a candidate that waits at a closed gate goes on when it opens.
 #[test]
-fn a_candidate_behind_a_gate_goes_on_when_it_opens() {
+fn gated_candidate_continues_when_the_gate_opens() {
     let mut world = World::new(behind(1, "v1", false), T0);
     run(&mut world, 40, |_, _| Fate::Succeed);
     world.reshape(behind(3, "v1", true));
@@ -284,17 +276,18 @@ fn a_candidate_behind_a_gate_goes_on_when_it_opens() {
     );
 }
 
-/// D4: a stop takes no proof away from a revision, and gives none to one that was never ready.
 #[test]
-fn what_served_until_it_was_stopped_is_gone_back_to() {
-    for (way, settle) in ways().iter().flat_map(|way| [(way, 1), (way, 50)]) {
-        let way = Policy { settle: Millis::from_secs(settle), ..way.clone() };
-        let mut world = World::new(web(1, 2, "v1", &way), T0);
+fn stopped_revision_is_a_rollback_target_only_if_it_served() {
+    for (strategy, settle) in
+        strategies().iter().flat_map(|strategy| [(strategy, 1), (strategy, 50)])
+    {
+        let strategy = Policy { settle: Millis::from_secs(settle), ..strategy.clone() };
+        let mut world = World::new(web(1, 2, "v1", &strategy), T0);
         run(&mut world, 30, |_, _| Fate::Succeed);
         world.reshape(powered(&world.shape, "web", |power| power.switched(true)));
         run(&mut world, 5, |_, _| Fate::Succeed);
         world.restart();
-        world.reshape(web(3, 2, "v2", &way));
+        world.reshape(web(3, 2, "v2", &strategy));
         for _ in 0..150 {
             let bad = world.reverts == 0;
             run(&mut world, 1, |_, kind| refuse(bad && kind == CommandKind::StartBootstrap));
@@ -303,9 +296,9 @@ fn what_served_until_it_was_stopped_is_gone_back_to() {
     }
 }
 
-/// P3: a pause does not pass on to another revision.
+/// A pause does not carry over to another revision.
 #[test]
-fn a_plan_that_ends_a_pause_says_so() {
+fn plan_says_when_it_ends_a_pause() {
     let of = |image| web(2, 2, image, &policy(0, 1));
     let mut world = up(&policy(0, 1));
     world.reshape(of("v2"));

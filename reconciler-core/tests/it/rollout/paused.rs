@@ -1,5 +1,5 @@
-//! Updates that move nothing, because they are paused or because they stalled: what is asked of the nodes goes on, at
-//! the revision that each has (R175, D4, P6, P7).
+//! Paused and stalled updates. Repairs, stops and restarts continue at each node's current
+//! revision.
 
 use proptest::{prelude::*, test_runner::Config};
 use reconciler_core::{
@@ -16,7 +16,7 @@ use reconciler_core::{
 };
 
 use super::{
-    budget::{policy, rung, web, with},
+    budget::{policy, rule, web, with},
     outcomes::{refuse, run},
 };
 use crate::{
@@ -27,8 +27,8 @@ use crate::{
     },
 };
 
-/// Three nodes in an update that an operator paused: one at a time, the first is of the new revision; where all go
-/// first, all were on their way out.
+/// Three nodes in a paused update. In a rolling update the first has the new revision. With
+/// recreate, all were being deleted.
 fn paused(policy: &Policy) -> World {
     let mut world = World::new(web(1, 3, "v1", policy), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
@@ -41,7 +41,7 @@ fn paused(policy: &Policy) -> World {
     world
 }
 
-/// Three nodes, the first of which cannot become one of the new revision, in an update that is held for it.
+/// Three nodes in an update that is held because the first cannot start the new revision.
 fn stalled() -> World {
     let policy = with(|update| update.on_failure = OnFailure::Hold);
     let mut world = World::new(web(1, 3, "v1", &policy), T0);
@@ -70,7 +70,7 @@ fn ready(world: &World) -> u32 {
     world.state.group(&group("web")).map_or(0, |group| group.ready())
 }
 
-/// The workload of a slot ends before its time.
+/// Makes the workload of a slot exit unexpectedly.
 fn lose(world: &mut World, text: &str) {
     let record = of(&world.state, text);
     let Some(workload) = record.stage.workload().cloned() else { return };
@@ -84,9 +84,8 @@ fn only(changes: &[Change], text: &str) -> Option<(ChangeKind, &'static str)> {
     changes.iter().find(|change| change.slot == slot(text)).map(|change| (change.kind, change.why))
 }
 
-/// R175: what is restarted while its update is paused keeps its lease and its revision, and the plan says so.
 #[test]
-fn a_restart_in_a_pause_moves_nothing() {
+fn restart_in_a_pause_keeps_lease_and_revision() {
     let mut world = paused(&policy(0, 1));
     let (first, before) = (revision(&world, "web-2"), of(&world.state, "web-2").attempt);
     assert_ne!(first, wanted(&world));
@@ -96,21 +95,20 @@ fn a_restart_in_a_pause_moves_nothing() {
     assert_eq!(kind, ChangeKind::Restart);
     assert!(why.contains("at its old revision"), "{why}");
     let blocked: Vec<_> = plan.blocked.iter().map(|(at, _)| at.to_string()).collect();
-    assert_eq!(blocked, ["web-1"], "who begins anew is not held");
+    assert_eq!(blocked, ["web-1"], "a restarting node is not blocked");
     assert!(plan.steps.iter().all(|step| step.attempt == before && step.revision == first));
     world.reshape(shape);
     run(&mut world, 20, |_, _| Fate::Succeed);
     let after = of(&world.state, "web-2");
     assert_eq!((after.attempt, after.revision, after.is_ready()), (before, first, true));
-    assert_eq!(after.round, 1, "it did begin anew");
+    assert_eq!(after.round, 1, "the node restarted");
     pause(&mut world, false);
     run(&mut world, 60, |_, _| Fate::Succeed);
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// R175: what is lost while its update is paused comes back as it was, whatever the mode.
 #[test]
-fn what_is_lost_in_a_pause_comes_back_as_it_was() {
+fn node_lost_in_a_pause_is_repaired_at_its_old_revision() {
     for mode in [UpdateMode::Rolling, UpdateMode::Recreate] {
         let mut world = paused(&with(|update| update.mode = mode));
         let before: Vec<_> =
@@ -128,9 +126,8 @@ fn what_is_lost_in_a_pause_comes_back_as_it_was() {
     }
 }
 
-/// A node that is stopped in a pause rests on its lease; it is replaced when the update goes on.
 #[test]
-fn what_is_stopped_in_a_pause_rests() {
+fn node_stopped_in_a_pause_is_replaced_on_resume() {
     let mut world = paused(&policy(0, 1));
     let before = of(&world.state, "web-2").attempt;
     world.reshape(powered(&world.shape, "web", |power| power.switched_slot(2, true, 3)));
@@ -139,12 +136,11 @@ fn what_is_stopped_in_a_pause_rests() {
     assert_eq!(record.attempt, before);
     assert!(matches!(record.stage, NodeStage::EndpointKnown { .. }), "{:?}", record.stage);
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert_eq!(rung(&plan, "web-2"), Rule::Off);
+    assert_eq!(rule(&plan, "web-2"), Rule::Off);
 }
 
-/// A candidate that fails in a pause does not begin again before the update goes on.
 #[test]
-fn no_candidate_begins_in_a_pause() {
+fn no_candidate_starts_in_a_pause() {
     let policy = policy(1, 0);
     let mut world = World::new(web(1, 2, "v1", &policy), T0);
     run(&mut world, 20, |_, _| Fate::Succeed);
@@ -162,9 +158,8 @@ fn no_candidate_begins_in_a_pause() {
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// A plan over an update that moves nothing replaces nothing, and says who is held for it.
 #[test]
-fn a_plan_over_a_frozen_update_replaces_nothing() {
+fn plan_of_a_frozen_update_replaces_nothing() {
     for world in [paused(&policy(0, 1)), stalled()] {
         let plan = plan_of(&world.state, &world.shape, Scope::All, world.now);
         assert!(plan.impacts.is_empty(), "{:?}", plan.impacts);
@@ -175,22 +170,29 @@ fn a_plan_over_a_frozen_update_replaces_nothing() {
     }
 }
 
-/// D3: what takes nodes away of a group whose update stalled goes on, and so does what is asked of its workloads.
 #[test]
-fn a_stalled_update_bars_only_its_own_revision() {
+fn stalled_update_blocks_only_its_own_revision() {
     let mut world = stalled();
     let first = revision(&world, "web-1");
     let begun = of(&world.state, "web-0").attempt.ordinal;
     world.reshape(powered(&world.shape, "web", |power| power.restarted_slot(1)));
     run(&mut world, 20, |_, _| Fate::Succeed);
-    assert_eq!((of(&world.state, "web-1").round, ready(&world)), (1, 2), "it began anew");
+    assert_eq!((of(&world.state, "web-1").round, ready(&world)), (1, 2), "the node restarted");
     world.reshape(powered(&world.shape, "web", |power| power.switched_slot(1, true, 3)));
     run(&mut world, 20, |_, _| Fate::Succeed);
     assert!(matches!(of(&world.state, "web-1").stage, NodeStage::EndpointKnown { .. }));
     lose(&mut world, "web-2");
     run(&mut world, 20, |_, _| Fate::Succeed);
-    assert_eq!((ready(&world), revision(&world, "web-2")), (1, first), "it came back as it was");
-    assert_eq!(of(&world.state, "web-0").attempt.ordinal, begun, "nothing of it begins");
+    assert_eq!(
+        (ready(&world), revision(&world, "web-2")),
+        (1, first),
+        "the node is repaired at its old revision"
+    );
+    assert_eq!(
+        of(&world.state, "web-0").attempt.ordinal,
+        begun,
+        "no attempt of the stalled revision starts"
+    );
 
     let fewer = world.shape.with_counts(&[(group("web"), 2)].into()).expect("fewer nodes");
     world.reshape(fewer);
@@ -198,9 +200,8 @@ fn a_stalled_update_bars_only_its_own_revision() {
     assert_eq!(world.state.group(&group("web")).map(|group| group.len()), Some(2));
 }
 
-/// More nodes would be of the revision that stalled: they wait for the hold, and a release lets them come.
 #[test]
-fn nothing_new_is_made_of_what_stalled() {
+fn scale_up_waits_for_the_release_of_a_stalled_update() {
     let mut world = stalled();
     let sent = world.log.len();
     let more = world.shape.with_counts(&[(group("web"), 4)].into()).expect("more nodes");
@@ -208,7 +209,7 @@ fn nothing_new_is_made_of_what_stalled() {
     run(&mut world, 20, |_, _| Fate::Succeed);
     assert_eq!(world.log.len(), sent, "{:?}", world.log.get(sent..));
     let plan = reconcile(&world.state, &world.shape, world.now);
-    assert_eq!(rung(&plan, "web-3"), Rule::GroupHeld(HoldCode::UpdateStalled));
+    assert_eq!(rule(&plan, "web-3"), Rule::GroupHeld(HoldCode::UpdateStalled));
     let release = [Fact::ReleasedGroup(group("web")), Fact::ReleasedSlot(slot("web-0"))];
     for fact in release {
         assert_eq!(world.state.fold(fact, world.now), Verdict::Applied);
@@ -217,9 +218,8 @@ fn nothing_new_is_made_of_what_stalled() {
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// A candidate that comes up only after its update stalled does not take over before the hold is released.
 #[test]
-fn no_candidate_takes_over_in_a_stalled_update() {
+fn no_candidate_is_promoted_in_a_stalled_update() {
     let policy = with(|update| {
         update.max_surge = reconciler_core::desired::Amount::Nodes(1);
         update.max_unavailable = reconciler_core::desired::Amount::Nodes(0);
@@ -240,9 +240,8 @@ fn no_candidate_takes_over_in_a_stalled_update() {
 proptest! {
     #![proptest_config(Config { cases: 48, failure_persistence: None, ..Config::default() })]
 
-    /// R175: whatever is lost, restarted, stopped or started in a pause, no slot changes its revision.
     #[test]
-    fn a_pause_moves_no_slot(
+    fn no_slot_changes_revision_in_a_pause(
         recreate in any::<bool>(),
         events in prop::collection::vec((0_u32..3, 0_u8..4, 1_usize..6), 1..12),
     ) {
@@ -277,9 +276,8 @@ proptest! {
     }
 }
 
-/// D2: the end of a stall lets slots move, and the plan goes on with them, also where nothing else falls due.
 #[test]
-fn the_plan_of_a_way_back_sees_beyond_the_stall() {
+fn rollback_plan_continues_past_the_stall() {
     let mut world = stalled();
     world.now = world.now.after(Millis::from_secs(3_600));
     run(&mut world, 20, |_, _| Fate::Succeed);

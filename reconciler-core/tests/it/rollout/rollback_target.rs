@@ -1,4 +1,4 @@
-//! Which revision an update goes back to, where none simply serves as it begins (R130, R171, C10).
+//! The rollback target of an update that begins while no node is ready.
 
 use reconciler_core::{
     desired::{DesiredRunState, GroupKind, Policy, ProbeKind},
@@ -27,7 +27,7 @@ use crate::{
     },
 };
 
-fn live(world: &mut World, seconds: usize) {
+fn run_for(world: &mut World, seconds: usize) {
     run(world, seconds, |_, _| Fate::Succeed);
 }
 
@@ -47,16 +47,16 @@ fn prior(state: &ClusterState) -> Option<RevisionDigest> {
     state.rollout(&group("web")).expect("an update").prior.as_ref().map(|prior| prior.revision)
 }
 
-/// R130, C10: a revision has served at every step of the repair of its last node; the next one does not inherit that.
+/// It counts as having served at every step of the repair. The next revision does not inherit that.
 #[test]
-fn what_served_until_it_died_is_gone_back_to() {
+fn revision_under_repair_is_a_rollback_target() {
     for seconds in 0..10 {
         let shape = web(1, 1, "v1", &policy(0, 1));
         let mut world = World::new(shape.clone(), T0);
         world.state = state([in_stage(&shape, "web-0", stage(StageName::Dormant))]);
         kill(&mut world.state, T0);
-        world.reshape(powered(&shape, "web", DesiredRunState::anew));
-        live(&mut world, seconds);
+        world.reshape(powered(&shape, "web", DesiredRunState::restarted));
+        run_for(&mut world, seconds);
         world.reshape(web(3, 1, "v2", &policy(0, 1)));
         for _ in 0..40 {
             run(&mut world, 1, |_, kind| refuse(kind == CommandKind::StartBootstrap));
@@ -67,9 +67,8 @@ fn what_served_until_it_died_is_gone_back_to() {
     }
 }
 
-/// R130: only a service that was verified has served when it fails.
 #[test]
-fn what_dies_unverified_has_not_served() {
+fn service_that_fails_before_verification_has_not_served() {
     let job = Policy { kind: GroupKind::Job, ..Policy::default() };
     for (policy, name, served) in [
         (Policy::default(), StageName::BootstrapRunning, false),
@@ -86,7 +85,7 @@ fn what_dies_unverified_has_not_served() {
     }
 }
 
-/// Folds what becomes of the update where `image` is declared; says how many changes that was.
+/// Declares `image`, folds the resulting update changes, and returns their number.
 fn declare(state: &mut ClusterState, image: &str) -> usize {
     let changes = reconcile(state, &web(2, 2, image, &policy(0, 1)), T0).rollouts;
     for (group, change) in changes.clone() {
@@ -95,16 +94,15 @@ fn declare(state: &mut ClusterState, image: &str) -> usize {
     changes.len()
 }
 
-/// The update of `before`, over two nodes of these images in one stage.
+/// The update of `before`, with two nodes of these images in one stage.
 fn under(before: &ClusterState, images: [&str; 2], name: StageName) -> ClusterState {
     let node = |(image, slot)| in_stage(&web(1, 2, image, &policy(0, 1)), slot, stage(name));
     let updates = before.rollouts().map(|(group, update)| (group.clone(), update.clone()));
     state(images.into_iter().zip(["web-0", "web-1"]).map(node)).with_rollouts(updates, T0)
 }
 
-/// R171, C10: old nodes that become ready while their update waits give it a way back, once.
 #[test]
-fn what_comes_to_serve_under_an_update_is_gone_back_to() {
+fn old_nodes_that_become_ready_provide_a_rollback_target() {
     let mut rising = under(&state([]), ["v1", "v1"], StageName::BootstrapRunning);
     assert_eq!((declare(&mut rising, "v2"), prior(&rising)), (1, None));
     let mut ready = under(&rising, ["v1", "v1"], StageName::HandedOff);
@@ -112,9 +110,8 @@ fn what_comes_to_serve_under_an_update_is_gone_back_to() {
     assert_eq!(declare(&mut ready, "v2"), 0);
 }
 
-/// C10: what a way back leaves is not gone back to, neither by it nor by an update that follows it half way.
 #[test]
-fn what_is_being_taken_back_is_no_way_back() {
+fn revision_being_rolled_back_is_never_a_rollback_target() {
     let mut old = under(&state([]), ["v1", "v1"], StageName::Dormant);
     declare(&mut old, "v2");
     let mut mixed = under(&old, ["v2", "v1"], StageName::Dormant);
@@ -124,9 +121,8 @@ fn what_is_being_taken_back_is_no_way_back() {
     }
 }
 
-/// R5, R172: an update that begins without a way back gains one although nothing else of its group moves.
 #[test]
-fn a_way_back_is_found_in_a_group_that_stands_still() {
+fn rollback_target_is_found_in_an_otherwise_idle_group() {
     let mut world = begin();
     let inputs = [
         (1, Shape(2, 0, true, 4)),

@@ -1,5 +1,4 @@
-//! When an update begins and when it is over, whom it waits for meanwhile, and what a stalled one keeps away (R163, R175,
-//! D10).
+//! When an update begins and ends, and how it interacts with restarts and the brake.
 
 use reconciler_core::{
     desired::{ClusterShape, Hooks, Policy, ProbeKind, Probes},
@@ -14,7 +13,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::budget::{beside, policy, rung, web};
+use super::budget::{beside, policy, rule, web};
 use crate::{
     probes::results::{answer, failed, probed},
     support::builders::{
@@ -28,8 +27,8 @@ fn node(shape: &ClusterShape, n: u32, name: StageName) -> NodeRecord {
     in_stage(shape, &format!("web-{n}"), stage(name))
 }
 
-/// An update from `v1` to `v2` under way.
-fn known(target: &ClusterShape) -> Rollout {
+/// An update in progress from `v1` to `v2`.
+fn rollout(target: &ClusterShape) -> Rollout {
     let of = |shape: &ClusterShape| shape.group(&group("web")).expect("the group").revision;
     let prior = Prior {
         revision: of(&web(1, 1, "v1", &policy(1, 0))),
@@ -63,10 +62,9 @@ fn stalled(mut state: ClusterState, target: &ClusterShape) -> ClusterState {
     state
 }
 
-/// A group goes back where it wants what served before; where nothing of the update is left, there is nothing to go
-/// back from, and what never was an update begins none.
+/// A rollback begins only if the update has left a node to replace.
 #[test]
-fn an_update_that_left_nothing_is_over() {
+fn reverting_an_update_that_left_no_nodes_ends_it() {
     let (old, new) = (web(3, 1, "v1", &policy(1, 0)), web(2, 1, "v2", &policy(1, 0)));
     let alone = || node(&old, 0, StageName::Dormant);
     let with_candidate = || beside(alone(), &new, 2, stage(StageName::HandedOff));
@@ -74,7 +72,7 @@ fn an_update_that_left_nothing_is_over() {
         let plan = reconcile(state, &old, T0);
         plan.rollouts.into_iter().map(|(_, change)| change).collect::<Vec<_>>()
     };
-    let updating = |record| state([record]).with_rollouts([(group("web"), known(&new))], T0);
+    let updating = |record| state([record]).with_rollouts([(group("web"), rollout(&new))], T0);
     assert_eq!(begins(&state([alone()])), []);
     assert_eq!(begins(&state([with_candidate()])), []);
     assert_eq!(begins(&updating(alone())), [RolloutChange::End]);
@@ -82,12 +80,11 @@ fn an_update_that_left_nothing_is_over() {
     assert!(matches!(back.as_slice(), [RolloutChange::Begin { reverts: true, .. }]), "{back:?}");
 }
 
-/// What comes back while its update is paused is made as it was, in its revision and in all that it is.
 #[test]
-fn what_comes_back_in_a_pause_is_as_it_was() {
+fn node_repaired_in_a_pause_keeps_its_revision_and_spec() {
     let (old, new) = (web(1, 1, "v1", &policy(0, 1)), web(2, 1, "v2", &policy(0, 1)));
     let gone = node(&old, 0, StageName::Destroyed);
-    let paused = Rollout { paused: true, ..known(&new) };
+    let paused = Rollout { paused: true, ..rollout(&new) };
     let state = state([gone.clone()]).with_rollouts([(group("web"), paused)], T0);
     let plan = reconcile(&state, &new, T0);
     let [(_, Transition::Restart(next))] = plan.transitions.as_slice() else { panic!("{plan:?}") };
@@ -95,28 +92,26 @@ fn what_comes_back_in_a_pause_is_as_it_was() {
     assert_ne!(next.attempt, gone.attempt);
 }
 
-/// P4: who waits for a turn to begin anew waits for those that are to serve: not for who is off, beyond the count or of
-/// another group, nor for what an update that stalled keeps away.
+/// It ignores stopped nodes, surplus nodes, other groups, and nodes that a stalled update blocks.
 #[test]
-fn a_turn_waits_for_those_that_are_to_serve() {
+fn restart_waits_only_for_nodes_that_should_be_ready() {
     let policy = policy(0, 1);
     let (old, new) = (web(1, 9, "v1", &policy), web(2, 3, "v2", &policy));
-    let anew = powered(&new, "web", |power| power.restarted_slot(1).switched_slot(2, true, 3));
+    let restarted = powered(&new, "web", |power| power.restarted_slot(1).switched_slot(2, true, 3));
     let second = node(&old, 1, StageName::Dormant);
     let sent = Some(pending(CommandKind::BootstrapConvergenceObserved, 1, at(9_000)));
     let first = with(node(&new, 0, StageName::SwactorJoined), |record| record.pending = sent);
     let off = node(&new, 2, StageName::EndpointKnown);
     let beyond = node(&web(2, 9, "v2", &policy), 3, StageName::BootstrapRunning);
     let state = stalled(state([first, second, off, beyond]), &new);
-    let plan = reconcile(&state, &anew, at(1));
-    assert_eq!(rung(&plan, "web-1"), Rule::Turn { ready: 1, want: 1 });
+    let plan = reconcile(&state, &restarted, at(1));
+    assert_eq!(rule(&plan, "web-1"), Rule::Turn { ready: 1, want: 1 });
 }
 
-/// Who is parked for its turn stays so while nobody has one.
 #[test]
-fn nobody_is_taken_out_of_turn() {
+fn parked_slot_stays_parked_until_a_turn_is_free() {
     let shape = web(1, 2, "v1", &policy(0, 1));
-    let anew = powered(&shape, "web", reconciler_core::desired::DesiredRunState::anew);
+    let restarted = powered(&shape, "web", reconciler_core::desired::DesiredRunState::restarted);
     let sent = Some(pending(CommandKind::CancelBootstrap, 1, at(9_000)));
     let first = |busy: bool| {
         let sent = sent.clone().filter(|_| busy);
@@ -127,15 +122,14 @@ fn nobody_is_taken_out_of_turn() {
         let mut parked = Parked::default();
         parked.park(&mut vec![(slot("web-1"), Parking::Turn)]);
         let mut slots = Slots::default();
-        parked.release(&state, &anew, &mut slots);
+        parked.release(&state, &restarted, &mut slots);
         assert_eq!(slots.contains(&slot("web-1")), !busy);
     }
 }
 
-/// C9: where an update has stalled, a failing liveness probe that would be one sign too many waits for that hold; what
-/// proves more, or was believed, ends its attempt all the same.
+/// A failure that is proven or within the limit still ends its attempt.
 #[test]
-fn a_sign_too_many_waits_for_the_hold_of_its_update() {
+fn mass_liveness_failure_waits_for_the_hold_of_a_stalled_update() {
     let policy = Policy {
         update: policy(0, 1).update,
         ..probed(&[ProbeKind::Startup, ProbeKind::Liveness])
@@ -167,7 +161,7 @@ fn a_sign_too_many_waits_for_the_hold_of_its_update() {
         record.revived.extend(believed.then_some(T0));
         let mut state = state([record, node(&old, 1, StageName::Dormant)]);
         if signs {
-            // One of two is believed.
+            // One failure of two is within the limit.
             serves(&mut state, "web-1");
             fails(&mut state, "web-1", ProbeKind::Liveness);
             let transition = Transition::GiveUp(ProbeKind::Liveness);
@@ -182,7 +176,7 @@ fn a_sign_too_many_waits_for_the_hold_of_its_update() {
         let plan = reconcile(&state, &new, T0);
         let wants = (slot("web-0"), Transition::GiveUp(kind));
         assert_eq!(plan.transitions.contains(&wants), ends, "{kind:?} {signs} {believed}");
-        let stands = rung(&plan, "web-0") == Rule::GroupHeld(HoldCode::UpdateStalled);
-        assert_eq!(stands, !ends, "{kind:?} {signs} {believed}");
+        let current = rule(&plan, "web-0") == Rule::GroupHeld(HoldCode::UpdateStalled);
+        assert_eq!(current, !ends, "{kind:?} {signs} {believed}");
     }
 }

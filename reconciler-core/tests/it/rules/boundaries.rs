@@ -1,4 +1,4 @@
-//! The very moment at which a rule begins or ends to hold, and the one case more of each two that a rule joins.
+//! Boundary cases of the rules: exact times, and each branch of a compound condition.
 
 use reconciler_core::{
     desired::DesiredRunState,
@@ -29,9 +29,8 @@ use crate::{
     },
 };
 
-/// R61, D5: what waits until a time waits until just that time, whichever way it is told to.
 #[test]
-fn a_wait_is_over_at_its_time() {
+fn wait_ends_exactly_at_its_deadline() {
     let shape = shape(&[("web", 1)]);
     let until = at(5_000);
     let mut backing_off = record(&shape, "web-0");
@@ -47,7 +46,7 @@ fn a_wait_is_over_at_its_time() {
         assert_eq!(command(&decide(waiting, &shape, at(5_001))), Some(CommandKind::CreateLease));
     }
     assert!(decide(&gone, &shape, at(4_999)).is_empty());
-    assert_eq!(decide(&gone, &shape, until).transitions.len(), 1, "it begins anew");
+    assert_eq!(decide(&gone, &shape, until).transitions.len(), 1, "the next attempt starts");
     let mut paused = state([record(&shape, "web-0")]);
     let limited = FailureClass::RateLimited { retry_after: Millis::from_secs(5) };
     let _sent =
@@ -61,9 +60,8 @@ fn a_wait_is_over_at_its_time() {
     assert_eq!(command(&reconcile(&paused, &shape, over)), Some(CommandKind::CreateLease));
 }
 
-/// R46: a node by itself takes no step while it is of another revision or failed, unless it is on its way out.
 #[test]
-fn a_node_that_is_to_go_takes_only_the_steps_of_going() {
+fn outdated_or_failed_node_takes_only_deletion_steps() {
     let wanted = shape(&[("web", 1)]);
     let spec = wanted.expand().remove(0);
     let kind = |record: &NodeRecord| reconcile_node(record, &spec, RUN, T0).map(|a| a.kind());
@@ -77,22 +75,21 @@ fn a_node_that_is_to_go_takes_only_the_steps_of_going() {
     assert!(kind(&failed).is_some());
 }
 
-/// C10, R184: what is off has come to rest when nothing of it runs, goes, failed or is gone: of a group, and of a slot
-/// beside one that serves.
+/// It must not be running, being deleted, failed or destroyed.
 #[test]
-fn what_is_off_rests_or_is_not_done() {
+fn stopped_node_converges_only_when_idle() {
     let shape = shape(&[("web", 2)]);
     let (lease, failure) = (lease("l-1"), failure(FailureClass::Workload));
     let mut cases: Vec<(NodeRecord, bool)> = StageName::ALL
         .map(|name| {
-            let rests = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
+            let stopped = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
             let mut record = in_stage(&shape, "web-0", stage(name));
             let asks = name == StageName::LeaseRequested;
             record.pending = asks.then(|| pending(CommandKind::CreateLease, 1, at(1_000)));
-            (record, rests.contains(&name))
+            (record, stopped.contains(&name))
         })
         .into();
-    // What failed before it ran and has a lease left: nothing of it runs, and it is no rest either.
+    // An attempt that failed before it ran and still has a lease does not count as stopped.
     let failed = NodeStage::Failed { failure, remains: Remains::Lease { lease } };
     cases.push((in_stage(&shape, "web-0", failed), false));
     let mut going = in_stage(&shape, "web-0", stage(StageName::EndpointKnown));
@@ -100,21 +97,20 @@ fn what_is_off_rests_or_is_not_done() {
     cases.push((going, false));
     let one_off = powered(&shape, "web", |power: &DesiredRunState| power.switched_slot(0, true, 2));
     let all_off = powered(&shape, "web", |power: &DesiredRunState| power.switched(true));
-    for (record, rests) in cases {
+    for (record, stopped) in cases {
         for (shape, other) in [(&one_off, StageName::Dormant), (&all_off, StageName::EndpointKnown)]
         {
             let other = in_stage(shape, "web-1", stage(other));
             let seen = standing(&state([record.clone(), other]), shape).converged;
-            assert_eq!(seen, rests, "{:?} {:?}", record.stage, record.deletion);
+            assert_eq!(seen, stopped, "{:?} {:?}", record.stage, record.deletion);
         }
         let other = in_stage(&one_off, "web-1", stage(StageName::BootstrapRunning));
         assert!(!standing(&state([record, other]), &one_off).converged, "the other is not ready");
     }
 }
 
-/// C3: a listing that was asked for before a record was reaped says nothing of its slot; a later one does.
 #[test]
-fn a_listing_from_before_a_reaping_makes_no_orphan() {
+fn listing_from_before_a_reap_creates_no_orphan() {
     for (asked, strays) in [(50, 0), (100, 0), (101, 1)] {
         let wanted = shape(&[("web", 2)]);
         let gone = in_stage(&wanted, "web-1", stage(StageName::Destroyed));
@@ -132,9 +128,8 @@ fn a_listing_from_before_a_reaping_makes_no_orphan() {
     }
 }
 
-/// D10: what begins beside an attempt begins beside the present one, once, and under a later ordinal.
 #[test]
-fn a_candidate_stands_beside_the_present_attempt_alone() {
+fn candidate_needs_a_free_surge_position_and_a_higher_ordinal() {
     let wanted = web(2, 1, "v2", &policy(1, 0));
     let mut state =
         state([in_stage(&web(1, 1, "v1", &policy(1, 0)), "web-0", stage(StageName::Dormant))]);
@@ -148,21 +143,32 @@ fn a_candidate_stands_beside_the_present_attempt_alone() {
     let beside = |transition| Transition::Beside(Box::new(transition));
     assert_eq!(fold(Transition::Candidate(spec(1))), Verdict::Illegal, "its ordinal is used");
     assert_eq!(fold(Transition::Candidate(spec(2))), Verdict::Applied);
-    assert_eq!(fold(Transition::Candidate(spec(3))), Verdict::Illegal, "there is one");
+    assert_eq!(
+        fold(Transition::Candidate(spec(3))),
+        Verdict::Illegal,
+        "there is already a candidate"
+    );
     assert_eq!(fold(beside(Transition::Candidate(spec(3)))), Verdict::Illegal);
     assert_eq!(fold(beside(Transition::Insert(spec(3)))), Verdict::Illegal);
     assert_eq!(fold(beside(Transition::Promote)), Verdict::Illegal);
-    assert_eq!(fold(beside(Transition::Restart(spec(3)))), Verdict::Illegal, "it is not gone");
+    assert_eq!(
+        fold(beside(Transition::Restart(spec(3)))),
+        Verdict::Illegal,
+        "the candidate is not destroyed"
+    );
     let gone = beside(Transition::BeginDelete(DeleteReason::Failed));
     assert_eq!(fold(gone), Verdict::Applied);
     assert_eq!(fold(beside(Transition::MarkDestroyed)), Verdict::Applied);
-    assert_eq!(fold(beside(Transition::Restart(spec(2)))), Verdict::Illegal, "it had that one");
+    assert_eq!(
+        fold(beside(Transition::Restart(spec(2)))),
+        Verdict::Illegal,
+        "the ordinal was already used"
+    );
     assert_eq!(fold(beside(Transition::Restart(spec(3)))), Verdict::Applied);
 }
 
-/// D10: beside a slot without a record there is nothing to stand beside.
 #[test]
-fn nothing_begins_beside_nobody() {
+fn candidate_needs_an_existing_record() {
     let wanted = shape(&[("web", 1)]);
     let spec = || Box::new(wanted.expand().remove(0));
     let mut state = state([]);
@@ -175,9 +181,8 @@ fn nothing_begins_beside_nobody() {
     assert_eq!(fold(Transition::Insert(spec())), Verdict::Applied);
 }
 
-/// R163: an own fence is no newer one; the next is.
 #[test]
-fn only_a_later_fence_is_a_newer_controllers() {
+fn only_a_higher_fence_means_a_newer_controller() {
     let shape = shape(&[("web", 1)]);
     let mut state = state([in_stage(&shape, "web-0", NodeStage::New)]);
     let mut stray = owned("web-0", of(&state, "web-0").attempt, "l-9");
@@ -191,9 +196,8 @@ fn only_a_later_fence_is_a_newer_controllers() {
     assert_eq!(refusals(&state, Some(Fence::new(FENCE.get() - 1))).len(), 1);
 }
 
-/// P7: why a node goes: its group is no longer declared, wants none, or fewer.
 #[test]
-fn a_plan_says_why_a_node_goes() {
+fn plan_says_why_a_node_is_removed() {
     let observed = |shape| {
         state(["web-0", "web-1"].map(|text| in_stage(shape, text, stage(StageName::Dormant))))
     };
@@ -210,11 +214,10 @@ fn a_plan_says_why_a_node_goes() {
     }
 }
 
-/// P7: a hold that stands is told with its time; one that begins with the decision has none yet.
 #[test]
-fn a_hold_is_told_as_it_stands() {
+fn only_an_existing_hold_has_a_start_time() {
     let shape = shape(&[("web", 1)]);
-    let told = |record: NodeRecord| {
+    let explained = |record: NodeRecord| {
         let state = state([record]);
         let plan = reconcile(&state, &shape, T0);
         let reason = plan.reasons.first().map(|(_, reason)| reason);
@@ -225,15 +228,14 @@ fn a_hold_is_told_as_it_stands() {
     let text = Redacted::new("five times");
     held.hold = Some(Box::new(Hold { code: HoldCode::CrashLoop, text, since: T0 }));
     let broken = in_stage(&shape, "web-0", NodeStage::LeaseRequested);
-    assert!(told(held).iter().any(|name| name.contains("since") && *name != "since"));
-    let names = told(broken);
+    assert!(explained(held).iter().any(|name| name.contains("since") && *name != "since"));
+    let names = explained(broken);
     assert!(names.contains(&"hold") && names.contains(&"because"), "{names:?}");
     assert!(!names.iter().any(|name| name.contains("since") && *name != "since"), "{names:?}");
 }
 
-/// Rounds: a group is behind if one of its slots is, by its own round or the group's.
 #[test]
-fn a_group_is_behind_with_its_first_slot() {
+fn group_needs_a_restart_if_any_slot_does() {
     let shape = shape(&[("web", 2)]);
     let state = state(["web-0", "web-1"].map(|t| in_stage(&shape, t, stage(StageName::Dormant))));
     let behind = |power: &DesiredRunState| {
@@ -245,9 +247,9 @@ fn a_group_is_behind_with_its_first_slot() {
     assert!(!behind(&DesiredRunState::default().restarted_slot(7)), "there is no such slot");
 }
 
-/// D12: what fell due by a clock that went back falls due again, and what was noted ahead of it counts from now.
+/// Times recorded ahead of the clock count from now.
 #[test]
-fn a_clock_that_went_back_brings_due_times_back() {
+fn due_times_fire_again_after_the_clock_goes_back() {
     let mut state = fleet("web-0 #1 v1 handed-off since=+0 lease=l-1 member=1 stable=+10000");
     assert_eq!(state.next_due(), Some(at(10_000)));
     state.mark_due(at(10_000));
@@ -257,10 +259,9 @@ fn a_clock_that_went_back_brings_due_times_back() {
     assert!(state.take_dirty().contains(&slot("web-0")));
 }
 
-/// D12, C3: a record was reaped at 100 s; the clock goes to `now` and a listing is asked for at `asked`. Whether what
-/// it shows of the slot is one that no record accounts for.
+/// The record is reaped at 100 s, the clock moves to `now`, and a listing is requested at `asked`.
 #[test]
-fn a_reaping_ahead_of_the_clock_counts_as_now() {
+fn reap_time_ahead_of_the_clock_counts_as_now() {
     for (now, asked, strays) in
         [(50, 50, 0), (50, 51, 1), (100, 100, 0), (100, 101, 1), (150, 100, 0)]
     {
@@ -280,10 +281,8 @@ fn a_reaping_ahead_of_the_clock_counts_as_now() {
     }
 }
 
-/// R166: what a node comes after is told in order, whether its own step stands before, between or after those of the
-/// groups that it waits for.
 #[test]
-fn what_a_step_comes_after_is_in_order() {
+fn step_dependencies_are_sorted() {
     use reconciler_core::desired::{GateCondition, GroupKind};
     let (a, z) = (("a", GateCondition::Ready), ("z", GateCondition::Ready));
     let waits = [
@@ -303,19 +302,18 @@ fn what_a_step_comes_after_is_in_order() {
             ["a-0", "m-0", "z-0"].map(|text| in_stage(&base, text, stage(StageName::Dormant))),
         );
         let plan = plan_of(&observed, &shape(2, "v2"), Scope::All, T0);
-        let told = plan
+        let explained = plan
             .steps
             .iter()
             .map(|step| step.after.iter().map(|key| key.slot.to_string()).collect::<Vec<_>>());
-        let told: Vec<_> = told.collect();
-        assert!(told.iter().any(|slots| *slots == wanted), "{told:#?}");
+        let explained: Vec<_> = explained.collect();
+        assert!(explained.iter().any(|slots| *slots == wanted), "{explained:#?}");
         assert!(plan.steps.iter().all(|step| step.after.windows(2).all(|two| two[0] < two[1])));
     }
 }
 
-/// C17, D6: a doubt about the nodes of a group ends with the last of them.
 #[test]
-fn a_doubt_ends_with_the_last_of_its_nodes() {
+fn listing_hold_ends_with_the_last_node() {
     let wanted = shape(&[("web", 2)]);
     let gone = ["web-0", "web-1"].map(|text| in_stage(&wanted, text, stage(StageName::Destroyed)));
     let text = Redacted::new("nine of ten are said to be gone");
@@ -329,9 +327,9 @@ fn a_doubt_ends_with_the_last_of_its_nodes() {
     }
 }
 
-/// D8, D12: a cleanup waits for none of its stage's times; who stands beside is looked at in its own time.
+/// A surge attempt is still inspected on its own schedule.
 #[test]
-fn what_waits_for_nothing_falls_due_by_nothing() {
+fn cleanup_ignores_stage_deadlines() {
     let wanted = shape(&[("web", 1)]);
     for name in StageName::ALL {
         let mut record = in_stage(&wanted, "web-0", stage(name));

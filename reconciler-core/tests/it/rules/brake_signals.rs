@@ -1,4 +1,4 @@
-//! Which failing liveness probes count as signs that a whole group is broken (C9).
+//! Which liveness failures count towards a group's brake.
 
 use reconciler_core::{
     desired::ProbeKind,
@@ -15,8 +15,8 @@ use crate::{
     support::builders::{RUN, T0, group, node_spec, of, slot, state},
 };
 
-/// Two nodes, so that one sign is believed, as a driver takes them over: the first was `revived` so long ago, and
-/// the probe of the second fails.
+/// Two nodes restored from a journal, so the brake allows one failure. The first was restarted for
+/// liveness `revived` milliseconds ago, and the second fails its probe.
 fn taken_over(revived: &[u64], never_passed: bool, update: &str) -> ClusterState {
     let mut catalogue = Catalogue::default();
     catalogue.insert("v1", node_spec("v1"), probed(&[ProbeKind::Liveness]));
@@ -33,7 +33,7 @@ fn taken_over(revived: &[u64], never_passed: bool, update: &str) -> ClusterState
     state(records).with_rollouts(updates, T0)
 }
 
-/// True if the group is held when the second node is given up.
+/// Whether giving up the second node holds the group.
 fn brakes(mut state: ClusterState) -> bool {
     let transition = Transition::GiveUp(ProbeKind::Liveness);
     assert_eq!(state.fold(Fact::Decided { slot: slot("web-1"), transition }, T0), Verdict::Applied);
@@ -41,9 +41,9 @@ fn brakes(mut state: ClusterState) -> bool {
     hold.is_some_and(|hold| hold.code == HoldCode::MassUnhealthy)
 }
 
-/// Such a node speaks of its revision, on the way there and on the way back; every other one is a sign.
+/// Its failure is blamed on the revision, in an update and in a rollback.
 #[test]
-fn what_an_update_brought_and_never_passed_is_no_sign() {
+fn new_node_that_never_passed_does_not_count() {
     for (image, reverts, brought) in [("v1", false, true), ("v2", true, true), ("v2", false, false)]
     {
         let update = format!("update web target={} reverts={reverts}", node_spec(image).revision());
@@ -53,7 +53,7 @@ fn what_an_update_brought_and_never_passed_is_no_sign() {
 }
 
 #[test]
-fn a_sign_as_old_as_the_window_neither_counts_nor_hides_a_later_one() {
+fn failure_as_old_as_the_window_neither_counts_nor_hides_a_later_one() {
     let window = limits::MASS_WINDOW.get();
     assert!(!brakes(taken_over(&[window], false, "")));
     assert!(brakes(taken_over(&[window, window - 1], false, "")));

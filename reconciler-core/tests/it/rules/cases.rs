@@ -1,6 +1,6 @@
-//! The ladder's named rows, each with its exact answer: R23 to R33 and R35 to R46.
+//! One test per rule, each with its exact expected decision.
 //!
-//! What holds in every combination stands in `ladder_table`.
+//! See `table` for the properties that hold in every combination.
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
@@ -40,45 +40,46 @@ fn transition(plan: &ReconcilePlan) -> Option<&Transition> {
     plan.transitions.first().map(|(_, transition)| transition)
 }
 
-fn waits(plan: &ReconcilePlan, rung: &Rule, until: Option<Timestamp>) {
+fn waits(plan: &ReconcilePlan, rule: &Rule, until: Option<Timestamp>) {
     assert!(plan.is_empty(), "{plan:?}");
-    let want = Reason { rung: rung.clone(), until };
+    let want = Reason { rung: rule.clone(), until };
     assert_eq!(plan.reasons.first().map(|(_, reason)| reason), Some(&want));
 }
 
-fn asks(record: &NodeRecord, now: Timestamp, kind: CommandKind) {
+fn assert_command(record: &NodeRecord, now: Timestamp, kind: CommandKind) {
     let plan = decide(record, &one(), now);
     assert_eq!(command(&plan), Some(kind));
     let spec = one().expand().remove(0);
     let alone = reconcile_node(record, &spec, RUN, now);
-    assert_eq!(alone.map(|step| step.kind()), Some(kind.into()), "alone it says the same (R13)");
+    assert_eq!(
+        alone.map(|step| step.kind()),
+        Some(kind.into()),
+        "the node alone takes the same step"
+    );
 }
 
-/// R23: a wanted slot without a record gets one, and its lease is asked for in the next pass.
 #[test]
-fn a_wanted_slot_begins_with_a_record() {
+fn desired_slot_gets_a_record_and_then_a_lease() {
     let plan = reconcile(&state([]), &one(), at(0));
     assert_eq!(plan.to_start.len(), 1);
     assert!(plan.per_node.is_empty() && plan.transitions.is_empty());
-    asks(&in_named(StageName::New), at(0), CommandKind::CreateLease);
+    assert_command(&in_named(StageName::New), at(0), CommandKind::CreateLease);
 }
 
-/// R35 to R37, R39, R40: the step of each stage.
 #[test]
-fn each_stage_asks_for_its_step() {
-    asks(&in_named(StageName::New), at(0), CommandKind::CreateLease);
-    asks(&in_named(StageName::LeaseCreated), at(0), CommandKind::LookupEndpoint);
+fn each_stage_requests_its_step() {
+    assert_command(&in_named(StageName::New), at(0), CommandKind::CreateLease);
+    assert_command(&in_named(StageName::LeaseCreated), at(0), CommandKind::LookupEndpoint);
     let endpoint = Some(Endpoint::default());
     let known = NodeStage::LeaseCreated { lease: lease("l-1"), endpoint, probe_at: None };
-    asks(&in_stage(&one(), "web-0", known), at(0), CommandKind::StartBootstrap);
-    asks(&in_named(StageName::EndpointKnown), at(0), CommandKind::StartBootstrap);
+    assert_command(&in_stage(&one(), "web-0", known), at(0), CommandKind::StartBootstrap);
+    assert_command(&in_named(StageName::EndpointKnown), at(0), CommandKind::StartBootstrap);
     let joined = in_named(StageName::SwactorJoined);
-    asks(&joined, at(0), CommandKind::BootstrapConvergenceObserved);
+    assert_command(&joined, at(0), CommandKind::BootstrapConvergenceObserved);
 }
 
-/// R38, R41: where there is nothing to do, forced passes stay empty.
 #[test]
-fn what_runs_is_left_alone() {
+fn running_node_is_left_alone() {
     let running = in_named(StageName::BootstrapRunning);
     waits(&decide(&running, &one(), at(249)), &Rule::Settling, Some(at(250)));
     let ready = in_named(StageName::HandedOff);
@@ -87,7 +88,6 @@ fn what_runs_is_left_alone() {
     assert_eq!(plan, ReconcilePlan::default(), "a dormant node is steady");
 }
 
-/// R4: settle and stable time are met at their exact moments.
 #[test]
 fn settle_and_stable_times_are_exact() {
     let running = in_named(StageName::BootstrapRunning);
@@ -96,21 +96,19 @@ fn settle_and_stable_times_are_exact() {
     assert_eq!(transition(&decide(&ready, &one(), at(10_000))), Some(&Transition::Rest));
 }
 
-/// R45, R67: an effect on its way is waited for up to its deadline and not beyond.
 #[test]
-fn an_effect_is_waited_for_to_its_deadline() {
+fn pending_effect_is_awaited_until_its_deadline() {
     let mut record = in_named(StageName::LeaseRequested);
     record.pending = Some(pending(CommandKind::CreateLease, 1, at(100)));
-    let rung = Rule::EffectPending(CommandKind::CreateLease.into());
-    waits(&decide(&record, &one(), at(99)), &rung, Some(at(100)));
+    let rule = Rule::EffectPending(CommandKind::CreateLease.into());
+    waits(&decide(&record, &one(), at(99)), &rule, Some(at(100)));
     for now in [at(100), at(101)] {
         assert_eq!(transition(&decide(&record, &one(), now)), Some(&Transition::Expire));
     }
 }
 
-/// R42, R43: a failed attempt is cleaned up at once, and its successor waits for its exact time.
 #[test]
-fn a_failed_attempt_is_cleaned_up_at_once_and_replaced_when_due() {
+fn failed_attempt_is_cleaned_up_at_once_and_replaced_when_due() {
     let mut failed = in_named(StageName::Failed);
     failed.backoff = Backoff { failures: 1, delays: 1, not_before: Some(at(500)) };
     let plan = decide(&failed, &one(), at(0));
@@ -121,16 +119,15 @@ fn a_failed_attempt_is_cleaned_up_at_once_and_replaced_when_due() {
     let gone = NodeStage::Destroyed { at: at(0), failure: Some(failure(FailureClass::Workload)) };
     failed.stage = gone;
     failed.deletion = None;
-    let rung = Rule::Backoff { failures: 1, attempts: 5 };
-    waits(&decide(&failed, &one(), at(499)), &rung, Some(at(500)));
+    let rule = Rule::Backoff { failures: 1, attempts: 5 };
+    waits(&decide(&failed, &one(), at(499)), &rule, Some(at(500)));
     let plan = decide(&failed, &one(), at(500));
     let Some(Transition::Restart(spec)) = transition(&plan) else { panic!("{plan:?}") };
     assert_eq!(spec.attempt.ordinal, AttemptOrdinal::new(2), "an attempt is never reused");
 }
 
-/// R44: cancel, destroy, mark; one in each pass and in that order.
 #[test]
-fn a_deletion_cancels_then_destroys_then_marks() {
+fn deletion_cancels_then_destroys_then_marks() {
     let running = [
         StageName::BootstrapRunning,
         StageName::SwactorJoined,
@@ -139,22 +136,21 @@ fn a_deletion_cancels_then_destroys_then_marks() {
         StageName::Failed,
     ];
     for name in running {
-        asks(&deleting(name), at(0), CommandKind::CancelBootstrap);
+        assert_command(&deleting(name), at(0), CommandKind::CancelBootstrap);
     }
     for name in [StageName::LeaseCreated, StageName::EndpointKnown] {
-        asks(&deleting(name), at(0), CommandKind::DestroyLease);
+        assert_command(&deleting(name), at(0), CommandKind::DestroyLease);
     }
     let mut leased = deleting(StageName::Failed);
     let failure = failure(FailureClass::Workload);
     leased.stage = NodeStage::Failed { failure, remains: Remains::Lease { lease: lease("l-1") } };
-    asks(&leased, at(0), CommandKind::DestroyLease);
+    assert_command(&leased, at(0), CommandKind::DestroyLease);
     let plan = decide(&deleting(StageName::New), &one(), at(0));
     assert_eq!(transition(&plan), Some(&Transition::MarkDestroyed));
 }
 
-/// R24, R33: what is destroyed is reaped if unwanted, and begun anew if wanted.
 #[test]
-fn what_is_destroyed_is_reaped_or_restarted() {
+fn destroyed_record_is_reaped_or_restarted() {
     let gone = in_named(StageName::Destroyed);
     let none = shape(&[("web", 0)]);
     assert_eq!(transition(&decide(&gone, &none, at(0))), Some(&Transition::Reap));
@@ -162,7 +158,6 @@ fn what_is_destroyed_is_reaped_or_restarted() {
     assert!(matches!(transition(&plan), Some(Transition::Restart(_))), "{plan:?}");
 }
 
-/// R26, R27: scaling adds and takes the highest indices.
 #[test]
 fn scaling_touches_the_highest_indices() {
     let two = shape(&[("web", 2)]);
@@ -175,9 +170,8 @@ fn scaling_touches_the_highest_indices() {
     assert_eq!(down.to_destroy, [slot("web-1")]);
 }
 
-/// D9, C11: a failed low index is retried, not swapped for a high one.
 #[test]
-fn a_failed_low_index_is_kept_when_scaling_down() {
+fn failed_low_index_is_kept_when_scaling_down() {
     let five = shape(&[("web", 5)]);
     let mut records: Vec<_> =
         (1..5).map(|n| in_stage(&five, &format!("web-{n}"), stage(StageName::HandedOff))).collect();
@@ -188,9 +182,9 @@ fn a_failed_low_index_is_kept_when_scaling_down() {
     assert_eq!(plan.transitions, [failed]);
 }
 
-/// R29, R31: another revision destroys first; a deletion goes on whatever is wanted now.
+/// A deletion that has begun continues even if the shape changes again.
 #[test]
-fn another_revision_is_a_destroy_and_then_a_fresh_attempt() {
+fn new_revision_destroys_and_then_starts_a_new_attempt() {
     let other = shape_with(2, &[("web", 1, "v2")], &Policy::default());
     let plan = decide(&in_named(StageName::Dormant), &other, at(0));
     assert_eq!(transition(&plan), Some(&Transition::BeginDelete(DeleteReason::Replaced)));
@@ -201,18 +195,16 @@ fn another_revision_is_a_destroy_and_then_a_fresh_attempt() {
     assert_eq!(spec.revision, other.expand()[0].revision, "the latest revision");
 }
 
-/// C13: how a node is treated never replaces it; the record takes the change over.
 #[test]
-fn another_policy_is_taken_over_in_place() {
+fn policy_change_is_applied_in_place() {
     let policy = Policy { stop_grace: reconciler_core::time::Millis::new(1), ..Policy::default() };
     let other = shape_with(2, &[("web", 1, "v1")], &policy);
     let plan = decide(&in_named(StageName::Dormant), &other, at(0));
     assert!(matches!(transition(&plan), Some(Transition::Retune(_))), "{plan:?}");
 }
 
-/// D10: a lease is asked for only while there is room; who waits for room says so.
 #[test]
-fn a_create_waits_for_room() {
+fn create_waits_for_room() {
     let three = shape(&[("web", 3)]);
     let two = shape(&[("web", 2)]);
     let going = || {
@@ -228,13 +220,12 @@ fn a_create_waits_for_room() {
     ];
     assert_eq!(kinds(&plan.per_node), want);
     assert_eq!(plan.waiting, [slot("web-1")]);
-    let rung = Rule::Overshoot { owning: 1, orphans: 0, count: 2 };
-    assert_eq!(plan.reasons[1].1.rung, rung);
+    let rule = Rule::Overshoot { owning: 1, orphans: 0, count: 2 };
+    assert_eq!(plan.reasons[1].1.rung, rule);
 }
 
-/// R98: what is not admitted waits for a place, and says so.
 #[test]
-fn what_is_not_admitted_waits_for_a_place() {
+fn command_waits_when_parallelism_is_exhausted() {
     let three = shape(&[("web", 3)]);
     let new = |text| in_stage(&three, text, NodeStage::New);
     let fleet = state([new("web-0"), new("web-1"), new("web-2")]);
@@ -245,9 +236,8 @@ fn what_is_not_admitted_waits_for_a_place() {
     assert!(plan.reasons[1..].iter().all(|(_, reason)| reason.rung == Rule::Parallelism));
 }
 
-/// C17: one record that makes no sense is held, and the others go on.
 #[test]
-fn one_bad_record_holds_itself_alone() {
+fn inconsistent_record_holds_only_its_own_slot() {
     let many = shape(&[("web", 100)]);
     let records = (0..100).map(|n| {
         let name = if n == 40 { StageName::LeaseRequested } else { StageName::New };
@@ -259,23 +249,21 @@ fn one_bad_record_holds_itself_alone() {
     assert_eq!((bad, hold.code), (&slot("web-40"), HoldCode::Unrecognised));
 }
 
-/// P6: a crash-looping slot waits for its release; another revision is a fresh start.
 #[test]
-fn a_held_slot_waits_for_release_or_another_revision() {
+fn held_slot_waits_for_a_release_or_a_new_revision() {
     let mut gone = in_named(StageName::Destroyed);
     let text = Redacted::new("five failures");
     gone.hold =
         Some(Box::new(Hold { code: HoldCode::CrashLoop, text: text.clone(), since: at(0) }));
-    let rung = Rule::Held(HoldCode::CrashLoop, text);
-    waits(&decide(&gone, &one(), at(0)), &rung, None);
+    let rule = Rule::Held(HoldCode::CrashLoop, text);
+    waits(&decide(&gone, &one(), at(0)), &rule, None);
     let other = shape_with(2, &[("web", 1, "v2")], &Policy::default());
     let plan = decide(&gone, &other, at(0));
     assert!(matches!(transition(&plan), Some(Transition::Restart(_))), "{plan:?}");
 }
 
-/// P6: a held group takes no step; what is on its way is still followed, and what is unknown looked for.
 #[test]
-fn a_held_group_only_waits_and_looks() {
+fn held_group_only_waits_and_inspects() {
     let text = Redacted::new("nothing to be seen");
     let hold = Hold { code: HoldCode::Implausible, text, since: at(0) };
     let decided = |record: NodeRecord| {
@@ -285,8 +273,8 @@ fn a_held_group_only_waits_and_looks() {
     for name in StageName::ALL.into_iter().filter(|name| *name != StageName::LeaseRequested) {
         assert!(decided(in_named(name)).is_empty(), "{name:?}");
     }
-    let rung = Rule::GroupHeld(HoldCode::Implausible);
-    waits(&decided(in_named(StageName::HandedOff)), &rung, None);
+    let rule = Rule::GroupHeld(HoldCode::Implausible);
+    waits(&decided(in_named(StageName::HandedOff)), &rule, None);
     let mut record = in_named(StageName::LeaseRequested);
     record.pending = Some(pending(CommandKind::CreateLease, 1, at(100)));
     assert_eq!(transition(&decided(record.clone())), Some(&Transition::Expire));

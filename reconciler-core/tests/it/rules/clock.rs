@@ -1,4 +1,4 @@
-//! Time: it is an argument, it saturates, it may go back, and it may leap (R4, R71, D12, C8).
+//! Time arithmetic saturates, and the clock may go back or jump ahead.
 
 use reconciler_core::{
     desired::{ClusterShape, Policy, RestartPolicy},
@@ -20,7 +20,7 @@ fn one() -> ClusterShape {
     shape(&[("web", 1)])
 }
 
-/// A slot that waits an hour ahead of `T0` for its next attempt.
+/// A slot whose next attempt is due an hour after `T0`.
 fn waiting() -> ClusterState {
     let mut record = in_stage(&one(), SLOT, stage(StageName::Destroyed));
     record.since = at(3_600_000);
@@ -31,7 +31,6 @@ fn waiting() -> ClusterState {
     state
 }
 
-/// R71: arithmetic at both ends saturates.
 #[test]
 fn arithmetic_saturates() {
     assert_eq!(Timestamp::MAX.after(Millis::new(1)), Timestamp::MAX);
@@ -40,9 +39,8 @@ fn arithmetic_saturates() {
     assert_eq!(at(5).since(at(3)), Millis::new(2));
 }
 
-/// R71: near the end of time nothing panics and nothing spins.
 #[test]
-fn the_end_of_time_is_harmless() {
+fn maximum_timestamp_neither_panics_nor_spins() {
     let end = Timestamp::MAX;
     for name in StageName::ALL {
         let mut state = state([in_stage(&one(), SLOT, stage(name))]);
@@ -56,9 +54,8 @@ fn the_end_of_time_is_harmless() {
     }
 }
 
-/// R71: settings without bound saturate as well.
 #[test]
-fn settings_without_bound_saturate() {
+fn huge_durations_saturate() {
     let most = Millis::new(u64::MAX);
     let restart =
         RestartPolicy { attempts: u32::MAX, initial: most, cap: most, jitter_percent: u32::MAX };
@@ -70,9 +67,8 @@ fn settings_without_bound_saturate() {
     assert!(of(&state, SLOT).backoff.not_before > Some(at(0)));
 }
 
-/// C8: before its time a slot waits, however far back the clock went, and nothing panics.
 #[test]
-fn a_clock_that_went_back_waits() {
+fn slot_keeps_waiting_when_the_clock_goes_back() {
     let state = waiting();
     for now in [Timestamp::ZERO, at(0), at(3_609_999)] {
         let plan = reconcile(&state, &one(), now);
@@ -81,32 +77,30 @@ fn a_clock_that_went_back_waits() {
     }
 }
 
-/// D12, C8: when the clock goes back, no stored time delays for longer than its own longest length.
+/// No wait lasts longer than its configured maximum.
 #[test]
-fn a_clock_that_went_back_pulls_times_in() {
+fn due_times_are_clamped_when_the_clock_goes_back() {
     let mut state = waiting();
     state.mark_due(at(0));
     let cap = Policy::default().restart.cap;
     assert_eq!(of(&state, SLOT).backoff.not_before, Some(at(0).after(cap)));
     assert_eq!(of(&state, SLOT).since, at(0));
     assert_eq!(state.next_due(), Some(at(0).after(cap)));
-    assert!(state.take_dirty().contains(&slot(SLOT)), "the pulled time is journaled");
+    assert!(state.take_dirty().contains(&slot(SLOT)), "the clamped time is journaled");
     let plan = reconcile(&state, &one(), at(0).after(cap));
     assert!(matches!(plan.transitions[0].1, Transition::Restart(_)), "{plan:?}");
 }
 
-/// D12: a clock that is behind after a restart pulls times in as well.
 #[test]
-fn a_restart_under_a_clock_that_is_behind_pulls_times_in() {
+fn due_times_are_clamped_on_restart_with_an_earlier_clock() {
     let record = of(&waiting(), SLOT).as_ref().clone();
     let state = ClusterState::restore([record], [], at(0));
     let cap = Policy::default().restart.cap;
     assert_eq!(of(&state, SLOT).backoff.not_before, Some(at(0).after(cap)));
 }
 
-/// D12: every kind of due time is pulled in, each to its own length.
 #[test]
-fn every_kind_of_due_time_is_pulled_in() {
+fn every_kind_of_due_time_is_clamped() {
     let far = at(3_600_000);
     for name in [StageName::BootstrapRunning, StageName::HandedOff, StageName::LeaseRequested] {
         let mut record = in_stage(&one(), SLOT, stage(name));
@@ -120,9 +114,8 @@ fn every_kind_of_due_time_is_pulled_in() {
     }
 }
 
-/// C8: after a long sleep a node that waits for its endpoint is looked at once before it counts as failed.
 #[test]
-fn a_sleep_does_not_fail_what_was_not_looked_at() {
+fn endpoint_is_looked_up_once_more_after_a_long_sleep() {
     let mut state = state([in_stage(&one(), SLOT, stage(StageName::LeaseCreated))]);
     let woken = at(8 * 3_600_000);
     assert_eq!(command(&reconcile(&state, &one(), woken)), Some(CommandKind::LookupEndpoint));
@@ -132,9 +125,8 @@ fn a_sleep_does_not_fail_what_was_not_looked_at() {
     assert_eq!(plan.transitions, [(slot(SLOT), Transition::TimeOut)]);
 }
 
-/// C17: an endpoint that never comes ends at its deadline, also if every lookup fails or hangs.
 #[test]
-fn an_endpoint_that_never_comes_times_out() {
+fn endpoint_wait_times_out_even_if_lookups_fail_or_hang() {
     let mut state = state([in_stage(&one(), SLOT, stage(StageName::LeaseCreated))]);
     let mut now = at(0);
     for step in 1..1_000 {
@@ -150,12 +142,11 @@ fn an_endpoint_that_never_comes_times_out() {
         }
         now = now.after(Millis::from_secs(1));
     }
-    panic!("it never ends");
+    panic!("the wait never times out");
 }
 
-/// D12, R175: an update fails no later than its whole patience after the clock went back, also after a restart.
 #[test]
-fn the_end_of_an_update_is_pulled_in() {
+fn update_deadline_is_clamped_when_the_clock_goes_back() {
     let patience = Millis::from_secs(60);
     let target = one().groups().next().expect("a group").revision;
     let begin = RolloutChange::Begin { target, prior: None, reverts: false, patience };

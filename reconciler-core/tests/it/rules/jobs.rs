@@ -1,4 +1,4 @@
-//! Jobs: a good end completes, a bad one is a failure, and one that nobody saw is held (clarification 11).
+//! Jobs: exit status 0 completes a job, any other status fails it, and an unknown status holds it.
 
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy},
@@ -17,8 +17,8 @@ use reconciler_core::{
 
 use crate::support::{
     builders::{
-        FENCE, Gated, T0, at, command_of, definite, dispatch, gated, in_stage, looked, of, powered,
-        present, provider, reported, slot, stage, state,
+        FENCE, Gated, T0, at, command_of, definite, dispatch, gated, in_stage, inspected, of,
+        powered, present, provider, reported, slot, stage, state,
     },
     world::World,
 };
@@ -49,9 +49,8 @@ fn stage_of(state: &ClusterState) -> StageName {
     of(state, SLOT).stage.name()
 }
 
-/// A job that exits with 0 is complete wherever it runs, keeps its lease, and nothing is left to do.
 #[test]
-fn a_good_end_completes() {
+fn successful_exit_completes_a_job_and_keeps_its_lease() {
     for name in RUNS {
         let mut state = at_stage(name);
         assert_eq!(exit(&mut state, ExitStatus::Code(0), at(5)), Verdict::Applied);
@@ -64,20 +63,18 @@ fn a_good_end_completes() {
     }
 }
 
-/// A job that runs is not what is wanted in the end: the run has not converged.
 #[test]
-fn a_job_that_runs_is_not_done() {
+fn run_with_a_running_job_is_not_converged() {
     for name in RUNS {
         let state = at_stage(name);
         assert!(!standing(&state, &job()).converged, "{name:?}");
         let plan = reconcile(&state, &job(), at(1));
-        assert!(!outlook(&state, &job(), &plan, at(1)).is_stuck(), "its end is awaited: {name:?}");
+        assert!(!outlook(&state, &job(), &plan, at(1)).is_stuck(), "its exit is awaited: {name:?}");
     }
 }
 
-/// Any other end is a failure under the retry policy: cleaned up, counted, tried again, held in the end (D5).
 #[test]
-fn a_bad_end_is_a_failure() {
+fn failed_job_is_retried_and_finally_held() {
     for status in [ExitStatus::Code(3), ExitStatus::Signal(9)] {
         let mut state = at_stage(StageName::HandedOff);
         assert_eq!(exit(&mut state, status, at(5)), Verdict::Applied);
@@ -91,20 +88,20 @@ fn a_bad_end_is_a_failure() {
     assert_eq!(of(&state, SLOT).hold.as_ref().map(|h| h.code), Some(HoldCode::CrashLoop));
 }
 
-/// An end that nobody saw holds the job with its lease: it may have done its work (clarification 11, R129).
+/// It may have done its work, so it is not rerun automatically.
 #[test]
-fn an_unseen_end_is_held() {
+fn job_with_an_unknown_exit_status_is_held() {
     let gone = WorkloadState::Exited { status: ExitStatus::Unknown, tail: Redacted::default() };
     let looks = [
         ("exit", None),
         ("look", Some(present("l-1", gone))),
         ("none", Some(present("l-1", WorkloadState::Absent))),
     ];
-    for (way, look) in looks {
+    for (case, look) in looks {
         let mut state = at_stage(StageName::Dormant);
         let verdict = match look {
             None => exit(&mut state, ExitStatus::Unknown, at(5)),
-            Some(look) => looked(&mut state, SLOT, look, at(5)),
+            Some(look) => inspected(&mut state, SLOT, look, at(5)),
         };
         assert_eq!(verdict, Verdict::Applied);
         let record = of(&state, SLOT);
@@ -112,16 +109,15 @@ fn an_unseen_end_is_held() {
         assert_eq!(
             (code, record.stage.name()),
             (Some(HoldCode::ExitUnknown), StageName::EndpointKnown),
-            "{way}"
+            "{case}"
         );
         let plan = reconcile(&state, &job(), at(1_000_000));
-        assert!(plan.is_empty(), "{way}: nothing moves: {plan:?}");
+        assert!(plan.is_empty(), "{case}: nothing moves: {plan:?}");
     }
 }
 
-/// A service whose end nobody saw is restarted, as ever.
 #[test]
-fn an_unseen_end_of_a_service_is_a_failure() {
+fn service_with_an_unknown_exit_status_fails() {
     let shape = gated(1, "v1", &[("task", 1, GroupKind::Service, &[])]).expect("a shape");
     let mut state = state([in_stage(&shape, SLOT, stage(StageName::Dormant))]);
     let _failed = exit(&mut state, ExitStatus::Unknown, at(5));
@@ -129,12 +125,11 @@ fn an_unseen_end_of_a_service_is_a_failure() {
     let mut state =
         crate::support::builders::state([in_stage(&shape, SLOT, stage(StageName::Dormant))]);
     let _failed = exit(&mut state, ExitStatus::Code(0), at(5));
-    assert_eq!(stage_of(&state), StageName::Failed, "a service is not to end at all");
+    assert_eq!(stage_of(&state), StageName::Failed, "a service should never exit");
 }
 
-/// Released, a held job runs again as a fresh attempt; so it does when it is asked to run again.
 #[test]
-fn a_held_job_runs_again_when_someone_says_so() {
+fn held_job_reruns_after_a_release_or_restart() {
     let mut held = at_stage(StageName::HandedOff);
     let _held = exit(&mut held, ExitStatus::Unknown, at(5));
     let mut released = held.clone();
@@ -142,14 +137,13 @@ fn a_held_job_runs_again_when_someone_says_so() {
     let plan = reconcile(&released, &job(), at(7));
     let goes = |reason| reconciler_core::fold::Transition::BeginDelete(reason);
     assert_eq!(plan.transitions, [(slot(SLOT), goes(DeleteReason::Failed))]);
-    let again = powered(&job(), "task", DesiredRunState::anew);
+    let again = powered(&job(), "task", DesiredRunState::restarted);
     let plan = reconcile(&held, &again, at(7));
     assert_eq!(plan.transitions, [(slot(SLOT), goes(DeleteReason::Rerun))]);
 }
 
-/// What a finished job did stands: listings without it, a lease that is gone and late reports change nothing (D6).
 #[test]
-fn a_finished_job_is_not_doubted() {
+fn completed_job_ignores_listings_and_late_reports() {
     let mut state = at_stage(StageName::Dormant);
     let _done = exit(&mut state, ExitStatus::Code(0), at(5));
     let done = of(&state, SLOT);
@@ -159,10 +153,10 @@ fn a_finished_job_is_not_doubted() {
         let grace = crate::support::world::GRACE;
         let _seen =
             state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, now);
-        let _looked = looked(&mut state, SLOT, Inspection::Absent, now);
+        let _inspected = inspected(&mut state, SLOT, Inspection::Absent, now);
     }
     let ended = WorkloadState::Exited { status: ExitStatus::Unknown, tail: Redacted::default() };
-    let _looked = looked(&mut state, SLOT, present("l-1", ended), at(900_000));
+    let _inspected = inspected(&mut state, SLOT, present("l-1", ended), at(900_000));
     assert_eq!(exit(&mut state, ExitStatus::Code(1), at(900_001)), Verdict::Unchanged);
     assert_eq!(of(&state, SLOT), done);
     assert!(
@@ -170,33 +164,28 @@ fn a_finished_job_is_not_doubted() {
     );
 }
 
-/// A job that ends while its session is being closed is complete all the same: its exit is awaited, not guessed.
 #[test]
-fn an_end_during_the_handoff_is_awaited() {
+fn job_that_exits_during_handoff_waits_for_its_exit_status() {
     let mut state = at_stage(StageName::SwactorJoined);
     let kind = CommandKind::BootstrapConvergenceObserved;
     let _sent = dispatch(&mut state, SLOT, kind, 1, at(0));
     let _early = reported(&mut state, SLOT, 1, Err(definite(FailureClass::Workload)), at(1));
     assert_eq!(stage_of(&state), StageName::SwactorJoined);
-    let mut told = state.clone();
-    assert_eq!(exit(&mut told, ExitStatus::Code(0), at(2)), Verdict::Applied);
-    assert!(of(&told, SLOT).is_completed());
+    let mut updated = state.clone();
+    assert_eq!(exit(&mut updated, ExitStatus::Code(0), at(2)), Verdict::Applied);
+    assert!(of(&updated, SLOT).is_completed());
     for step in 2..4 {
         let _sent = dispatch(&mut state, SLOT, kind, step, at(step * 100_000));
         let failed = Err(definite(FailureClass::Workload));
         let _again = reported(&mut state, SLOT, step, failed, at(step * 100_000 + 1));
     }
     let code = of(&state, SLOT).hold.as_ref().map(|hold| hold.code);
-    assert_eq!(
-        code,
-        Some(HoldCode::ExitUnknown),
-        "an exit that never comes is one that nobody saw"
-    );
+    assert_eq!(code, Some(HoldCode::ExitUnknown), "an exit status that never arrives is unknown");
 }
 
-/// A job that ended before its start was known is complete if a look shows so, and not if that end may be an older one.
+/// An exit that may belong to an earlier session does not count.
 #[test]
-fn an_end_before_the_start_is_known() {
+fn job_that_exits_during_an_ambiguous_start_is_resolved_by_inspection() {
     let ended = WorkloadState::Exited { status: ExitStatus::Code(0), tail: Redacted::default() };
     for (session, done) in [(1, true), (2, false)] {
         let mut record = in_stage(&job(), SLOT, stage(StageName::EndpointKnown));
@@ -204,28 +193,27 @@ fn an_end_before_the_start_is_known() {
         let mut state = state([record]);
         let _sent = dispatch(&mut state, SLOT, CommandKind::StartBootstrap, 1, at(0));
         let _taken_over = state.fold(Fact::Resumed, at(1));
-        let _seen = looked(&mut state, SLOT, present("l-1", ended.clone()), at(2));
+        let _seen = inspected(&mut state, SLOT, present("l-1", ended.clone()), at(2));
         assert_eq!(of(&state, SLOT).is_completed(), done, "session {session}");
         assert_eq!(of(&state, SLOT).hold.is_some(), !done);
     }
 }
 
-/// A job that ended before its start was reported is complete by the look that came with the report.
 #[test]
-fn an_end_right_after_the_start_completes() {
+fn job_that_exits_right_after_its_start_completes() {
     let mut state = at_stage(StageName::EndpointKnown);
     let _sent = dispatch(&mut state, SLOT, CommandKind::StartBootstrap, 1, at(0));
     let started = EffectOutcome::Started { workload: ProviderMetadata::default() };
     let mut report = crate::support::builders::report(&state, SLOT, 1, Ok(started));
     let ended = WorkloadState::Exited { status: ExitStatus::Code(0), tail: Redacted::default() };
     report.look = Some(present("l-1", ended));
-    let _told = state.fold(Fact::Reported(report), at(1));
+    let _logged = state.fold(Fact::Reported(report), at(1));
     assert!(of(&state, SLOT).is_completed());
 }
 
-/// A workload that ended well and is to serve from now on begins anew; a job that is off stays complete.
+/// A stopped job stays complete.
 #[test]
-fn another_kind_is_another_end() {
+fn completed_job_restarts_when_it_becomes_a_service() {
     let mut state = at_stage(StageName::Dormant);
     let _done = exit(&mut state, ExitStatus::Code(0), at(5));
     let service = gated(2, "v1", &[("task", 1, GroupKind::Service, &[])]).expect("a shape");
@@ -236,9 +224,8 @@ fn another_kind_is_another_end() {
     assert!(standing(&state, &off).converged);
 }
 
-/// R167: whoever waits for a job's completion comes up after its good end, and the run of it again is a fresh attempt.
 #[test]
-fn a_completed_gate_opens_at_the_end_of_the_job() {
+fn completed_gate_opens_when_the_job_succeeds() {
     let groups: [Gated<'_>; 2] = [
         ("task", 2, GroupKind::Job, &[]),
         ("web", 1, GroupKind::Service, &[("task", GateCondition::Completed)]),
@@ -256,7 +243,7 @@ fn a_completed_gate_opens_at_the_end_of_the_job() {
     assert!(last.is_none_or(|last| last < create("web", &world.log)));
     assert!(world.state.record(&slot("task-1")).is_some_and(|record| record.is_completed()));
     world.log.clear();
-    let again = powered(&world.shape, "task", DesiredRunState::anew);
+    let again = powered(&world.shape, "task", DesiredRunState::restarted);
     world.reshape(again);
     assert!(world.settle().is_some());
     assert!(world.log.iter().all(|(s, ..)| s.group.as_str() == "task"), "{:?}", world.log);
@@ -265,7 +252,7 @@ fn a_completed_gate_opens_at_the_end_of_the_job() {
     assert!(matches!(record.stage, NodeStage::Dormant { .. }));
 }
 
-/// A plan and a world of two jobs and a service behind gates, from nothing or from jobs that run already.
+/// Two jobs and a service, connected by gates.
 fn chain() -> ClusterShape {
     let groups: [Gated<'_>; 3] = [
         ("check", 2, GroupKind::Job, &[("setup", GateCondition::Completed)]),
@@ -275,10 +262,9 @@ fn chain() -> ClusterShape {
     gated(1, "v1", &groups).expect("a shape")
 }
 
-/// D2: the plan of jobs goes past their end, also past that of one that runs while it is made; asked to rest instead,
-/// it is ended and nobody behind it comes up.
+/// If the job is stopped instead, its dependents do not start.
 #[test]
-fn a_plan_looks_past_the_end_of_a_job() {
+fn plan_continues_past_the_end_of_a_job() {
     let planned = |state: &ClusterState, target: &ClusterShape| {
         let input = PlanInput {
             base: target,
@@ -302,10 +288,10 @@ fn a_plan_looks_past_the_end_of_a_job() {
         let running = state([in_stage(&shape, "setup-0", stage(name))]);
         assert_eq!(starts(&planned(&running, &shape)), ["check-0", "check-1", "web-0", "web-1"]);
         let off = powered(&shape, "setup", |power| power.switched(true));
-        let rests = planned(&running, &off);
+        let stopped = planned(&running, &off);
         let actions: Vec<_> =
-            rests.steps.iter().map(|s| (s.slot.to_string(), command_of(s.action))).collect();
+            stopped.steps.iter().map(|s| (s.slot.to_string(), command_of(s.action))).collect();
         assert_eq!(actions, [("setup-0".to_owned(), CommandKind::CancelBootstrap)], "{name:?}");
-        assert_eq!(rests.blocked.len(), 4, "{name:?}");
+        assert_eq!(stopped.blocked.len(), 4, "{name:?}");
     }
 }

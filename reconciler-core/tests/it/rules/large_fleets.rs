@@ -1,5 +1,7 @@
-//! Fleets of more than one block: records are kept by 64 to a block and 64 blocks to a branch, and a pass reads blocks
-//! where it can; none of that decides a slot otherwise (R13).
+//! Fleets that span several storage blocks.
+//!
+//! Records are stored 64 to a block and 64 blocks to a branch, and a pass skips whole blocks where
+//! it can. That must not change any decision.
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
@@ -19,7 +21,7 @@ use crate::{
     support::builders::{T0, at, group, in_stage, shape, shape_with, slot, stage, state, with},
 };
 
-/// Where blocks and branches begin and end.
+/// The indices at which blocks and branches begin and end.
 const EDGES: [u32; 10] = [0, 1, 63, 64, 127, 128, 4_095, 4_096, 4_159, 4_160];
 
 fn name(index: u32) -> String {
@@ -47,7 +49,7 @@ fn decided(state: &mut ClusterState, index: u32, transition: Transition) {
     assert_eq!(state.fold(fact, at(1)), Verdict::Applied);
 }
 
-/// The plan for a fleet, which is that for its slots one by one.
+/// Plans the fleet, and asserts that planning slot by slot gives the same result.
 fn planned(state: &ClusterState, shape: &ClusterShape) -> ReconcilePlan {
     let group = shape.groups().next().expect("a group");
     let mut all: Slots =
@@ -58,9 +60,8 @@ fn planned(state: &ClusterState, shape: &ClusterShape) -> ReconcilePlan {
     whole
 }
 
-/// A record is found at its index and in its order, from wherever is looked.
 #[test]
-fn a_record_is_found_wherever_it_stands() {
+fn records_are_found_by_index_and_in_order() {
     let shape = shape(&[("web", 4_161)]);
     let state = state(EDGES.map(|index| node(&shape, index, StageName::Dormant)));
     let group = seen(&state);
@@ -77,12 +78,11 @@ fn a_record_is_found_wherever_it_stands() {
     }
 }
 
-/// Whatever of a group is there and however many are wanted: the whole is decided as its slots are.
 #[test]
-fn a_fleet_is_decided_as_its_slots_are() {
+fn fleet_is_decided_like_its_individual_slots() {
     let shape = shape(&[("web", 4_161)]);
     let state = state(EDGES.map(|index| node(&shape, index, StageName::Dormant)));
-    // Also where just as many are there as are wanted, elsewhere.
+    // This includes the right number of nodes at the wrong indices.
     for count in [0, 1, 2, 10, 64, 65, 129, 4_096, 4_097] {
         let plan = planned(&state, &counting(&shape, count));
         let there = EDGES.into_iter().filter(|index| *index < count).count();
@@ -91,9 +91,8 @@ fn a_fleet_is_decided_as_its_slots_are() {
     }
 }
 
-/// A full block of which all are as wanted is still asked for those beyond the count.
 #[test]
-fn a_full_block_goes_beyond_the_count() {
+fn full_steady_block_beyond_the_count_is_removed() {
     let shape = shape(&[("web", 128)]);
     let state = settled(&shape, 128);
     for count in [0, 1, 63, 64, 65, 127, 128] {
@@ -102,9 +101,8 @@ fn a_full_block_goes_beyond_the_count() {
     }
 }
 
-/// Who is reaped is gone, and the others stand where they stood, in whatever order that happens.
 #[test]
-fn who_is_reaped_leaves_the_others_as_they_are() {
+fn reaping_leaves_other_records_unchanged() {
     let shape = shape(&[("web", 4_161)]);
     let mut backwards = EDGES;
     backwards.reverse();
@@ -125,9 +123,8 @@ fn who_is_reaped_leaves_the_others_as_they_are() {
     }
 }
 
-/// As many as are wanted are not yet those that are wanted: they stand at the first indices.
 #[test]
-fn what_is_left_of_a_fleet_is_asked_where_it_stands() {
+fn right_count_at_wrong_indices_is_not_steady() {
     let block: Vec<u32> = (1..=64).collect();
     let rows: [(&[u32], u32, u32); 9] = [
         (&block, 65, 64),
@@ -150,9 +147,9 @@ fn what_is_left_of_a_fleet_is_asked_where_it_stands() {
     }
 }
 
-/// The same where what is left was written again: here because its time lay ahead of a clock that went back.
+/// The records are rewritten because the clock went back.
 #[test]
-fn what_is_left_and_written_again_is_asked_where_it_stands() {
+fn rewritten_records_at_wrong_indices_are_not_steady() {
     let shape = shape(&[("web", 3)]);
     let young = with(node(&shape, 2, StageName::Dormant), |record| record.since = at(50));
     let others = [0, 5].map(|index| node(&shape, index, StageName::Dormant));
@@ -166,9 +163,8 @@ fn what_is_left_and_written_again_is_asked_where_it_stands() {
     assert_eq!((plan.to_start.len(), plan.to_destroy.len()), (1, 1), "web-1 for web-5");
 }
 
-/// A single node that asks for something is asked, wherever it stands among those that ask for nothing.
 #[test]
-fn one_that_asks_for_something_is_asked() {
+fn single_unsteady_node_is_found_at_any_index() {
     let shape = shape(&[("web", 129)]);
     for index in [0, 63, 64, 128] {
         let mut going = settled(&shape, 129);
@@ -181,15 +177,14 @@ fn one_that_asks_for_something_is_asked() {
         let fact = Fact::Exited { slot: slot(&name(index)), attempt, workload, status, tail };
         assert_eq!(failed.fold(fact, at(1)), Verdict::Applied);
         for state in [going, failed] {
-            let told: Vec<_> = planned(&state, &shape).reasons;
-            assert_eq!(told.iter().map(|(slot, _)| slot.index).collect::<Vec<_>>(), [index]);
+            let reasons: Vec<_> = planned(&state, &shape).reasons;
+            assert_eq!(reasons.iter().map(|(slot, _)| slot.index).collect::<Vec<_>>(), [index]);
         }
     }
 }
 
-/// One that comes to rest asks for nothing any more, whether it is the first of its block or the last.
 #[test]
-fn one_that_comes_to_rest_asks_for_nothing_more() {
+fn node_that_becomes_steady_is_skipped_at_any_index() {
     let shape = shape(&[("web", 65)]);
     let mut state = state((0..65).map(|index| node(&shape, index, StageName::HandedOff)));
     for index in (0..65).rev() {
@@ -198,9 +193,8 @@ fn one_that_comes_to_rest_asks_for_nothing_more() {
     }
 }
 
-/// While a fleet comes to be treated otherwise, node by node and from either end, each is told as it is treated.
 #[test]
-fn a_fleet_is_treated_otherwise_node_by_node() {
+fn policy_change_is_tracked_node_by_node() {
     let before = shape(&[("web", 65)]);
     let other = Policy { settle: Millis::new(7), ..Policy::default() };
     let after = shape_with(1, &[("web", 65, "v1")], &other);

@@ -1,6 +1,7 @@
-//! The ladder over every combination of stage, open effect, hold, deletion, gate, power and kind.
+//! The rules in every combination of stage, open effect, hold, deletion, gate, run state and group
+//! kind.
 //!
-//! What is wanted of shape and count stands in `ladder_table`.
+//! See `table` for revisions and counts.
 
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy},
@@ -16,12 +17,12 @@ use crate::support::builders::{
     ambiguity, at, command_of, gated, in_stage, pending, powered, slot, stage, state,
 };
 
-/// What is asked of the workload.
+/// The desired run state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Asked {
+enum RunRequest {
     On,
     Off,
-    Anew,
+    Restart,
 }
 
 /// One combination.
@@ -34,7 +35,7 @@ struct Row {
     held: bool,
     deleting: bool,
     gate_open: bool,
-    asked: Asked,
+    asked: RunRequest,
     kind: GroupKind,
     completed: bool,
 }
@@ -50,15 +51,17 @@ const OPEN: [Option<(CommandKind, bool)>; 5] = [
 fn rows() -> impl Iterator<Item = Row> {
     StageName::ALL.into_iter().flat_map(|stage| {
         OPEN.into_iter().flat_map(move |open| {
-            [Asked::On, Asked::Off, Asked::Anew].into_iter().flat_map(move |asked| {
-                (0..32_u32).map(move |bits| {
-                    let bit = |n: u32| bits >> n & 1 == 1;
-                    let kind = if bit(3) { GroupKind::Job } else { GroupKind::Service };
-                    let completed = bit(4) && stage == StageName::Dormant;
-                    let (held, deleting, gate_open) = (bit(0), bit(1), bit(2));
-                    Row { stage, open, held, deleting, gate_open, asked, kind, completed }
-                })
-            })
+            [RunRequest::On, RunRequest::Off, RunRequest::Restart].into_iter().flat_map(
+                move |asked| {
+                    (0..32_u32).map(move |bits| {
+                        let bit = |n: u32| bits >> n & 1 == 1;
+                        let kind = if bit(3) { GroupKind::Job } else { GroupKind::Service };
+                        let completed = bit(4) && stage == StageName::Dormant;
+                        let (held, deleting, gate_open) = (bit(0), bit(1), bit(2));
+                        Row { stage, open, held, deleting, gate_open, asked, kind, completed }
+                    })
+                },
+            )
         })
     })
 }
@@ -70,9 +73,9 @@ impl Row {
         let groups = [("db", db, GroupKind::Service, &[][..]), ("web", 1, self.kind, &after[..])];
         let shape = gated(1, "v1", &groups).expect("a shape");
         match self.asked {
-            Asked::On => shape,
-            Asked::Off => powered(&shape, "web", |power| power.switched(true)),
-            Asked::Anew => powered(&shape, "web", DesiredRunState::anew),
+            RunRequest::On => shape,
+            RunRequest::Off => powered(&shape, "web", |power| power.switched(true)),
+            RunRequest::Restart => powered(&shape, "web", DesiredRunState::restarted),
         }
     }
 
@@ -95,20 +98,20 @@ impl Row {
         record
     }
 
-    /// True if the record has nothing to do first.
+    /// Whether the record has nothing else to do first.
     fn is_free(&self) -> bool {
         let gone = [StageName::Failed, StageName::Destroyed, StageName::LeaseRequested];
-        let stands = !gone.contains(&self.stage) && !self.held && !self.deleting;
-        stands && self.open.is_none() && !self.runs_again()
+        let current = !gone.contains(&self.stage) && !self.held && !self.deleting;
+        current && self.open.is_none() && !self.runs_again()
     }
 
-    /// True for what has to end as an attempt before it can run again.
+    /// Whether running again takes a new attempt.
     fn runs_again(&self) -> bool {
         match self.kind {
             GroupKind::Service => self.completed,
             GroupKind::Job => {
                 let ran = self.completed || self.record().may_run() || self.held;
-                self.asked == Asked::Anew && ran
+                self.asked == RunRequest::Restart && ran
             }
         }
     }
@@ -123,17 +126,20 @@ impl Row {
             .collect();
         let moves: Vec<_> =
             plan.transitions.iter().filter(|(s, _)| of_web(s)).map(|(_, t)| t).collect();
-        assert!(commands.len() + moves.len() <= 1, "one step at most (R46)");
+        assert!(commands.len() + moves.len() <= 1, "at most one step");
         let begins = |kind| [CommandKind::CreateLease, CommandKind::StartBootstrap].contains(kind);
         if commands.iter().any(begins) {
-            assert!(self.gate_open, "a closed gate lets nothing begin (R167)");
-            assert!(self.asked != Asked::Off, "what is off begins nothing");
+            assert!(self.gate_open, "a closed gate blocks every start");
+            assert!(self.asked != RunRequest::Off, "a stopped node starts nothing");
         }
         if self.open.is_some() {
-            assert!(commands.is_empty(), "what is open is waited for (D7)");
+            assert!(commands.is_empty(), "an open effect is awaited");
         }
         if self.deleting {
-            assert!(!moves.iter().any(|t| matches!(t, Transition::Retune(_))), "it only goes (D8)");
+            assert!(
+                !moves.iter().any(|t| matches!(t, Transition::Retune(_))),
+                "a node being deleted gets no policy change"
+            );
             return;
         }
         if self.is_free() {
@@ -146,38 +152,44 @@ impl Row {
         let runs = self.record().stage.has_workload();
         let retuned = matches!(moves, [Transition::Retune(_)]);
         match self.asked {
-            Asked::Anew if runs && !self.gate_open => {
-                assert!(matches!(reason, Some(Rule::Gate(_))), "what could not start is not ended");
+            RunRequest::Restart if runs && !self.gate_open => {
+                assert!(
+                    matches!(reason, Some(Rule::Gate(_))),
+                    "a node that could not start again is not stopped"
+                );
             }
-            Asked::Off | Asked::Anew if runs => {
+            RunRequest::Off | RunRequest::Restart if runs => {
                 assert_eq!(commands, [CommandKind::CancelBootstrap]);
             }
-            Asked::Off if self.completed => assert!(reason.is_none(), "what is done is steady"),
-            Asked::Off => assert_eq!(reason, Some(&Rule::Off)),
-            Asked::Anew => assert!(retuned, "what does not run is of the present round at once"),
-            Asked::On if self.stage == StageName::Dormant => assert!(reason.is_none()),
-            Asked::On => {}
+            RunRequest::Off if self.completed => {
+                assert!(reason.is_none(), "a completed job is steady")
+            }
+            RunRequest::Off => assert_eq!(reason, Some(&Rule::Off)),
+            RunRequest::Restart => {
+                assert!(retuned, "a node that is not running joins the current round at once")
+            }
+            RunRequest::On if self.stage == StageName::Dormant => assert!(reason.is_none()),
+            RunRequest::On => {}
         }
         let waits = [StageName::New, StageName::EndpointKnown].contains(&self.stage);
-        if waits && self.asked == Asked::On && !self.gate_open {
-            assert!(matches!(reason, Some(Rule::Gate(_))), "it says whom it waits for (P7)");
+        if waits && self.asked == RunRequest::On && !self.gate_open {
+            assert!(matches!(reason, Some(Rule::Gate(_))), "the reason names the gate");
         }
     }
 }
 
-/// R46, R167, D7, D8 in every combination of gate, power and kind with what else a record may be.
 #[test]
-fn gates_power_and_kinds_keep_the_promises_of_the_ladder() {
+fn invariants_hold_for_every_gate_run_state_and_kind() {
     let mut n_rows = 0;
     for row in rows() {
         let shape = row.shape();
         let plan = reconcile(&state([row.record()]), &shape, at(200));
         row.check(&plan);
-        assert!(plan.is_empty() || !plan.reasons.is_empty(), "whoever acts says why (P7)");
+        assert!(plan.is_empty() || !plan.reasons.is_empty(), "every action has a reason");
         n_rows += 1;
     }
     assert_eq!(n_rows, 10 * 5 * 3 * 32);
-    // The defaults leave everything as it was before there were gates, power and jobs.
+    // The defaults are no gates, running, and a service.
     let plain = Policy::default();
     assert!(plain.after.is_empty() && plain.kind == GroupKind::Service);
 }

@@ -1,6 +1,7 @@
-//! The ladder over every combination of stage, wish, open effect, due time, hold and deletion.
+//! The rules in every combination of stage, desired state, open effect, due time, hold and
+//! deletion.
 //!
-//! Named rows, each with its exact answer, stand in `ladder_rows`.
+//! See `cases` for exact decisions.
 
 use reconciler_core::{
     desired::{ClusterShape, Policy},
@@ -17,29 +18,29 @@ use crate::support::builders::{
     ambiguity, at, command_of, decide, in_stage, pending, shape_with, stage,
 };
 
-/// What is wanted of the slot.
+/// The desired state of the slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wish {
+enum Desired {
     Same,
     Other,
     None,
 }
 
-/// What is open about the last effect.
+/// The state of the last effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Open {
     Nothing,
     Pending,
     Overdue,
     Ambiguous,
-    LookDue,
+    InspectionDue,
 }
 
 /// One combination.
 #[derive(Clone, Debug)]
 pub(crate) struct Row {
     stage: StageName,
-    wish: Wish,
+    desired: Desired,
     open: Open,
     retrying: bool,
     hold: Option<HoldCode>,
@@ -48,18 +49,18 @@ pub(crate) struct Row {
 }
 
 const OPEN: [Open; 5] =
-    [Open::Nothing, Open::Pending, Open::Overdue, Open::Ambiguous, Open::LookDue];
+    [Open::Nothing, Open::Pending, Open::Overdue, Open::Ambiguous, Open::InspectionDue];
 const HOLDS: [Option<HoldCode>; 3] = [None, Some(HoldCode::CrashLoop), Some(HoldCode::NewerFence)];
 
 pub(crate) fn rows() -> impl Iterator<Item = Row> {
     let flags = [false, true];
     StageName::ALL.into_iter().flat_map(move |stage| {
-        [Wish::Same, Wish::Other, Wish::None].into_iter().flat_map(move |wish| {
+        [Desired::Same, Desired::Other, Desired::None].into_iter().flat_map(move |desired| {
             OPEN.into_iter().flat_map(move |open| {
                 HOLDS.into_iter().flat_map(move |hold| {
                     (0..8).map(move |bits: usize| Row {
                         stage,
-                        wish,
+                        desired,
                         open,
                         hold,
                         retrying: flags[bits & 1],
@@ -78,10 +79,10 @@ impl Row {
     }
 
     pub(crate) fn shape(&self) -> ClusterShape {
-        match self.wish {
-            Wish::Same => shape_with(2, &[("web", 1, "v1")], &Policy::default()),
-            Wish::Other => shape_with(2, &[("web", 1, "v2")], &Policy::default()),
-            Wish::None => shape_with(2, &[("web", 0, "v1")], &Policy::default()),
+        match self.desired {
+            Desired::Same => shape_with(2, &[("web", 1, "v1")], &Policy::default()),
+            Desired::Other => shape_with(2, &[("web", 1, "v2")], &Policy::default()),
+            Desired::None => shape_with(2, &[("web", 0, "v1")], &Policy::default()),
         }
     }
 
@@ -94,7 +95,7 @@ impl Row {
             Open::Pending => record.pending = Some(pending(kind, 1, at(20_000))),
             Open::Overdue => record.pending = Some(pending(kind, 1, at(100))),
             Open::Ambiguous => record.ambiguity = Some(Box::new(ambiguity(kind, at(20_000)))),
-            Open::LookDue => record.ambiguity = Some(Box::new(ambiguity(kind, at(100)))),
+            Open::InspectionDue => record.ambiguity = Some(Box::new(ambiguity(kind, at(100)))),
         }
         let message = Redacted::new("it broke");
         record.retry =
@@ -106,12 +107,11 @@ impl Row {
         record
     }
 
-    /// The record contradicts itself.
-    fn is_nonsense(&self) -> bool {
+    fn is_inconsistent(&self) -> bool {
         let open = self.open != Open::Nothing;
-        let on_the_way = matches!(self.open, Open::Pending | Open::Overdue);
+        let in_progress = matches!(self.open, Open::Pending | Open::Overdue);
         (self.stage == StageName::LeaseRequested && !open)
-            || (self.stage == StageName::Destroyed && (on_the_way || self.deleting))
+            || (self.stage == StageName::Destroyed && (in_progress || self.deleting))
     }
 
     fn check(&self, plan: &ReconcilePlan) {
@@ -119,41 +119,45 @@ impl Row {
             + plan.transitions.len()
             + plan.to_start.len()
             + plan.to_destroy.len();
-        assert!(steps <= 1, "one step at most (R46): {plan:?}");
+        assert!(steps <= 1, "at most one step: {plan:?}");
         let acts = steps > 0;
         if self.hold == Some(HoldCode::NewerFence) {
-            assert!(!acts, "a record that is not to be trusted is not touched (D11)");
+            assert!(!acts, "an untrusted record is not touched");
             return;
         }
-        if self.is_nonsense() {
-            self.check_nonsense(plan);
+        if self.is_inconsistent() {
+            self.check_inconsistent(plan);
             return;
         }
         if self.open != Open::Nothing {
-            assert!(plan.per_node.is_empty(), "what is open is waited for (R45, D7)");
+            assert!(plan.per_node.is_empty(), "an open effect is awaited");
         }
         if self.deleting {
             self.check_deleting(plan);
-        } else if self.wish != Wish::Same && self.stage != StageName::Destroyed {
-            assert!(marks_deletion(plan), "what is not wanted so begins to go (R24, R29)");
+        } else if self.desired != Desired::Same && self.stage != StageName::Destroyed {
+            assert!(marks_deletion(plan), "an unwanted node is marked for deletion");
         } else if self.hold.is_some() && self.stage != StageName::Failed {
             self.check_held(plan);
         }
         if self.retrying && !self.deleting {
             assert!(plan.per_node.is_empty(), "a retry waits for its time");
         }
-        assert_eq!(plan.looks.len(), usize::from(self.looks()), "a look when it is due");
+        assert_eq!(
+            plan.looks.len(),
+            usize::from(self.looks()),
+            "an inspection is requested when due"
+        );
     }
 
-    fn check_nonsense(&self, plan: &ReconcilePlan) {
+    fn check_inconsistent(&self, plan: &ReconcilePlan) {
         let held = matches!(
             plan.transitions.first(),
             Some((_, Transition::Hold(hold))) if hold.code == HoldCode::Unrecognised
         );
-        assert!(held, "a record that makes no sense is held by itself (D13, C17): {self:?}");
+        assert!(held, "an inconsistent record is held: {self:?}");
     }
 
-    /// A deletion is never cancelled: cancel, destroy, mark, whatever is wanted and held (R31, R44, D8).
+    /// A deletion always continues (cancel, destroy, mark), regardless of the shape and of holds.
     fn check_deleting(&self, plan: &ReconcilePlan) {
         assert!(!marks_deletion(plan), "a deletion begins once");
         for (_, command) in &plan.per_node {
@@ -162,21 +166,22 @@ impl Row {
         }
         let free = self.open == Open::Nothing && !self.retrying;
         let steps = plan.per_node.len() + plan.transitions.len();
-        assert!(!free || steps == 1, "a hold or a wish does not delay a deletion");
+        assert!(!free || steps == 1, "neither a hold nor the shape delays a deletion");
     }
 
-    /// A held slot waits, and only what is open is still followed.
+    /// A held slot waits. Only its open effect is still followed up.
     fn check_held(&self, plan: &ReconcilePlan) {
-        assert!(plan.per_node.is_empty(), "a held slot takes no step (P6)");
+        assert!(plan.per_node.is_empty(), "a held slot takes no step");
         let restarts = matches!(plan.transitions.first(), Some((_, Transition::Restart(_))));
-        assert!(!restarts || self.wish != Wish::Same, "another revision is a fresh start");
+        assert!(!restarts || self.desired != Desired::Same, "another revision is a fresh start");
     }
 
-    /// An unknown outcome whose look is due, unless the slot has something else to do first.
+    /// Whether an ambiguous effect is due for inspection and nothing else comes first.
     fn looks(&self) -> bool {
         let first = self.stage == StageName::Destroyed
-            || (!self.deleting && (self.wish != Wish::Same || self.stage == StageName::Failed));
-        self.open == Open::LookDue && !first
+            || (!self.deleting
+                && (self.desired != Desired::Same || self.stage == StageName::Failed));
+        self.open == Open::InspectionDue && !first
     }
 }
 
@@ -185,9 +190,8 @@ fn marks_deletion(plan: &ReconcilePlan) -> bool {
     !plan.to_destroy.is_empty() || plan.transitions.iter().any(begins)
 }
 
-/// R23 to R33, R35 to R46: whatever the combination, the ladder keeps its promises.
 #[test]
-fn the_ladder_keeps_its_promises_in_every_combination() {
+fn invariants_hold_in_every_combination() {
     let mut n_rows = 0;
     for row in rows() {
         let plan = decide(&row.record(), &row.shape(), row.now());
@@ -197,9 +201,8 @@ fn the_ladder_keeps_its_promises_in_every_combination() {
     assert_eq!(n_rows, 10 * 3 * 5 * 3 * 8);
 }
 
-/// P7: a slot that is not steady says why; a steady one is ready and says nothing.
 #[test]
-fn whoever_is_not_steady_says_why() {
+fn every_unsteady_slot_has_a_reason() {
     for row in rows() {
         let plan = decide(&row.record(), &row.shape(), row.now());
         let acts = !plan.is_empty();

@@ -1,4 +1,5 @@
-//! The table of checkpoints, row by row: text, class, lane, and what an operation's steps come to (R108 to R120).
+//! Checkpoints: their text, class and recovery lane, and how an operation's checkpoint is derived
+//! from its steps.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use reconciler_core::{
     fold::StepEnd,
 };
 
-/// The 27 identities of the specification.
+/// The 27 checkpoints of the specification.
 const ROWS: [(&str, Class, Lane); 27] = [
     ("intent-persisted", Class::Intent, Lane::Resume),
     ("web-0:effect-pending", Class::ForwardEffect, Lane::Reobserve),
@@ -47,7 +48,7 @@ fn step(text: &str) -> StepCheckpoint {
     text.parse().expect("a checkpoint of a step")
 }
 
-/// Steps of which none is the last deed of a deletion.
+/// Steps that are not the last step of a deletion.
 fn starts<'a>(texts: &'a [&str]) -> impl Iterator<Item = (ActionKind, StepCheckpoint)> + 'a {
     texts.iter().map(|text| (CommandKind::StartBootstrap.into(), step(text)))
 }
@@ -56,9 +57,8 @@ fn derive(texts: &[&str]) -> String {
     derive_operation(starts(texts), OperationMarks::default()).to_string()
 }
 
-/// R108 to R119: every identity has exactly its text, class and lane, and there is no other.
 #[test]
-fn each_identity_has_its_row() {
+fn each_checkpoint_has_its_text_class_and_lane() {
     for (text, class, lane) in ROWS {
         let checkpoint: OperationCheckpoint = text.parse().expect(text);
         assert_eq!(checkpoint.row().class, class, "{text}");
@@ -71,9 +71,8 @@ fn each_identity_has_its_row() {
     }
 }
 
-/// R120: unknown, empty and oversize texts are errors, and nothing near a name passes for it.
 #[test]
-fn only_exact_texts_are_checkpoints() {
+fn only_exact_names_parse_as_checkpoints() {
     assert_eq!("".parse::<StepCheckpoint>(), Err(CheckpointError::Empty));
     let long = "x".repeat(CHECKPOINT_LEN_MAX + 1);
     assert_eq!(long.parse::<OperationCheckpoint>(), Err(CheckpointError::Oversize(256)));
@@ -100,10 +99,10 @@ fn only_exact_texts_are_checkpoints() {
     }
 }
 
-/// Clarification 2: safe-hold > restored-health > compensation > finalizer > interruption > forward-effect >
-/// verification > intent, in the classes and in what steps come to.
+/// The order is safe-hold, restored-health, compensation, finalizer, interruption, forward-effect,
+/// verification, intent.
 #[test]
-fn the_class_of_highest_precedence_decides() {
+fn class_with_the_highest_precedence_wins() {
     let order = [
         "intent",
         "verification",
@@ -117,7 +116,7 @@ fn the_class_of_highest_precedence_decides() {
     ];
     assert_eq!(Class::ALL.map(Class::as_str), order);
     assert!(Class::ALL.is_sorted());
-    let ladder = [
+    let priorities = [
         "web-0:verified",
         "web-1:effect-pending",
         "web-2:cancelled-no-effect",
@@ -126,24 +125,22 @@ fn the_class_of_highest_precedence_decides() {
         "web-5:ambiguous-effect",
     ];
     assert_eq!(derive(&[]), "intent-persisted");
-    for (n, strongest) in ladder.iter().enumerate() {
-        let mut some: Vec<&str> = ladder[..=n].to_vec();
+    for (n, strongest) in priorities.iter().enumerate() {
+        let mut some: Vec<&str> = priorities[..=n].to_vec();
         assert_eq!(derive(&some), *strongest);
         some.reverse();
         assert_eq!(derive(&some), *strongest);
     }
 }
 
-/// A retry that succeeded ends the failed try of the same slot; other slots keep their say.
 #[test]
-fn a_later_step_speaks_for_its_slot() {
+fn later_step_supersedes_earlier_ones_of_its_slot() {
     let steps = ["web-0:cancelled-no-effect", "web-1:effect-pending", "web-0:verified"];
     assert_eq!(derive(&steps), "web-1:effect-pending");
 }
 
-/// R116, R117: what was seen of the restored health stands over every inverse, and under every doubt.
 #[test]
-fn restored_health_stands_over_inverses_and_under_doubts() {
+fn restored_health_ranks_above_compensation_and_below_holds() {
     for (proven, text) in
         [(true, "rollback-restored-health-verified"), (false, "rollback-restored-health-safe-hold")]
     {
@@ -155,10 +152,10 @@ fn restored_health_stands_over_inverses_and_under_doubts() {
     }
 }
 
-/// R110, R113 to R115: on the way back every end of a step is one of the way back; forward, only a success that
-/// another driver saw has a name of its own.
+/// In a rollback every result has a compensation checkpoint. Going forward, only a success seen by
+/// another driver has a special one.
 #[test]
-fn an_end_is_named_after_the_way_that_its_step_went() {
+fn step_checkpoint_depends_on_the_direction() {
     for before in StepMark::ALL {
         for end in StepMark::ALL {
             let back = end.settled(Some(before), Direction::Rollback).row().class;
@@ -176,33 +173,32 @@ fn an_end_is_named_after_the_way_that_its_step_went() {
     assert_eq!(Direction::Rollback.pending(), StepMark::CompensationPending);
 }
 
-/// R118, R125, clarification 2: the step that gives a lease back is the last deed of a deletion: begun, failed and seen
-/// done have names of their own, below the way back and above what is under way; one that is done hides nothing.
+/// They rank below compensation and above steps in progress. A completed one hides no other step.
 #[test]
-fn the_last_deed_of_a_deletion_is_a_finalizer() {
-    let gives_back = |text: &str| (ActionKind::from(CommandKind::DestroyLease), step(text));
+fn destroy_lease_step_has_finalizer_checkpoints() {
+    let destroys_lease = |text: &str| (ActionKind::from(CommandKind::DestroyLease), step(text));
     let beside = |text: &str, other: &str| {
-        let steps = [gives_back(text)].into_iter().chain(starts(&[other]).collect::<Vec<_>>());
+        let steps = [destroys_lease(text)].into_iter().chain(starts(&[other]).collect::<Vec<_>>());
         derive_operation(steps, OperationMarks::default()).to_string()
     };
-    for (text, stands) in [
+    for (text, current) in [
         ("web-9:effect-pending", "finalizer:started"),
         ("web-9:cancelled-no-effect", "finalizer:failed"),
         ("web-9:verified", "finalizer:verified"),
         ("web-9:verified-after-resume", "finalizer:verified"),
-        // Before its effect it was no deed, in doubt it is held, and on the way back it is an inverse.
+        // It is no finalizer if it was cancelled early, is ambiguous, or is part of a rollback.
         ("web-9:cancelled-before-effect", "web-9:cancelled-before-effect"),
         ("web-9:ambiguous-effect", "web-9:ambiguous-effect"),
         ("web-9:accepted-without-effect", "web-9:accepted-without-effect"),
         ("web-9:compensated", "web-9:compensated"),
     ] {
-        let alone = derive_operation([gives_back(text)].into_iter(), OperationMarks::default());
-        assert_eq!(alone.to_string(), stands, "{text}");
+        let alone = derive_operation([destroys_lease(text)].into_iter(), OperationMarks::default());
+        assert_eq!(alone.to_string(), current, "{text}");
     }
     for open in ["web-9:effect-pending", "web-9:cancelled-no-effect"] {
-        let stands = step(open).of_operation(CommandKind::DestroyLease.into()).to_string();
-        assert_eq!(beside(open, "web-0:effect-pending"), stands);
-        assert_eq!(beside(open, "web-0:cancelled-no-effect"), stands);
+        let current = step(open).of_operation(CommandKind::DestroyLease.into()).to_string();
+        assert_eq!(beside(open, "web-0:effect-pending"), current);
+        assert_eq!(beside(open, "web-0:cancelled-no-effect"), current);
         assert_eq!(beside(open, "web-0:compensated"), "web-0:compensated");
     }
     assert_eq!(beside("web-9:verified", "web-0:effect-pending"), "web-0:effect-pending");
@@ -211,10 +207,8 @@ fn the_last_deed_of_a_deletion_is_a_finalizer() {
     assert_eq!(lanes, [Lane::Reobserve, Lane::Reobserve, Lane::Complete]);
 }
 
-/// ADR 0017: every mark of the vocabulary that this program writes, by what writes it; the others are read and never
-/// written, each for its reason.
 #[test]
-fn every_mark_has_a_writer_or_a_reason() {
+fn every_mark_is_written_or_known_to_be_unused() {
     let pending = Direction::ALL.map(Direction::pending);
     let mut written: BTreeSet<StepMark> = pending.into();
     for direction in Direction::ALL {
@@ -223,15 +217,15 @@ fn every_mark_has_a_writer_or_a_reason() {
         }
     }
     let never = [
-        // A hold of the group says it; the hook's own step stays verified, since it was.
+        // A group hold records this. The hook's own step stays verified.
         StepMark::IrreversibleEffect,
-        // Tries are counted over attempts, and a hold of the slot says that there were enough.
+        // Tries are counted across attempts, and a slot hold records that they are used up.
         StepMark::CompensationExhausted,
-        // What does not match is evidence, and is not written over; a hold of the group says it.
+        // The mismatching row is kept as evidence. A group hold records this.
         StepMark::CompensationMismatch,
-        // What has no way back is not turned back.
+        // An operation without a rollback target is never rolled back.
         StepMark::CompensationUnavailable,
-        // The proof is of the group, and so is its mark.
+        // Restored health is proven per group, so the mark is the group's.
         StepMark::RestoredHealthHold,
     ];
     written.extend(never);

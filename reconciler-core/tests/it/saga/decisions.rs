@@ -1,4 +1,4 @@
-//! The saga: its table, the priority within a wave, what is taken back, and when an update turns back (R102 to R105).
+//! Saga decisions: retry or roll back, priorities within a wave, and rollback targets.
 
 use reconciler_core::{
     desired::{ClusterShape, Hooks, OnFailure, Policy, ProbeKind, Probes, RunNodeGroupSpec},
@@ -32,13 +32,12 @@ use crate::{
     },
 };
 
-/// R102, R103: every pair of an answer and a sight, for every try.
 #[test]
-fn the_table_holds_row_by_row() {
+fn decision_table_covers_every_result_evidence_and_try() {
     for nth in 1..=4 {
         for answer in Answer::ALL {
-            for sight in EffectEvidence::ALL {
-                let wanted = match (answer, sight) {
+            for evidence in EffectEvidence::ALL {
+                let wanted = match (answer, evidence) {
                     (_, EffectEvidence::Satisfied) => Decision::Verified,
                     (_, EffectEvidence::Unmet) => Decision::CompensateThis,
                     (_, EffectEvidence::Ambiguous) => Decision::Hold(HoldMark::AmbiguousEffect),
@@ -53,15 +52,15 @@ fn the_table_holds_row_by_row() {
                         Decision::CompensateEarlier
                     }
                 };
-                assert_eq!(decide(answer, sight, nth), wanted, "{answer:?} {sight:?} {nth}");
+                assert_eq!(decide(answer, evidence, nth), wanted, "{answer:?} {evidence:?} {nth}");
             }
         }
     }
 }
 
-/// Where the steps of a wave differ: doubt, effect that is there, definite failure, cancelled, retry.
+/// The order is unknown outcome, effect present, definite failure, cancelled, retry.
 #[test]
-fn a_wave_comes_to_what_weighs_most() {
+fn wave_takes_its_most_severe_result() {
     let order = [
         Decision::Hold(HoldMark::AmbiguousEffect),
         Decision::Hold(HoldMark::AcceptedWithoutEffect),
@@ -80,9 +79,8 @@ fn a_wave_comes_to_what_weighs_most() {
     assert_eq!(of_wave([]), None);
 }
 
-/// R103: what a repeat cannot mend is not repeated.
 #[test]
-fn only_what_may_be_gone_is_tried_again() {
+fn only_transient_failures_are_retried() {
     for class in [FailureClass::Auth, FailureClass::Invalid, FailureClass::Fenced] {
         assert!(!is_retry_safe(class), "{class:?}");
     }
@@ -100,7 +98,7 @@ fn updating(policy: &Policy) -> World {
     world
 }
 
-/// How many starts of the new revision were sent for `text`.
+/// The number of starts of the new revision that were sent for the slot `text`.
 fn starts(world: &World, text: &str) -> usize {
     let of = |(at, ordinal, kind): &&(LogicalNodeId, AttemptOrdinal, ActionKind)| {
         at.to_string() == text && ordinal.get() > 1 && *kind == CommandKind::StartBootstrap
@@ -113,7 +111,7 @@ fn failing(world: &World) -> Option<String> {
     Some(format!("{}: {}", failing.slot, failing.why))
 }
 
-/// Every start of the new revision ends as `class` says, without effect.
+/// Fails every start of the new revision with `class`, without an effect.
 fn refused(world: &mut World, class: FailureClass) {
     for _ in 0..200 {
         run(world, 1, |ordinal, kind| {
@@ -126,10 +124,9 @@ fn refused(world: &mut World, class: FailureClass) {
     }
 }
 
-/// R103, R105: three tries where a try may help, one where none does; then the update turns back, and no other node
-/// of it was begun.
+/// A transient failure gets three tries and a permanent one gets one. No other node is started.
 #[test]
-fn a_failure_turns_the_update_back_after_as_many_tries_as_make_sense() {
+fn update_rolls_back_when_its_tries_are_used_up() {
     for (class, tries) in [(FailureClass::Workload, 3), (FailureClass::Invalid, 1)] {
         let mut world = updating(&policy(1, 0));
         refused(&mut world, class);
@@ -140,9 +137,8 @@ fn a_failure_turns_the_update_back_after_as_many_tries_as_make_sense() {
     }
 }
 
-/// The table's row of an effect that is there and does not do: a workload that started and ended is not tried again.
 #[test]
-fn a_workload_that_ends_before_it_is_ready_turns_the_update_back_at_once() {
+fn workload_that_exits_before_it_is_ready_rolls_back_at_once() {
     let mut world = updating(&policy(1, 0));
     let running = |world: &World| {
         let second = world.state.record(&slot("web-0"))?.side(AttemptSide::Second)?;
@@ -164,10 +160,9 @@ fn a_workload_that_ends_before_it_is_ready_turns_the_update_back_at_once() {
     assert!(standing(&world.state, &world.shape).converged);
 }
 
-/// R129: while nobody can say what became of another node of the new revision, nothing is taken back; a look settles
-/// that, and the way back begins. Time that runs out does not wait for it.
+/// An expired deadline does not wait for the inspection.
 #[test]
-fn a_doubt_in_the_wave_is_looked_into_before_anything_is_taken_back() {
+fn rollback_waits_for_ambiguous_steps_to_be_inspected() {
     let mut world = updating(&policy(2, 0));
     for _ in 0..20 {
         let _plan = world.pass();
@@ -179,7 +174,7 @@ fn a_doubt_in_the_wave_is_looked_into_before_anything_is_taken_back() {
         }
         world.advance(Millis::from_secs(1));
     }
-    assert_eq!(world.flights.len(), 2, "the starts of both candidates are on their way");
+    assert_eq!(world.flights.len(), 2, "both candidates' starts are in flight");
     let rollout = world.state.rollout(&group("web")).expect("an update").clone();
     let _doubted = world.state.fold(Fact::Resumed, world.now);
     let why = Failing { slot: slot("web-0"), why: Redacted::new("gone") };
@@ -197,16 +192,16 @@ fn a_doubt_in_the_wave_is_looked_into_before_anything_is_taken_back() {
         let at = slot(&format!("web-{index}"));
         let attempt =
             of(&seen, &at.to_string()).side(AttemptSide::Second).expect("a candidate").attempt;
-        let look = world.sight(attempt.uuid);
+        let look = world.inspection(attempt.uuid);
         let fact = Fact::Looked { slot: at, attempt, look, visibility: Millis::ZERO, idle: None };
         let _verdict = seen.fold(fact, world.now);
     }
-    assert!(reverts(&seen, world.now), "the doubt is gone");
+    assert!(reverts(&seen, world.now), "the ambiguity is resolved");
 }
 
-/// D4: the policy `hold` is not the saga's; an update after which nothing served has no way back to turn to.
+/// This covers the `hold` policy and an update without a rollback target.
 #[test]
-fn nothing_is_noted_where_nothing_is_taken_back() {
+fn no_failure_is_recorded_when_there_will_be_no_rollback() {
     let mut world = updating(&with(|update| update.on_failure = OnFailure::Hold));
     run(&mut world, 10, |n, kind| refuse(n > 1 && kind == CommandKind::StartBootstrap));
     assert_eq!(failing(&world), None);
@@ -217,10 +212,9 @@ fn nothing_is_noted_where_nothing_is_taken_back() {
     assert_eq!((failing(&world), world.reverts), (None, 0));
 }
 
-/// C10: what does not serve again after the way back is held under a code of its own, and nothing is made anew of
-/// the revision that failed (R134).
+/// No node of the failed revision is created again.
 #[test]
-fn a_way_back_that_fails_is_held_as_such() {
+fn failed_rollback_has_its_own_hold_code() {
     let mut world = updating(&policy(0, 1));
     run(&mut world, 300, |n, kind| refuse(n > 1 && kind == CommandKind::StartBootstrap));
     let hold = world.state.group(&group("web")).and_then(|g| g.hold().cloned()).expect("a hold");
@@ -235,9 +229,8 @@ fn shape(generation: u64, groups: &[(&str, u32, &str)]) -> ClusterShape {
     ClusterShape::new(name, RUN, Generation::new(generation), groups).expect("a shape")
 }
 
-/// R93, R130: what is written when an operation is opened is all that going back takes.
 #[test]
-fn a_group_is_taken_back_to_what_it_was() {
+fn compensation_restores_the_previous_group() {
     let before = shape(1, &[("db", 1, "v1"), ("web", 2, "v1")]);
     let after = shape(2, &[("api", 1, "v1"), ("web", 5, "v2")]);
     let state = World::new(before.clone(), T0).state;
@@ -245,7 +238,7 @@ fn a_group_is_taken_back_to_what_it_was() {
         let name = group(name);
         let kept = Compensation::of(&name, &before, &state);
         let text = serde_json::to_string(&kept).expect("JSON");
-        let read: Compensation = serde_json::from_str(&text).expect("what was written");
+        let read: Compensation = serde_json::from_str(&text).expect("it deserializes");
         let back = read.restored(&name, &after).expect("a shape");
         assert_eq!(back.generation, Generation::new(3));
         let (back, before) = (back.group(&name), before.group(&name));
@@ -253,9 +246,8 @@ fn a_group_is_taken_back_to_what_it_was() {
     }
 }
 
-/// What a second change finds half done never served: the way back leads past it.
 #[test]
-fn the_way_back_leads_to_what_served() {
+fn rollback_skips_a_half_finished_revision() {
     let mut world = updating(&policy(0, 1));
     run(&mut world, 4, |_, _| Fate::Succeed);
     let kept = Compensation::of(&group("web"), &world.shape, &world.state);
@@ -264,26 +256,24 @@ fn the_way_back_leads_to_what_served() {
     assert_eq!(kept.before.map(|before| before.revision), Some(first));
 }
 
-/// R130: a step whose inverse is not the one that undoes it is found, whichever way it differs.
 #[test]
-fn an_inverse_that_was_not_written_here_is_found() {
+fn mismatched_inverse_is_detected() {
     let action = ActionKind::from(CommandKind::CreateLease);
     let written = |inverse| [WrittenStep { step: StepId::new(7), action, inverse }];
     assert_eq!(audit(written(Some(CommandKind::DestroyLease))), Ok(()));
     for wrong in [None, Some(CommandKind::CreateLease)] {
         let found = audit(written(wrong)).expect_err("another inverse");
         let was = wrong.map_or("none", CommandKind::as_str);
-        let said = format!(
+        let expected = format!(
             "the journal gives the inverse of step 7 as {was}, but it should be DestroyLease"
         );
-        assert_eq!(found.to_string(), said);
+        assert_eq!(found.to_string(), expected);
     }
 }
 
-/// R103: of the new revision who never served turns the update back with its failure, the first one by its name; who had
-/// served was verified, and who is of another revision is not asked.
+/// The first such slot is named.
 #[test]
-fn only_who_never_served_turns_an_update_back() {
+fn only_a_new_node_that_never_served_triggers_a_rollback() {
     let policy = Policy { update: policy(0, 1).update, ..probed(&[ProbeKind::Readiness]) };
     let (old, new) = (web(1, 2, "v1", &policy), web(2, 2, "v2", &policy));
     let third = web(3, 2, "v3", &policy);
@@ -325,9 +315,8 @@ fn only_who_never_served_turns_an_update_back() {
     }
 }
 
-/// Within one revision the probes stay as they are declared now.
 #[test]
-fn only_another_revision_comes_back_with_its_probes() {
+fn rollback_restores_probes_only_across_revisions() {
     let (name, then, now) = (group("web"), probed(&[ProbeKind::Liveness]), Policy::default());
     let back = Compensation::of(&name, &web(1, 2, "v1", &then), &ClusterState::default());
     for (image, kept) in [("v1", &now), ("v2", &then)] {

@@ -1,4 +1,5 @@
-//! What was handed over to be taken back: what is looked at first, and what is left to a person (R129, R138, R145).
+//! Operations that were handed over for rollback: the attempts to inspect first, and the cases that
+//! need manual recovery.
 
 use reconciler_core::{
     desired::{HookPoint, Hooks, Policy, Probes},
@@ -57,9 +58,8 @@ fn fold(state: &mut ClusterState, change: RolloutChange) {
     let _verdict = state.fold(Fact::Rollout { group: group("web"), change }, T0);
 }
 
-/// R145: of the holds of a slot those stop a driver that say that it is not known whose it is or what became of it.
 #[test]
-fn a_slot_in_doubt_is_left_to_a_person() {
+fn slot_with_uncertain_ownership_or_outcome_needs_manual_recovery() {
     use HoldCode as H;
     let doubts =
         [H::Unrecognised, H::NewerFence, H::DuplicateIdentity, H::ExitUnknown, H::HookUnknown];
@@ -71,12 +71,11 @@ fn a_slot_in_doubt_is_left_to_a_person() {
             .then(|| (HoldCode::HandedOver, format!("web-0 is on hold ({})", code.as_str())));
         assert_eq!(left(&held), want, "{code:?}");
     }
-    assert_eq!(left(&ClusterState::default()), None, "of nothing nothing is in doubt");
+    assert_eq!(left(&ClusterState::default()), None, "an empty state needs no recovery");
 }
 
-/// R145: the hold of the handover itself stands in nobody's way, another one of the group does.
 #[test]
-fn a_group_that_is_held_for_something_else_is_left_to_a_person() {
+fn group_hold_other_than_the_handoff_needs_manual_recovery() {
     for (code, stops) in [(HoldCode::HandedOver, false), (HoldCode::UpdateStalled, true)] {
         let mut state = one(|_| {});
         let text = Redacted::new("it came to nothing");
@@ -87,9 +86,8 @@ fn a_group_that_is_held_for_something_else_is_left_to_a_person() {
     }
 }
 
-/// R138: what a hook did is not taken back by a driver alone.
 #[test]
-fn a_completed_hook_is_left_to_a_person() {
+fn completed_hook_needs_manual_recovery() {
     let mut state = one(|_| {});
     fold(&mut state, begin());
     assert_eq!(left(&state), None);
@@ -101,22 +99,21 @@ fn a_completed_hook_is_left_to_a_person() {
     assert_eq!(left(&state), Some((HoldCode::IrreversibleHook, text.to_owned())));
 }
 
-/// R129: before anything is taken back, every attempt is looked at of which it is in doubt what is there.
 #[test]
-fn what_is_in_doubt_is_looked_at_first() {
-    let looked = |state: &ClusterState| {
+fn uncertain_attempts_are_inspected_before_a_rollback() {
+    let inspected = |state: &ClusterState| {
         let seen = state.group(&group("web")).map(AsRef::as_ref);
         doubtful(seen).map(|one| one.attempt.ordinal.get()).collect::<Vec<_>>()
     };
     let text = Redacted::new("a reason");
     let hold = Hold { code: HoldCode::CrashLoop, text, since: T0 };
-    assert_eq!(looked(&one(|_| {})), [0; 0]);
-    assert_eq!(looked(&ClusterState::default()), [0; 0]);
+    assert_eq!(inspected(&one(|_| {})), [0; 0]);
+    assert_eq!(inspected(&ClusterState::default()), [0; 0]);
     let open = ambiguity(CommandKind::StartBootstrap, at(5));
-    assert_eq!(looked(&one(|record| record.ambiguity = Some(Box::new(open.clone())))), [1]);
-    assert_eq!(looked(&one(|record| record.hold = Some(Box::new(hold.clone())))), [1]);
-    assert_eq!(looked(&one(|record| record.missing_since = Some(T0))), [1]);
-    assert_eq!(looked(&one(|record| record.suspect_since = Some(T0))), [1]);
+    assert_eq!(inspected(&one(|record| record.ambiguity = Some(Box::new(open.clone())))), [1]);
+    assert_eq!(inspected(&one(|record| record.hold = Some(Box::new(hold.clone())))), [1]);
+    assert_eq!(inspected(&one(|record| record.missing_since = Some(T0))), [1]);
+    assert_eq!(inspected(&one(|record| record.suspect_since = Some(T0))), [1]);
     let beside = |record: &mut NodeRecord| {
         let shape = web(2, 1, "v2", &Policy::default());
         let spec = shape.group(&group("web")).expect("a group").clone();
@@ -126,27 +123,25 @@ fn what_is_in_doubt_is_looked_at_first() {
         second.ambiguity = Some(Box::new(open.clone()));
         record.second = Some(Box::new(SurgeAttempt::new(second)));
     };
-    assert_eq!(looked(&one(beside)), [2], "the one beside is looked at as well");
+    assert_eq!(inspected(&one(beside)), [2], "the surge attempt is inspected too");
 }
 
-/// D10: an update that begins under an operation that goes back is itself the way back: it is not reverted. Another
-/// one is, and no other change is touched by how its operation goes.
 #[test]
-fn an_update_on_the_way_back_is_not_reverted() {
-    let way_back = |change: RolloutChange| {
+fn update_begun_by_a_rollback_is_not_reverted() {
+    let rollback_target = |change: RolloutChange| {
         let mut state = one(|_| {});
         fold(&mut state, change);
         let rollout = state.rollout(&group("web")).expect("an update").clone();
         rollout.rollback_target(rollout.target).map(|prior| prior.revision)
     };
-    assert_eq!(way_back(begin().under(true)), Err(RollbackUnavailable::GoesBack));
-    assert!(way_back(begin().under(false)).is_ok());
+    assert_eq!(rollback_target(begin().under(true)), Err(RollbackUnavailable::GoesBack));
+    assert!(rollback_target(begin().under(false)).is_ok());
     let RolloutChange::Begin { target, prior, patience, .. } = begin() else { return };
     let back = RolloutChange::Begin { target, prior, patience, reverts: true };
     assert_eq!(
-        way_back(back.under(false)),
+        rollback_target(back.under(false)),
         Err(RollbackUnavailable::GoesBack),
-        "it was one already"
+        "it was already a rollback"
     );
     assert_eq!(RolloutChange::End.under(true), RolloutChange::End);
 }

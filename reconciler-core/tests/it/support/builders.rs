@@ -1,4 +1,4 @@
-//! Builders of shapes, records and facts, each as small as a test needs it.
+//! Minimal builders for shapes, records and facts.
 
 use reconciler_core::{
     desired::{
@@ -29,10 +29,10 @@ use reconciler_core::{
 pub(crate) const RUN: Uuid = Uuid::from_bytes([7; 16]);
 /// The fence of every test driver.
 pub(crate) const FENCE: Fence = Fence::new(3);
-/// A time with room before it.
+/// The base time, far enough from zero to subtract from.
 pub(crate) const T0: Timestamp = Timestamp::from_millis(1_000_000_000);
 
-/// `T0` and so many milliseconds.
+/// `T0` plus `ms` milliseconds.
 pub(crate) const fn at(ms: u64) -> Timestamp {
     T0.after(Millis::new(ms))
 }
@@ -49,7 +49,7 @@ pub(crate) fn provider() -> ProviderName {
     "fake".parse().expect("a provider name")
 }
 
-/// What a node is; another `image` is another revision.
+/// A node spec. Each `image` gives a different revision.
 pub(crate) fn node_spec(image: &str) -> NodeSpec {
     let mut spec = NodeSpec {
         role: "worker".to_owned(),
@@ -75,7 +75,7 @@ pub(crate) fn shape_with(
     ClusterShape::new(name, RUN, Generation::new(generation), groups).expect("a shape")
 }
 
-/// A group of one revision with gates, as (name, count, kind, what it waits for).
+/// A group with gates, as (name, count, kind, dependencies).
 pub(crate) type Gated<'a> = (&'a str, u32, GroupKind, &'a [(&'a str, GateCondition)]);
 
 /// A shape of groups with gates.
@@ -93,7 +93,7 @@ pub(crate) fn gated(
     ClusterShape::new(name, RUN, Generation::new(generation), groups)
 }
 
-/// The shape with one group's power changed, as the next generation.
+/// The next generation of the shape, with one group's run state changed.
 pub(crate) fn powered(
     shape: &ClusterShape,
     name: &str,
@@ -110,7 +110,7 @@ pub(crate) fn shape(groups: &[(&str, u32)]) -> ClusterShape {
     shape_with(1, &groups, &Policy::default())
 }
 
-/// A fresh record of `text` as `shape` wants it.
+/// A new record for the slot `text` of `shape`.
 pub(crate) fn record(shape: &ClusterShape, text: &str) -> NodeRecord {
     let slot = slot(text);
     let group = shape.group(&slot.group).expect("the group of the record").clone();
@@ -118,14 +118,14 @@ pub(crate) fn record(shape: &ClusterShape, text: &str) -> NodeRecord {
     NodeRecord::fresh(spec, Backoff::default(), T0)
 }
 
-/// The same record in `stage`.
+/// Like `record`, but in `stage`.
 pub(crate) fn in_stage(shape: &ClusterShape, text: &str, stage: NodeStage) -> NodeRecord {
     let mut record = record(shape, text);
     record.stage = stage;
     record
 }
 
-/// The same record after `change`.
+/// Applies `change` to the record.
 pub(crate) fn with(mut record: NodeRecord, change: impl FnOnce(&mut NodeRecord)) -> NodeRecord {
     change(&mut record);
     record
@@ -158,7 +158,7 @@ pub(crate) fn failure(class: FailureClass) -> FailureFacts {
     FailureFacts { at: T0, class, message: Redacted::new("it broke") }
 }
 
-/// A stage of each name with the facts of a usual life; due times lie as far after `T0` as the default policy says.
+/// A stage with typical facts. Its due times follow from `T0` and the default policy.
 pub(crate) fn stage(name: StageName) -> NodeStage {
     let (lease, endpoint) = (lease("l-1"), Endpoint::default());
     match name {
@@ -211,7 +211,7 @@ pub(crate) fn ambiguity(command: impl Into<ActionKind>, look_at: Timestamp) -> A
     }
 }
 
-/// A state of these records, as of `T0`, with nothing marked.
+/// A state of these records at `T0`, with nothing marked dirty.
 pub(crate) fn state(records: impl IntoIterator<Item = NodeRecord>) -> ClusterState {
     let mut state = ClusterState::restore(records, [], T0);
     drop(state.take_dirty());
@@ -227,13 +227,13 @@ pub(crate) fn catalogue() -> Catalogue {
     catalogue
 }
 
-/// A state as text, as of `T0`; what a line leaves out is at its default.
+/// Parses a state in the fixture format, at `T0`. Omitted facts have their defaults.
 pub(crate) fn fleet(text: &str) -> ClusterState {
     let whole = format!("at {}\nrun {RUN}\n{text}", T0.as_millis());
     parse(&whole, &catalogue()).unwrap_or_else(|error| panic!("{error}\n{whole}"))
 }
 
-/// The lines of a state's slots, without the head.
+/// The slots of a state in the fixture format, without the header.
 pub(crate) fn lines(state: &ClusterState) -> Vec<String> {
     let text = print(state, &catalogue(), RUN);
     let heads = ["at ", "run ", "group ", "provider "];
@@ -241,17 +241,16 @@ pub(crate) fn lines(state: &ClusterState) -> Vec<String> {
     slots.map(str::to_owned).collect()
 }
 
-/// Decides the one slot of a state of one record.
+/// Reconciles a state that has only this record.
 pub(crate) fn decide(record: &NodeRecord, shape: &ClusterShape, now: Timestamp) -> ReconcilePlan {
     reconcile(&state([record.clone()]), shape, now)
 }
 
-/// The one command of a plan, if it has one.
+/// The plan's only command, if any.
 pub(crate) fn command(plan: &ReconcilePlan) -> Option<CommandKind> {
     plan.per_node.first().map(|(_, action)| command_of(action.kind()))
 }
 
-/// The record of a slot.
 pub(crate) fn of(state: &ClusterState, text: &str) -> Shared<NodeRecord> {
     Shared::clone(state.record(&slot(text)).expect("a record"))
 }
@@ -271,7 +270,7 @@ pub(crate) fn dispatch(
     state.fold(Fact::Dispatched { slot: slot(text), attempt: record.attempt, pending }, now)
 }
 
-/// A report on step `step` of a slot's present attempt.
+/// A report for `step` of a slot's current attempt.
 pub(crate) fn report(
     state: &ClusterState,
     text: &str,
@@ -291,7 +290,7 @@ pub(crate) fn report(
     }
 }
 
-/// Folds a report on step `step` of a slot's present attempt.
+/// Folds a report for `step` of a slot's current attempt.
 pub(crate) fn reported(
     state: &mut ClusterState,
     text: &str,
@@ -311,8 +310,8 @@ pub(crate) fn ambiguous(class: FailureClass) -> EffectFailure {
     EffectFailure { certainty: Certainty::Ambiguous, class, message: Redacted::new("no answer") }
 }
 
-/// Folds a look at a slot's present attempt at a provider whose things show after five seconds.
-pub(crate) fn looked(
+/// Folds an inspection of a slot's current attempt, with a visibility grace of five seconds.
+pub(crate) fn inspected(
     state: &mut ClusterState,
     text: &str,
     look: Inspection,
@@ -340,15 +339,15 @@ pub(crate) fn owned(text: &str, attempt: AttemptId, id: &str) -> OwnedLease {
     }
 }
 
-/// The kind of a command, to read a plan's list by.
+/// The slot and command kind of each action.
 pub(crate) fn kinds(plan: &[(LogicalNodeId, Action)]) -> Vec<(String, CommandKind)> {
     plan.iter().map(|(slot, step)| (slot.to_string(), command_of(step.kind()))).collect()
 }
 
-/// The command of a step where no hook is declared.
+/// The command of an action. Panics on a hook.
 pub(crate) fn command_of(kind: ActionKind) -> CommandKind {
     match kind {
         ActionKind::Command(command) => command,
-        ActionKind::Hook(point) => panic!("nobody declared a {} hook", point.as_str()),
+        ActionKind::Hook(point) => panic!("no {} hook was declared", point.as_str()),
     }
 }

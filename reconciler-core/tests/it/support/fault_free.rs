@@ -1,4 +1,4 @@
-//! A world once its faults have stopped: everything succeeds, and time goes by freely (R72).
+//! Runs a world without faults: every effect succeeds and time advances as needed.
 
 use reconciler_core::{
     desired::GroupKind,
@@ -12,22 +12,23 @@ use super::world::{Fate, World};
 use crate::properties::invariants;
 
 impl World {
-    /// Passes and successes until nothing moves; the number of rounds, or nothing if there is no end.
+    /// Runs until nothing changes. Returns the number of rounds, or `None` if the world never
+    /// settles.
     pub(crate) fn settle(&mut self) -> Option<usize> {
         (0..64).find(|_| {
-            self.fair_round();
+            self.fault_free_round();
             self.is_settled()
         })
     }
 
-    fn fair_round(&mut self) {
+    fn fault_free_round(&mut self) {
         self.advance(Millis::from_secs(3_600));
-        self.hear_late();
+        self.deliver_late();
         self.release_all();
         self.quarantine();
-        self.look_missing();
+        self.inspect_missing();
         self.list(Listing::Complete(self.inventory()));
-        // A promotion needs a fresh look, so no hour goes by between the two (R173).
+        // A promotion needs a fresh inspection, so do not advance the clock between the two.
         if !self.pass().second_looks.is_empty() {
             let _plan = self.pass();
         }
@@ -37,25 +38,26 @@ impl World {
         self.finish_jobs();
     }
 
-    /// Every job that runs ends well.
+    /// Makes every running job exit successfully.
     pub(crate) fn finish_jobs(&mut self) {
         let records = invariants::records(&self.state);
         let jobs = records.iter().filter(|record| record.policy.kind == GroupKind::Job);
         for record in jobs {
-            let Some(thing) = self.things.get_mut(&record.attempt.uuid) else { continue };
-            let running = matches!(thing.workload, WorkloadState::Running { .. });
+            let Some(resource) = self.resources.get_mut(&record.attempt.uuid) else { continue };
+            let running = matches!(resource.workload, WorkloadState::Running { .. });
             let Some(workload) = record.stage.workload().filter(|_| running).cloned() else {
                 continue;
             };
             let (status, tail) = (ExitStatus::Code(0), Redacted::default());
-            thing.workload = WorkloadState::Exited { status: status.clone(), tail: tail.clone() };
+            resource.workload =
+                WorkloadState::Exited { status: status.clone(), tail: tail.clone() };
             let (slot, attempt) = (record.slot.clone(), record.attempt);
             let fact = Fact::Exited { slot, attempt, workload, status, tail };
             let _stale_at_times = self.state.fold(fact, self.now);
         }
     }
 
-    /// True if everything is as wanted, stable, and nothing is left to decide.
+    /// Whether the world is converged and stable, with nothing left to decide.
     pub(crate) fn is_settled(&self) -> bool {
         let standing = reconciler_core::reconcile::standing(&self.state, &self.shape);
         standing.converged

@@ -1,5 +1,4 @@
-//! What is done to a world from above: holds are released, what no record accounts for is taken away, and an update
-//! that failed is taken back.
+//! Interventions by an operator or driver: releasing holds, removing orphans and rolling back.
 
 use reconciler_core::{
     fold::{Fact, Verdict},
@@ -30,16 +29,16 @@ impl World {
         }
     }
 
-    /// An operator takes away what no record accounts for.
+    /// Removes all orphans.
     pub(crate) fn quarantine(&mut self) {
         let state = &self.state;
-        self.things.retain(|attempt, thing| {
-            let record = state.record(&thing.slot);
+        self.resources.retain(|attempt, resource| {
+            let record = state.record(&resource.slot);
             record.is_some_and(|r| r.attempts().any(|one| one.attempt.uuid == *attempt))
         });
     }
 
-    /// Takes note of what becomes of an update; one that failed is taken back by another shape.
+    /// Folds a change of an update. A failed update is rolled back by declaring its previous shape.
     pub(crate) fn update(&mut self, group: GroupId, change: RolloutChange) {
         if let RolloutChange::Revert { to, .. } = &change {
             let back = self.shape.with_specs([(group.clone(), to.spec.clone())]);

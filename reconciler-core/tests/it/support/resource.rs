@@ -1,4 +1,4 @@
-//! What the provider of a fake world holds for an attempt, and what becomes of hooks there.
+//! A resource of the simulated provider, and the hooks that run on it.
 
 use std::collections::BTreeMap;
 
@@ -18,19 +18,19 @@ use super::{
     world::{Flight, World},
 };
 
-/// What the provider really holds for one attempt.
+/// The actual resource of one attempt.
 #[derive(Clone, Debug)]
-pub(crate) struct Thing {
+pub(crate) struct SimResource {
     pub(crate) slot: LogicalNodeId,
     pub(crate) lease: LeaseFacts,
     pub(crate) workload: WorkloadState,
-    /// What a look shows of its hooks.
+    /// The hook state that an inspection reports.
     pub(crate) hook: HookSight,
-    /// How each hook that was begun on it ended.
+    /// The exit status of each hook that was started.
     pub(crate) hooks: BTreeMap<IdempotencyKey, ExitStatus>,
 }
 
-impl Thing {
+impl SimResource {
     fn note_hook(&mut self, key: IdempotencyKey, status: ExitStatus) {
         self.hooks.insert(key, status.clone());
         let state = HookState::Ended { status, tail: Redacted::default() };
@@ -39,42 +39,45 @@ impl Thing {
 }
 
 impl World {
-    /// A start with a pre-start hook comes after that hook was begun, in every session.
+    /// Asserts that a start comes after its session's pre-start hook.
     pub(crate) fn check_hooked(&self, record: &NodeRecord, kind: ActionKind) {
         if kind == CommandKind::StartBootstrap && record.policy.hooks.pre_start.is_some() {
-            let thing = self.things.get(&record.attempt.uuid);
+            let resource = self.resources.get(&record.attempt.uuid);
             let key = hook_key(record.attempt.uuid, HookPoint::PreStart, record.next_session);
-            let begun = thing.is_none_or(|thing| thing.hooks.contains_key(&key));
+            let begun = resource.is_none_or(|resource| resource.hooks.contains_key(&key));
             assert!(begun, "a start without its pre-start hook: {record:?}");
         }
     }
 
-    /// Runs a hook to its end, unless one under its key completed before.
+    /// Runs a hook to completion, unless one with the same key has already completed.
     pub(crate) fn run_hook(
         &mut self,
         flight: &Flight,
         run: &HookRun,
     ) -> Result<EffectOutcome, EffectFailure> {
         let key = flight.action.idempotency_key(flight.attempt.uuid);
-        let thing = self.things.get_mut(&flight.attempt.uuid);
-        let thing = thing.ok_or_else(|| definite(FailureClass::NotFound))?;
-        let known = thing.hooks.get(&key);
-        assert!(known != Some(&ExitStatus::Unknown), "in doubt, and repeated blind: {run:?}");
-        thing.note_hook(key, ExitStatus::Code(0));
+        let resource = self.resources.get_mut(&flight.attempt.uuid);
+        let resource = resource.ok_or_else(|| definite(FailureClass::NotFound))?;
+        let known = resource.hooks.get(&key);
+        assert!(
+            known != Some(&ExitStatus::Unknown),
+            "a hook with an unknown outcome was repeated: {run:?}"
+        );
+        resource.note_hook(key, ExitStatus::Code(0));
         Ok(EffectOutcome::Hooked(run.point))
     }
 
-    /// A driver died while a hook ran: nobody sees how it ends.
+    /// Makes a hook's outcome unknown, as when the driver crashes while it runs.
     pub(crate) fn lose_hook(&mut self, flight: &Flight) {
         let key = flight.action.idempotency_key(flight.attempt.uuid);
-        let thing = self.things.get_mut(&flight.attempt.uuid);
-        if let Some(thing) = thing.filter(|thing| !thing.hooks.contains_key(&key)) {
-            thing.note_hook(key, ExitStatus::Unknown);
+        let resource = self.resources.get_mut(&flight.attempt.uuid);
+        if let Some(resource) = resource.filter(|resource| !resource.hooks.contains_key(&key)) {
+            resource.note_hook(key, ExitStatus::Unknown);
         }
     }
 }
 
-/// The key of a hook's request.
+/// The idempotency key of a hook.
 pub(crate) fn hook_key(attempt: Uuid, point: HookPoint, session: SessionId) -> IdempotencyKey {
     let first = session == SessionId::new(1);
     let detail = if first { String::new() } else { format!("session {session}") };

@@ -1,4 +1,4 @@
-//! What may happen to a world: the inputs of a trace, how they are drawn, and what each does.
+//! Random traces: the inputs, their generators and their effects on a world.
 
 use proptest::prelude::*;
 use reconciler_core::{
@@ -18,60 +18,60 @@ use super::{
     world::{Fate, World},
 };
 
-/// One thing that happens.
+/// One step of a trace.
 #[derive(Clone, Debug)]
 pub(crate) enum Input {
-    /// Time goes by.
+    /// The clock advances.
     Tick(u64),
     /// The clock goes back.
     Back(u64),
-    /// A pass with so much room.
+    /// A pass that may send this many commands.
     Pass(usize),
-    /// An effect ends.
+    /// An effect completes.
     Deliver(usize, Fate),
-    /// Other counts and images are wanted, under another of the update policies.
+    /// A new shape with other counts, images and update policy.
     Shape(u32, u32, bool, usize),
-    /// Workloads of one of the groups are asked to rest, to run or to begin anew.
-    Ask(usize, Asked),
-    /// The workload of a thing ends, of a job well.
+    /// A group is stopped, started or restarted.
+    SetRunState(usize, RunRequest),
+    /// A workload exits. A job exits successfully.
     Exit(usize),
     /// A lease vanishes at the provider.
     Vanish(usize),
-    /// The provider is listed truly.
+    /// An accurate, complete listing.
     List,
-    /// The listing shows a part only.
+    /// A partial listing.
     ListPart(usize),
-    /// The listing says of so many running workloads that they have ended.
+    /// A listing that wrongly reports this many running workloads as exited.
     ListEnded(usize),
-    /// The listing cannot be had.
+    /// A failed listing.
     ListNothing,
-    /// Every missing node is looked at.
-    LookMissing,
-    /// Late reports come in.
+    /// Every missing node is inspected.
+    InspectMissing,
+    /// Late reports arrive.
     Late,
-    /// The driver dies and another takes over.
+    /// The driver crashes and another takes over.
     Restart,
 }
 
-/// What is asked of workloads.
+/// A change of the desired run state.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Asked {
+pub(crate) enum RunRequest {
     Off,
     On,
-    Anew,
+    Restart,
     SlotOff(u32),
     SlotOn(u32),
-    SlotAnew(u32),
+    SlotRestart(u32),
 }
 
-fn asked() -> impl Strategy<Value = Asked> {
+fn asked() -> impl Strategy<Value = RunRequest> {
     prop_oneof![
-        Just(Asked::Off),
-        Just(Asked::On),
-        Just(Asked::Anew),
-        (0_u32..4).prop_map(Asked::SlotOff),
-        (0_u32..4).prop_map(Asked::SlotOn),
-        (0_u32..4).prop_map(Asked::SlotAnew),
+        Just(RunRequest::Off),
+        Just(RunRequest::On),
+        Just(RunRequest::Restart),
+        (0_u32..4).prop_map(RunRequest::SlotOff),
+        (0_u32..4).prop_map(RunRequest::SlotOn),
+        (0_u32..4).prop_map(RunRequest::SlotRestart),
     ]
 }
 
@@ -85,7 +85,7 @@ fn fate() -> impl Strategy<Value = Fate> {
     ]
 }
 
-/// One input; faults are rarer than progress, so that traces get somewhere.
+/// Generates one input. Faults are rarer than successes, so that traces make progress.
 pub(crate) fn input() -> impl Strategy<Value = Input> {
     prop_oneof![
         4 => (1_u64..400_000).prop_map(Input::Tick),
@@ -94,22 +94,23 @@ pub(crate) fn input() -> impl Strategy<Value = Input> {
         10 => (0_usize..8, fate()).prop_map(|(at, fate)| Input::Deliver(at, fate)),
         2 => (0_u32..5, 0_u32..4, any::<bool>(), 0_usize..5)
             .prop_map(|(a, b, new, update)| Input::Shape(a, b, new, update)),
-        2 => (0_usize..3, asked()).prop_map(|(group, asked)| Input::Ask(group, asked)),
+        2 => (0_usize..3, asked()).prop_map(|(group, asked)| Input::SetRunState(group, asked)),
         1 => (0_usize..8).prop_map(Input::Exit),
         1 => (0_usize..8).prop_map(Input::Vanish),
         1 => Just(Input::List),
         1 => (0_usize..8).prop_map(Input::ListPart),
         1 => (0_usize..8).prop_map(Input::ListEnded),
         1 => Just(Input::ListNothing),
-        1 => Just(Input::LookMissing),
+        1 => Just(Input::InspectMissing),
         1 => Just(Input::Late),
         1 => Just(Input::Restart),
     ]
 }
 
-/// The shape of every trace: two groups, one of which may be dropped, and a job that waits for the other.
+/// The shape used by traces: two services, one of which may be dropped, and a job that waits for
+/// the other.
 ///
-/// Every second shape has a gate between the two groups as well.
+/// Every second shape also has a gate between the two services.
 fn wanted(generation: u64, big: u32, small: u32, new: bool, update: usize) -> ClusterShape {
     let image = if new { "v2" } else { "v1" };
     let after_big = [("big", GateCondition::Ready)];
@@ -132,7 +133,7 @@ fn wanted(generation: u64, big: u32, small: u32, new: bool, update: usize) -> Cl
     ClusterShape::new(shape.run.clone(), shape.uuid, shape.generation, groups).expect("a shape")
 }
 
-/// The hooks of a trace: none, those of starts, those of stops, all.
+/// The hook sets used by traces: none, start hooks, stop hooks, all.
 pub(crate) fn hooks(nth: u64) -> Hooks {
     let hook = || Some(Hook { argv: vec!["true".to_owned()], timeout: Millis::from_secs(10) });
     let (start, stop) = (nth % 2 == 1, nth % 4 >= 2);
@@ -144,7 +145,8 @@ pub(crate) fn hooks(nth: u64) -> Hooks {
     }
 }
 
-/// The update policies of a trace: in place, beside, both, all at once, and with an observation time.
+/// The update policies used by traces: in place, surge, both, recreate, and with an observation
+/// period.
 pub(crate) fn updates(nth: usize) -> UpdatePolicy {
     let (surge, unavailable) = [(0, 1), (1, 0), (2, 1), (0, 0), (1, 1)][nth % 5];
     let observation = if nth % 5 == 4 { Millis::from_secs(30) } else { Millis::ZERO };
@@ -162,7 +164,7 @@ pub(crate) fn begin() -> World {
     World::new(wanted(1, 3, 2, false, 0), at(0))
 }
 
-/// Lets one thing happen.
+/// Applies one input to the world.
 pub(crate) fn apply(world: &mut World, input: &Input) {
     match input {
         Input::Tick(ms) => world.advance(Millis::new(*ms)),
@@ -176,15 +178,15 @@ pub(crate) fn apply(world: &mut World, input: &Input) {
         Input::Deliver(at, fate) => world.deliver(*at, *fate),
         Input::Shape(big, small, new, update) => {
             let next = world.shape.generation.next().get();
-            // As when a file is applied: what it declares, and the rounds that there were.
+            // Like applying a file, this keeps the existing restart rounds.
             let next = wanted(next, *big, *small, *new, *update).with_rounds_of(&world.shape);
             world.reshape(next);
         }
-        Input::Ask(at, asked) => ask(world, *at, *asked),
+        Input::SetRunState(at, asked) => set_run_state(world, *at, *asked),
         Input::Exit(at) => exit(world, *at),
         Input::Vanish(at) => {
-            if let Some(attempt) = world.things.keys().nth(*at).copied() {
-                world.things.remove(&attempt);
+            if let Some(attempt) = world.resources.keys().nth(*at).copied() {
+                world.resources.remove(&attempt);
             }
         }
         Input::List => world.list(Listing::Complete(world.inventory())),
@@ -204,40 +206,40 @@ pub(crate) fn apply(world: &mut World, input: &Input) {
             world.list(Listing::Complete(all));
         }
         Input::ListNothing => world.list(Listing::Unknown(Redacted::new("no answer"))),
-        Input::LookMissing => {
-            world.look_missing();
+        Input::InspectMissing => {
+            world.inspect_missing();
         }
-        Input::Late => world.hear_late(),
+        Input::Late => world.deliver_late(),
         Input::Restart => world.restart(),
     }
 }
 
-/// Asks for another power of one group.
-fn ask(world: &mut World, at: usize, asked: Asked) {
+/// Changes the run state of one group.
+fn set_run_state(world: &mut World, at: usize, asked: RunRequest) {
     let Some(spec) = world.shape.groups().nth(at) else { return };
     let (name, count, power) = (spec.group.clone(), spec.count, &spec.power);
     let power = match asked {
-        Asked::Off => power.switched(true),
-        Asked::On => power.switched(false),
-        Asked::Anew => power.restarted(),
-        Asked::SlotOff(index) => power.switched_slot(index, true, count),
-        Asked::SlotOn(index) => power.switched_slot(index, false, count),
-        Asked::SlotAnew(index) => power.restarted_slot(index),
+        RunRequest::Off => power.switched(true),
+        RunRequest::On => power.switched(false),
+        RunRequest::Restart => power.restarted(),
+        RunRequest::SlotOff(index) => power.switched_slot(index, true, count),
+        RunRequest::SlotOn(index) => power.switched_slot(index, false, count),
+        RunRequest::SlotRestart(index) => power.restarted_slot(index),
     };
     let next = world.shape.with_power([(name, power)].into());
     world.reshape(next);
 }
 
-/// The workload of one thing ends, and its provider says so.
+/// Makes one workload exit and reports the exit.
 fn exit(world: &mut World, at: usize) {
-    let Some((attempt, thing)) = world.things.iter_mut().nth(at) else { return };
-    if !matches!(thing.workload, WorkloadState::Running { .. }) {
+    let Some((attempt, resource)) = world.resources.iter_mut().nth(at) else { return };
+    if !matches!(resource.workload, WorkloadState::Running { .. }) {
         return;
     }
-    let status = ExitStatus::Code(i32::from(thing.slot.group.as_str() != "job"));
+    let status = ExitStatus::Code(i32::from(resource.slot.group.as_str() != "job"));
     let tail = Redacted::new("bye");
-    thing.workload = WorkloadState::Exited { status: status.clone(), tail: tail.clone() };
-    let (slot, uuid) = (thing.slot.clone(), *attempt);
+    resource.workload = WorkloadState::Exited { status: status.clone(), tail: tail.clone() };
+    let (slot, uuid) = (resource.slot.clone(), *attempt);
     let record = world.state.record(&slot).cloned();
     let attempts = || record.iter().flat_map(|record| record.attempts());
     if let Some(attempt) = attempts().map(|one| one.attempt).find(|one| one.uuid == uuid) {

@@ -1,7 +1,6 @@
-//! A fake world of one provider, and a driver without a disk that works on it pass by pass.
+//! A simulated provider and an in-memory driver.
 //!
-//! Every pass checks the laws of a single decision (`laws_single`); what a trace may do to the world stands in
-//! `trace`.
+//! Every pass is checked by `properties::invariants`. See `trace` for random inputs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,16 +19,16 @@ use reconciler_core::{
 
 use super::{
     builders::{FENCE, ambiguous, definite, lease, pending, provider, state},
-    resource::Thing,
+    resource::SimResource,
 };
 use crate::properties::invariants;
 
-/// How long a new thing may stay invisible here.
+/// How long a new resource may be invisible.
 const VISIBILITY: Millis = Millis::from_secs(5);
-/// How far two listings must be apart here.
+/// The time between two listings that prove an absence.
 pub(crate) const GRACE: Millis = Millis::from_secs(60);
 
-/// An effect on its way.
+/// An effect in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Flight {
     pub(crate) slot: LogicalNodeId,
@@ -39,39 +38,39 @@ pub(crate) struct Flight {
     pub(crate) deadline: Timestamp,
 }
 
-/// What becomes of an effect.
+/// The result to give an effect.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fate {
     Succeed,
     Refuse(FailureClass),
-    /// It breaks off; whether it happened is not said.
+    /// The effect is interrupted, and its report does not say whether it happened.
     BreakOff {
         happened: bool,
     },
 }
 
-/// The world and its driver.
 pub(crate) struct World {
     pub(crate) shape: ClusterShape,
     pub(crate) state: ClusterState,
     pub(crate) now: Timestamp,
-    /// The latest time that any clock of this world ever showed.
+    /// The latest time that the clock has shown.
     pub(crate) seen: Timestamp,
-    pub(crate) things: BTreeMap<Uuid, Thing>,
+    pub(crate) resources: BTreeMap<Uuid, SimResource>,
     pub(crate) flights: Vec<Flight>,
-    /// Reports that come after their step was given up.
+    /// Reports that arrive after their step timed out.
     pub(crate) late: Vec<EffectReport>,
-    /// Every command that went out.
+    /// Every action that was sent.
     pub(crate) log: Vec<(LogicalNodeId, AttemptOrdinal, ActionKind)>,
-    /// True once a listing lied: what follows from that is not the decider's fault.
+    /// Whether a listing has reported something false. The reconciler is not to blame for the
+    /// results.
     pub(crate) lied: bool,
-    /// True where no lease comes with its endpoint, as a plan predicts it.
+    /// Whether leases are always created without an endpoint, as plans predict.
     pub(crate) endpoints_late: bool,
-    /// True once a shape let more exist than it wants.
+    /// Whether any shape has allowed surge.
     pub(crate) surges: bool,
-    /// How many updates were taken back.
+    /// The number of rollbacks.
     pub(crate) reverts: u32,
-    /// The identity of every attempt that there was.
+    /// The identities of all attempts so far.
     used: BTreeSet<Uuid>,
     waiting: Slots,
     parked: Parked,
@@ -85,7 +84,7 @@ impl World {
             shape: shape.clone(),
             now,
             seen: now,
-            things: BTreeMap::new(),
+            resources: BTreeMap::new(),
             flights: Vec::new(),
             late: Vec::new(),
             log: Vec::new(),
@@ -102,7 +101,7 @@ impl World {
         world
     }
 
-    /// Another shape is wanted from now on.
+    /// Changes the desired shape.
     pub(crate) fn reshape(&mut self, shape: ClusterShape) {
         self.surges |= shape.groups().any(|group| group.policy.update.surge(group.count) > 0);
         let before = core::mem::replace(&mut self.shape, shape);
@@ -111,12 +110,12 @@ impl World {
         }
     }
 
-    /// One pass: decide, check, apply, dispatch, look.
+    /// Runs one pass: decide, check, apply, dispatch, inspect.
     pub(crate) fn pass(&mut self) -> ReconcilePlan {
         self.admitting(usize::MAX)
     }
 
-    /// One pass with room for so many commands.
+    /// Runs one pass that may send `free` commands.
     pub(crate) fn admitting(&mut self, free: usize) -> ReconcilePlan {
         self.give_up_expired();
         self.state.mark_due(self.now);
@@ -131,7 +130,7 @@ impl World {
         for (slot, transition) in plan.take_transitions() {
             invariants::new_identity(&mut self.used, &transition);
             let verdict = self.state.fold(Fact::Decided { slot, transition }, self.now);
-            assert_eq!(verdict, Verdict::Applied, "what was decided is always legal");
+            assert_eq!(verdict, Verdict::Applied, "every decided transition is legal");
         }
         for (group, change) in plan.rollouts {
             self.update(group, change);
@@ -143,10 +142,10 @@ impl World {
             self.dispatch(slot, AttemptSide::Second, command);
         }
         for slot in plan.looks {
-            self.look(&slot, AttemptSide::Present);
+            self.inspect(&slot, AttemptSide::Present);
         }
         for slot in plan.second_looks {
-            self.look(&slot, AttemptSide::Second);
+            self.inspect(&slot, AttemptSide::Second);
         }
         invariants::consistent(&self.state, self.now);
         whole
@@ -154,7 +153,7 @@ impl World {
 
     fn dispatch(&mut self, slot: LogicalNodeId, side: AttemptSide, action: Action) {
         let record = self.state.record(&slot).and_then(|record| record.side(side));
-        let record = record.expect("a command is for a record").clone();
+        let record = record.expect("a command has a record").clone();
         let kind = action.kind();
         self.check_hooked(&record, kind);
         self.next_step += 1;
@@ -168,7 +167,7 @@ impl World {
         self.flights.push(Flight { slot, attempt, step, action, deadline });
     }
 
-    /// What is over its deadline is given up: every second such effect took place all the same.
+    /// Drops effects that are past their deadline. Every second one takes effect anyway.
     fn give_up_expired(&mut self) {
         let (over, flying): (Vec<_>, Vec<_>) =
             self.flights.drain(..).partition(|f| f.deadline <= self.now);
@@ -182,7 +181,7 @@ impl World {
         }
     }
 
-    /// Brings the flight at `at` to its end.
+    /// Completes the in-flight effect at index `at`.
     pub(crate) fn deliver(&mut self, at: usize, fate: Fate) {
         if self.flights.is_empty() {
             return;
@@ -193,17 +192,17 @@ impl World {
             Fate::Refuse(class) => Err(definite(class)),
             Fate::BreakOff { happened } => {
                 if happened {
-                    let _unsaid = self.perform(&flight);
+                    let _unreported = self.perform(&flight);
                 }
                 Err(ambiguous(FailureClass::Unavailable))
             }
         };
         let mut report = report_of(&flight, result);
-        report.look = Some(self.sight(flight.attempt.uuid));
+        report.look = Some(self.inspection(flight.attempt.uuid));
         let _stale_at_times = self.state.fold(Fact::Reported(report), self.now);
     }
 
-    /// Does in the world what a command asks for.
+    /// Applies a command to the simulated provider.
     fn perform(&mut self, flight: &Flight) -> Result<EffectOutcome, EffectFailure> {
         let attempt = flight.attempt.uuid;
         let command = match &flight.action {
@@ -215,17 +214,18 @@ impl World {
         }
         let gone = Err(definite(FailureClass::NotFound));
         if let NodeManagerCommand::DestroyLease(_) = command {
-            return self.things.remove(&attempt).map_or(gone, |_| Ok(EffectOutcome::Released));
+            return self.resources.remove(&attempt).map_or(gone, |_| Ok(EffectOutcome::Released));
         }
-        let Some(thing) = self.things.get_mut(&attempt) else { return gone };
+        let Some(resource) = self.resources.get_mut(&attempt) else { return gone };
         Ok(match command.kind() {
             CommandKind::LookupEndpoint => EffectOutcome::Endpoint(Some(Endpoint::default())),
             CommandKind::StartBootstrap => {
-                thing.workload = WorkloadState::Running { workload: ProviderMetadata::default() };
+                resource.workload =
+                    WorkloadState::Running { workload: ProviderMetadata::default() };
                 EffectOutcome::Started { workload: ProviderMetadata::default() }
             }
             CommandKind::CancelBootstrap => {
-                thing.workload = WorkloadState::Absent;
+                resource.workload = WorkloadState::Absent;
                 EffectOutcome::Cancelled
             }
             CommandKind::CreateLease
@@ -234,80 +234,80 @@ impl World {
         })
     }
 
-    /// Creates by key: a second request for one attempt gives the same lease.
+    /// Creates a lease. A second request for the same attempt returns the same lease.
     fn create(&mut self, flight: &Flight) -> EffectOutcome {
         let attempt = flight.attempt.uuid;
         let others =
-            self.things.iter().filter(|(uuid, t)| t.slot == flight.slot && **uuid != attempt);
+            self.resources.iter().filter(|(uuid, t)| t.slot == flight.slot && **uuid != attempt);
         let spare = usize::from(self.surges);
-        assert!(self.lied || others.count() <= spare, "two leases of a slot only by surge (R30)");
-        let thing = self.things.entry(attempt).or_insert_with(|| Thing {
+        assert!(self.lied || others.count() <= spare, "a slot has two leases only with surge");
+        let resource = self.resources.entry(attempt).or_insert_with(|| SimResource {
             slot: flight.slot.clone(),
             lease: lease(&format!("l-{attempt}")),
             workload: WorkloadState::Absent,
             hook: HookSight::Nothing,
             hooks: BTreeMap::new(),
         });
-        // Every second lease comes with its endpoint, where any does.
+        // Every second lease comes with its endpoint, unless `endpoints_late` is set.
         let early = !self.endpoints_late && flight.step.get().is_multiple_of(2);
         let endpoint = early.then(Endpoint::default);
-        EffectOutcome::Leased { lease: thing.lease.clone(), endpoint }
+        EffectOutcome::Leased { lease: resource.lease.clone(), endpoint }
     }
 
-    /// What a look by id shows.
-    pub(crate) fn sight(&self, attempt: Uuid) -> Inspection {
-        self.things.get(&attempt).map_or(Inspection::Absent, |thing| Inspection::Present {
-            lease: thing.lease.clone(),
+    /// The result of inspecting an attempt.
+    pub(crate) fn inspection(&self, attempt: Uuid) -> Inspection {
+        self.resources.get(&attempt).map_or(Inspection::Absent, |resource| Inspection::Present {
+            lease: resource.lease.clone(),
             endpoint: None,
-            workload: thing.workload.clone(),
-            hook: thing.hook.clone(),
+            workload: resource.workload.clone(),
+            hook: resource.hook.clone(),
         })
     }
 
-    /// Looks at one attempt of a slot by its id.
-    pub(crate) fn look(&mut self, slot: &LogicalNodeId, side: AttemptSide) {
+    /// Inspects one attempt of a slot.
+    pub(crate) fn inspect(&mut self, slot: &LogicalNodeId, side: AttemptSide) {
         let record = self.state.record(slot).and_then(|record| record.side(side));
         let Some(attempt) = record.map(|record| record.attempt) else { return };
         self.look_at(slot, attempt);
     }
 
-    /// Looks at every attempt that a listing lacked.
-    pub(crate) fn look_missing(&mut self) {
+    /// Inspects every attempt that was missing from a listing.
+    pub(crate) fn inspect_missing(&mut self) {
         for (slot, attempt) in self.state.missing() {
             self.look_at(&slot, attempt);
         }
     }
 
     fn look_at(&mut self, slot: &LogicalNodeId, attempt: AttemptId) {
-        let look = self.sight(attempt.uuid);
+        let look = self.inspection(attempt.uuid);
         let fact =
             Fact::Looked { slot: slot.clone(), attempt, look, visibility: VISIBILITY, idle: None };
         let _verdict = self.state.fold(fact, self.now);
     }
 
-    /// Everything that the provider holds.
+    /// All leases at the provider.
     pub(crate) fn inventory(&self) -> Vec<OwnedLease> {
-        let owned = |(attempt, thing): (&Uuid, &Thing)| OwnedLease {
-            slot: thing.slot.clone(),
+        let owned = |(attempt, resource): (&Uuid, &SimResource)| OwnedLease {
+            slot: resource.slot.clone(),
             attempt: *attempt,
             fence: FENCE,
             revision: None,
-            lease: thing.lease.clone(),
+            lease: resource.lease.clone(),
             endpoint: None,
-            workload: thing.workload.clone(),
+            workload: resource.workload.clone(),
             site: Site::default(),
         };
-        self.things.iter().map(owned).collect()
+        self.resources.iter().map(owned).collect()
     }
 
-    /// Folds a listing that was asked for just now.
+    /// Folds a listing that was requested just now.
     pub(crate) fn list(&mut self, listing: Listing) {
         let (provider, asked_at) = (provider(), self.now);
         let fact = Fact::Listed { provider, listing, asked_at, grace: GRACE, fence: FENCE };
         let _verdict = self.state.fold(fact, self.now);
     }
 
-    /// The driver dies and another takes over from the journal.
+    /// Crashes the driver and restores another from the journal.
     pub(crate) fn restart(&mut self) {
         for flight in core::mem::take(&mut self.flights) {
             match (flight.step.get() % 3, &flight.action) {
@@ -323,8 +323,8 @@ impl World {
         self.reshape(shape);
     }
 
-    /// Takes a report that comes late: its step is over, so it changes nothing (R67).
-    pub(crate) fn hear_late(&mut self) {
+    /// Delivers a late report. Its step is over, so it must change nothing.
+    pub(crate) fn deliver_late(&mut self) {
         for report in core::mem::take(&mut self.late) {
             let record = self.state.record(&report.slot);
             let attempt = record.and_then(|record| record.of_attempt(report.attempt));

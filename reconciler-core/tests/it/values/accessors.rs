@@ -1,5 +1,4 @@
-//! What values say of themselves, to people and to the crates above: words, counts and answers that nothing here
-//! decides by (P7, S28).
+//! Display texts and accessors that other crates use but no decision depends on.
 
 use std::collections::BTreeMap;
 
@@ -27,9 +26,8 @@ use crate::{
     },
 };
 
-/// Every note has a line, and only a failure is one, also of the attempt beside.
 #[test]
-fn every_note_says_what_happened() {
+fn every_event_has_a_message_and_only_failures_are_errors() {
     let text = || Redacted::new("it broke");
     let (create, point) = (CommandKind::CreateLease.into(), HookPoint::PreStop);
     let failure = EventKind::Failure { command: Some(create), message: text() };
@@ -98,26 +96,23 @@ fn every_note_says_what_happened() {
     }
 }
 
-/// R64: the proof of an intent says of what it is the proof.
 #[test]
-fn a_proof_names_what_it_proves() {
+fn durability_proof_names_its_intent() {
     let (operation, step) = (OperationId::new(4), StepId::new(5));
     let proof = Durable::seal("intent", operation, step, Fence::new(6));
     assert_eq!((proof.operation(), proof.step(), proof.fence()), (operation, step, Fence::new(6)));
     assert_eq!((*proof.get(), proof.redeem()), ("intent", "intent"));
 }
 
-/// An id reads the same to a person who looks into it, and a fact of a provider is found by its name.
 #[test]
-fn ids_and_handles_show_what_they_hold() {
+fn ids_and_provider_metadata_expose_their_contents() {
     assert_eq!(format!("{RUN:?}"), RUN.to_string());
     let handle = ProviderMetadata::new(BTreeMap::from([("pid".to_owned(), "17".to_owned())]));
     assert_eq!((handle.get("pid"), handle.get("port")), (Some("17"), None));
 }
 
-/// A shape says how many of each group it wants, and how many of those are off.
 #[test]
-fn a_shape_counts_its_groups() {
+fn shape_reports_desired_and_stopped_counts() {
     let groups: [Gated<'_>; 2] =
         [("db", 2, GroupKind::Service, &[]), ("web", 3, GroupKind::Service, &[])];
     let shape = gated(7, "v1", &groups).expect("a shape");
@@ -129,9 +124,8 @@ fn a_shape_counts_its_groups() {
     assert_eq!((empty.generation, empty.counts().values().sum()), (Generation::new(9), 0_u32));
 }
 
-/// What is asked of the whole group stands for all that was asked of its slots.
 #[test]
-fn a_round_of_the_group_is_one_of_every_slot() {
+fn group_restart_supersedes_slot_restarts() {
     assert!(
         DesiredRunState::switched_off().is_all_off() && !DesiredRunState::switched_off().is_plain()
     );
@@ -141,16 +135,14 @@ fn a_round_of_the_group_is_one_of_every_slot() {
     assert_eq!(all.slot_rounds().count(), 0, "no slot is ahead of its group");
 }
 
-/// An amount is nothing or it is not, whatever of.
 #[test]
-fn an_amount_may_be_nothing() {
+fn zero_amount_is_recognized_in_any_unit() {
     assert!(Amount::Nodes(0).is_zero() && Amount::Percent(0).is_zero());
     assert!(!Amount::Nodes(1).is_zero() && !Amount::Percent(1).is_zero());
 }
 
-/// R138: a single hook is a hook, whichever it is, and the order is that of a session.
 #[test]
-fn hooks_are_there_if_one_is() {
+fn hooks_are_nonempty_with_any_hook_and_listed_in_session_order() {
     let hook = || Some(Hook { argv: vec!["true".to_owned()], timeout: Millis::from_secs(1) });
     let none = Hooks::default();
     assert!(none.is_empty() && none.declared().count() == 0);
@@ -166,18 +158,17 @@ fn hooks_are_there_if_one_is() {
     }
 }
 
-/// P8: text of any kind passes the gate, and what nobody sees is not there to be read.
+/// Invisible characters are removed too.
 #[test]
-fn the_gate_is_the_only_way_to_a_text() {
+fn every_conversion_to_redacted_text_redacts() {
     assert_eq!(Redacted::from("plain words").as_str(), "plain words");
     assert_eq!(Redacted::from("password=x7").as_str(), Redacted::new("password=x7").as_str());
     assert!(shows('a') && shows('-'));
     assert!(!shows(' ') && !shows('\n') && !shows('\u{1b}') && !shows('\u{202e}'));
 }
 
-/// R91: what an update does to a group is said in one line, and its reason names its mode again.
 #[test]
-fn an_impact_says_what_serves_meanwhile() {
+fn impact_summarizes_availability_and_mode() {
     for (update, word) in [(policy(0, 1), "requested-rolling"), (recreate(), "requested-recreate")]
     {
         let base = web(1, 3, "v1", &update);
@@ -199,9 +190,8 @@ fn recreate() -> reconciler_core::desired::Policy {
     })
 }
 
-/// What no record accounts for reads back with all that was seen of it.
 #[test]
-fn an_orphan_reads_back() {
+fn orphan_round_trips() {
     let shape = shape(&[("web", 1)]);
     let statuses = [ExitStatus::Code(3), ExitStatus::Signal(9), ExitStatus::Unknown];
     for (n, status) in (1_u8..).zip(statuses) {
@@ -226,16 +216,14 @@ fn an_orphan_reads_back() {
     }
 }
 
-/// A catalogue names every kind that was put into it.
 #[test]
-fn a_catalogue_lists_its_kinds() {
+fn catalogue_lists_its_kinds() {
     let names: Vec<String> = catalogue().kinds().map(|(name, _)| name.to_owned()).collect();
     assert_eq!(names, ["v1", "v2"]);
 }
 
-/// R5: what changed is said until it is taken.
 #[test]
-fn a_change_is_there_until_it_is_taken() {
+fn change_stays_dirty_until_taken() {
     let shape = shape(&[("web", 1)]);
     let mut state = state([]);
     assert!(!state.has_dirty());
@@ -245,9 +233,8 @@ fn a_change_is_there_until_it_is_taken() {
     assert!(state.has_dirty() && state.take_dirty().len() == 1 && !state.has_dirty());
 }
 
-/// A lease that is known keeps the endpoint that it was made with.
 #[test]
-fn a_stage_knows_where_its_node_is_reached() {
+fn stage_exposes_its_endpoint() {
     for name in [StageName::EndpointKnown, StageName::HandedOff, StageName::Dormant] {
         assert!(stage(name).endpoint().is_some(), "{name:?}");
     }
@@ -255,10 +242,9 @@ fn a_stage_knows_where_its_node_is_reached() {
     assert!(created.endpoint().is_none() && stage(StageName::New).endpoint().is_none());
 }
 
-/// R175, P7: what becomes of an update is journaled and told of its group, each time in words of its own; that it is to
-/// go back is told alone, since that is a shape of its own.
+/// A revert is only logged, because it is stored as a new shape.
 #[test]
-fn an_update_is_told_from_its_beginning_to_its_end() {
+fn each_update_change_is_journaled_and_logged() {
     let of = |image: &str| {
         let shape = web(1, 1, image, &Policy::default());
         shape.group(&group("web")).expect("a group").revision
@@ -294,14 +280,13 @@ fn an_update_is_told_from_its_beginning_to_its_end() {
         let changed: Vec<_> = state.take_dirty_rollouts().into_iter().collect();
         assert_eq!(changed, if news { vec![group("web")] } else { Vec::new() }, "{want}");
         let notes = state.take_notes().into_iter();
-        let told: Vec<_> = notes.map(|note| (note.about, note.what.to_string())).collect();
-        assert_eq!(told, [(About::Group(group("web")), want)]);
+        let logged: Vec<_> = notes.map(|note| (note.about, note.what.to_string())).collect();
+        assert_eq!(logged, [(About::Group(group("web")), want)]);
     }
 }
 
-/// A run is empty while it has no record of any group.
 #[test]
-fn a_run_is_empty_without_records() {
+fn state_is_empty_without_records() {
     let none = state([]);
     let one = state([in_stage(&shape(&[("web", 1)]), "web-0", NodeStage::New)]);
     assert_eq!((none.len(), none.is_empty(), one.len(), one.is_empty()), (0, true, 1, false));

@@ -1,10 +1,10 @@
-//! Canonical JSON: one text per value, as RFC 8785 says (R82).
+//! Canonical JSON as defined by RFC 8785: each value has exactly one text.
 
 use proptest::prelude::*;
 use reconciler_core::canonical::{Canon, push_num, read, write_object};
 use serde_json::Value;
 
-/// The vector of RFC 8785, section 3.2.3: members in the order of their UTF-16 code units.
+/// The test vector of RFC 8785, section 3.2.3.
 #[test]
 fn members_are_in_utf_16_order() {
     let names = ["\u{20ac}", "\r", "\u{fb33}", "1", "\u{1f600}", "\u{80}", "\u{f6}"];
@@ -14,9 +14,9 @@ fn members_are_in_utf_16_order() {
     assert_eq!(canon.write(), want);
 }
 
-/// R82: names compare as they are written, by the UTF-16 code units: the pair of a high character comes first.
+/// A surrogate pair sorts before the highest single code units.
 #[test]
-fn names_compare_as_they_are_written() {
+fn names_compare_by_utf_16_code_units() {
     let Canon::Object(members) =
         Canon::object(["\u{fb33}", "\u{1f600}", "a"].map(|name| (name, Canon::Null)))
     else {
@@ -30,22 +30,21 @@ fn names_compare_as_they_are_written() {
     assert_eq!(format!("{:?}", names[1]), "Key(\"\u{1f600}\")");
 }
 
-/// The vector of RFC 8785, section 3.2.2.2: only what must be escaped is, in the shortest way.
+/// The test vector of RFC 8785, section 3.2.2.2.
 #[test]
-fn strings_escape_what_they_must() {
+fn strings_use_minimal_escapes() {
     let text = "\u{20ac}$\u{f}\nA'B\"\\\\\"/";
     assert_eq!(Canon::text(text).write(), "\"\u{20ac}$\\u000f\\nA'B\\\"\\\\\\\\\\\"/\"");
     let controls = "\u{0}\u{8}\t\n\u{b}\u{c}\r\u{1f}\u{7f}";
     let want = "\"\\u0000\\b\\t\\n\\u000b\\f\\r\\u001f\u{7f}\"";
     assert_eq!(Canon::text(controls).write(), want);
     for (one, escaped) in [("\"", "\\\""), ("\\", "\\\\"), ("\u{1f}", "\\u001f"), (" ", " ")] {
-        assert_eq!(Canon::text(one).write(), format!("\"{escaped}\""), "alone");
+        assert_eq!(Canon::text(one).write(), format!("\"{escaped}\""), "a valid text");
     }
 }
 
-/// A refusal names the first byte that does not fit.
 #[test]
-fn a_refusal_has_its_place() {
+fn parse_error_names_the_first_bad_byte() {
     let at = |text: &str| read(text).map_err(|error| (error.at, error.what)).expect_err(text);
     assert_eq!(at("null null"), (4, "unexpected text after the value"));
     let other = "not in canonical form";
@@ -53,28 +52,26 @@ fn a_refusal_has_its_place() {
     assert_eq!(at("\"\\u0041\""), (1, other));
 }
 
-/// The value behind an option that names a secret goes; behind a plain word of that name it stays.
 #[test]
-fn only_an_option_announces_its_value() {
+fn value_is_redacted_after_a_secret_option_but_not_after_a_plain_word() {
     let list = |items: [&str; 2]| Canon::list(items.map(Canon::text)).redacted().write();
     assert_eq!(list(["--token", "x"]), r#"["--token","[redacted]"]"#);
     assert_eq!(list(["token", "x"]), r#"["token","x"]"#);
     assert_eq!(list(["--verbose", "x"]), r#"["--verbose","x"]"#);
 }
 
-/// Numbers are texts: no counter can lose its last digits.
+/// A large counter would otherwise lose its last digits.
 #[test]
-fn numbers_are_texts() {
+fn numbers_are_written_as_strings() {
     assert_eq!(Canon::num(u64::MAX).write(), "\"18446744073709551615\"");
     assert_eq!(Canon::list([Canon::Bool(true), Canon::Null]).write(), "[true,null]");
     assert_eq!(Canon::list([]).write() + &Canon::object([]).write(), "[]{}");
 }
 
-/// An object of texts is a map of them; what holds anything else is none.
 #[test]
-fn an_object_of_texts_is_a_map() {
+fn only_an_object_of_strings_converts_to_a_map() {
     let members = [("a", Canon::text("1")), ("b", Canon::text(""))];
-    let map = Canon::object(members.clone()).to_text_map().expect("texts alone");
+    let map = Canon::object(members.clone()).to_text_map().expect("an object of strings");
     let pairs: Vec<_> = map.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
     assert_eq!(pairs, [("a", "1"), ("b", "")]);
     let mixed = members.into_iter().chain([("c", Canon::Null)]);
@@ -82,16 +79,16 @@ fn an_object_of_texts_is_a_map() {
     assert_eq!(Canon::text("a").to_text_map(), None);
 }
 
-/// Depth has a bound, so that no text can use up a stack.
+/// The limit prevents a stack overflow.
 #[test]
-fn what_stands_too_deep_is_refused() {
+fn deep_nesting_is_rejected() {
     let deep = |n: usize| "[".repeat(n) + &"]".repeat(n);
     assert!(read(&deep(32)).is_ok());
     let refused = read(&deep(100_000)).expect_err("too deep");
     assert_eq!((refused.at, refused.what), (33, "values are nested too deeply"));
 }
 
-/// A value twice over: for our writer and for the reader of another hand.
+/// Generates one value as both a `Canon` and a `serde_json` value.
 fn value() -> impl Strategy<Value = (Canon, Value)> {
     let leaf = prop_oneof![
         Just((Canon::Null, Value::Null)),
@@ -117,25 +114,24 @@ fn value() -> impl Strategy<Value = (Canon, Value)> {
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, ..Default::default() })]
 
-    /// Another hand's implementation of RFC 8785 writes the same bytes.
     #[test]
-    fn another_implementation_agrees((canon, value) in value()) {
+    fn output_matches_another_rfc_8785_implementation((canon, value) in value()) {
         let theirs = serde_json_canonicalizer::to_string(&value).expect("a value of plain kinds");
         prop_assert_eq!(canon.write(), theirs);
     }
 
-    /// Our own reader takes canonical text, and takes nothing else: not the same value in other words.
     #[test]
-    fn only_canonical_text_reads((canon, value) in value()) {
+    fn only_canonical_text_parses((canon, value) in value()) {
         let text = canon.write();
         prop_assert_eq!(read(&text).expect("our own text"), canon);
         let other = serde_json::to_string_pretty(&value).expect("JSON");
         prop_assert_eq!(read(&other).is_ok(), other == text);
     }
 
-    /// A spoilt byte is refused, or the text is another value's own.
     #[test]
-    fn a_spoilt_byte_is_seen((canon, _) in value(), at in any::<prop::sample::Index>(), byte: u8) {
+    fn corrupted_byte_is_rejected_or_gives_another_value(
+        (canon, _) in value(), at in any::<prop::sample::Index>(), byte: u8,
+    ) {
         let mut bytes = canon.write().into_bytes();
         let at = at.index(bytes.len());
         bytes[at] = byte;
@@ -144,16 +140,14 @@ proptest! {
         }
     }
 
-    /// What is redacted once stays as it is.
     #[test]
-    fn redacting_twice_is_redacting_once((canon, _) in value()) {
+    fn redaction_is_idempotent((canon, _) in value()) {
         let once = canon.redacted();
         prop_assert_eq!(once.redacted(), once);
     }
 
-    /// The writer without a tree writes what the tree writes.
     #[test]
-    fn both_writers_agree(number: u64, text: String, flag: bool) {
+    fn streaming_and_tree_writers_agree(number: u64, text: String, flag: bool) {
         let mut streamed = String::new();
         write_object(&mut streamed, |members| {
             members.canon("a", &Canon::Bool(flag));
@@ -178,9 +172,8 @@ proptest! {
         prop_assert_eq!(streamed, tree.write());
     }
 
-    /// What is written reads back as the same value, and has no blank that it need not have.
     #[test]
-    fn what_is_written_reads_back((canon, value) in value()) {
+    fn output_is_compact_json_of_the_same_value((canon, value) in value()) {
         let written = canon.write();
         prop_assert_eq!(serde_json::from_str::<Value>(&written).expect("it is JSON"), value);
         prop_assert_eq!(canon.write(), written);

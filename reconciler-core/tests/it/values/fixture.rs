@@ -1,4 +1,4 @@
-//! The fleet as text: reading is the inverse of writing, and what makes no sense is named with its place.
+//! The fixture format, which describes a fleet as text. It round-trips, and errors have a position.
 
 use proptest::prelude::*;
 use reconciler_core::{
@@ -17,7 +17,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    model::Dice,
+    model::Generator,
     properties::invariants::{decide_the_same, records},
     support::{
         builders::{
@@ -29,15 +29,15 @@ use crate::{
     },
 };
 
-/// Writes, reads, and writes again: nothing may change on the way.
-fn there_and_back(state: &ClusterState) -> ClusterState {
+/// Writes, parses and writes again, and asserts that nothing changed.
+fn round_trip(state: &ClusterState) -> ClusterState {
     let catalogue = Catalogue::of(state, []);
     let text = print(state, &catalogue, RUN);
     let read = parse(&text, &catalogue).unwrap_or_else(|error| panic!("{error}\n{text}"));
     assert_eq!(records(&read), records(state), "\n{text}");
     assert_eq!(read.next_due(), state.next_due());
     assert_eq!(print(&read, &catalogue, RUN), text);
-    // What is written of one slot alone are its lines of the whole.
+    // The text of a single slot equals its lines in the whole.
     for record in state.groups().flat_map(|(_, group)| group.records()) {
         let own = print_slot(state, &catalogue, RUN, &record.slot);
         assert!(own.starts_with(&record.slot.to_string()) && text.contains(&own), "{own}");
@@ -46,9 +46,8 @@ fn there_and_back(state: &ClusterState) -> ClusterState {
     read
 }
 
-/// Every stage with every axis beside it reads back as it was.
 #[test]
-fn every_stage_and_axis_reads_back() {
+fn every_stage_and_field_round_trips() {
     let shape = shape(&[("web", 1)]);
     let axes: [fn(&mut NodeRecord); 9] = [
         |_| {},
@@ -71,14 +70,14 @@ fn every_stage_and_axis_reads_back() {
         for axis in axes {
             let mut record = in_stage(&shape, "web-0", stage(name));
             axis(&mut record);
-            let _same = there_and_back(&state([record]));
+            let _same = round_trip(&state([record]));
         }
     }
 }
 
-/// A kind is named once, however many groups, records and updates are of it; other nodes and another policy are others.
+/// A different spec or policy is a different kind.
 #[test]
-fn a_kind_has_one_name() {
+fn each_kind_is_named_once() {
     let patient = Policy { settle: Millis::new(7), ..Policy::default() };
     let names = |groups: &[(&str, u32, &str)], more: Option<ClusterShape>| {
         let one = shape_with(1, groups, &Policy::default());
@@ -87,7 +86,7 @@ fn a_kind_has_one_name() {
     assert_eq!(names(&[("db", 1, "v1"), ("web", 1, "v1")], None), 1);
     assert_eq!(names(&[("db", 1, "v1"), ("web", 1, "v2")], None), 2);
     assert_eq!(names(&[("web", 1, "v1")], Some(shape_with(1, &[("web", 1, "v1")], &patient))), 2);
-    // What served before an update is of a kind that is known already, however that is treated.
+    // A rollback target reuses a known kind, regardless of its policy.
     let web = shape_with(1, &[("web", 1, "v1")], &patient);
     for (image, kinds) in [("v1", 1), ("v2", 2)] {
         let spec = std::sync::Arc::new(node_spec(image));
@@ -101,7 +100,7 @@ fn a_kind_has_one_name() {
         let state = state([in_stage(&web, "web-0", stage(StageName::Dormant))])
             .with_rollouts([(group("web"), rollout)], T0);
         assert_eq!(Catalogue::of(&state, []).kinds().count(), kinds, "{image}");
-        let _same = there_and_back(&state);
+        let _same = round_trip(&state);
     }
 }
 
@@ -121,9 +120,8 @@ fn rollout() -> Rollout {
     }
 }
 
-/// What stands in the documents reads: what is left out is at its default.
 #[test]
-fn a_line_by_hand_says_only_what_it_is_about() {
+fn omitted_facts_have_defaults() {
     let state = fleet(
         "# two nodes, one of them on its way out\n\
          group web\n\
@@ -139,9 +137,8 @@ fn a_line_by_hand_says_only_what_it_is_about() {
     assert!(text.contains("web-1 #3 v2 failed since=+0 failure=rate-limited:500"), "{text}");
 }
 
-/// What decides beside the records stands in lines of its own.
 #[test]
-fn groups_and_providers_have_lines() {
+fn group_and_provider_lines_round_trip() {
     let text = "provider fake listed=-500 paused=+9000 trouble=\"no route\"\n\
                 group web hold=observation.implausible hold.since=-7 hold.text=many reaped=-20 \
                 doubts=-500:3,-20:1\n";
@@ -149,9 +146,9 @@ fn groups_and_providers_have_lines() {
     assert!(written.ends_with(text), "{written}");
 }
 
-/// One node's life, a line per change: it comes up, is stable, breaks, comes back, and goes.
+/// The node starts, becomes stable, fails, is replaced and is removed.
 #[test]
-fn a_life_reads_as_text() {
+fn node_lifecycle_matches_the_golden_file() {
     let mut world = World::new(shape(&[("web", 1)]), T0);
     world.endpoints_late = true;
     let mut life: Vec<String> = Vec::new();
@@ -173,8 +170,8 @@ fn a_life_reads_as_text() {
         }
         let _plan = world.pass();
         for line in lines(&world.state) {
-            let told = |line: &String| line.replace(char::is_numeric, "");
-            if life.last().map(told) != Some(told(&line)) {
+            let without_numbers = |line: &String| line.replace(char::is_numeric, "");
+            if life.last().map(without_numbers) != Some(without_numbers(&line)) {
                 life.push(line);
             }
         }
@@ -185,9 +182,8 @@ fn a_life_reads_as_text() {
     assert_eq!(life.join("\n"), include_str!("fixture_life.golden").trim_end());
 }
 
-/// Each mistake is told with its line and column.
 #[test]
-fn mistakes_have_a_place() {
+fn errors_have_a_line_and_column() {
     let rows = [
         ("web-0 #1 v1", 1, 12, "missing stage"),
         ("web-0 #1 v9 dormant", 1, 10, "`v9` is not a valid catalogue kind"),
@@ -215,8 +211,8 @@ fn mistakes_have_a_place() {
     );
 }
 
-/// A text that reads, to be spoilt.
-fn sound() -> String {
+/// A valid text for tests to corrupt.
+fn valid_text() -> String {
     let shape = shape(&[("web", 2)]);
     let mut held = in_stage(&shape, "web-0", stage(StageName::Failed));
     let text = Redacted::new("a \"quoted\" word");
@@ -225,9 +221,8 @@ fn sound() -> String {
     print(&state([held, other]), &catalogue(), RUN)
 }
 
-/// Every kind of failure has a word, and the word reads back.
 #[test]
-fn every_failure_has_a_word() {
+fn failure_classes_round_trip() {
     use FailureClass as F;
     let limited = F::RateLimited { retry_after: Millis::new(7) };
     let all = [
@@ -249,15 +244,14 @@ fn every_failure_has_a_word() {
         if let NodeStage::Failed { failure, .. } = &mut record.stage {
             failure.class = class;
         }
-        let _same = there_and_back(&state([record]));
+        let _same = round_trip(&state([record]));
     }
 }
 
-/// Every reason of a deletion has a word of its own, and the word reads back (R165).
 #[test]
-fn every_deletion_has_a_word() {
+fn deletion_reasons_round_trip() {
     use DeleteReason as D;
-    // The next one, so that a new reason cannot be forgotten here.
+    // An exhaustive match, so that a new reason cannot be forgotten here.
     let next = |reason| match reason {
         D::Undesired => Some(D::Replaced),
         D::Replaced => Some(D::Failed),
@@ -268,13 +262,12 @@ fn every_deletion_has_a_word() {
     for reason in core::iter::successors(Some(D::Undesired), |reason| next(*reason)) {
         let mut record = in_stage(&shape(&[("web", 1)]), "web-0", stage(StageName::Dormant));
         record.deletion = Some(Deletion { reason, since: at(1) });
-        let _same = there_and_back(&state([record]));
+        let _same = round_trip(&state([record]));
     }
 }
 
-/// Every stage of a session has a word of its own, and the word reads back.
 #[test]
-fn every_stage_of_a_session_has_a_word() {
+fn session_stages_round_trip() {
     use SessionStage as S;
     let next = |stage| match stage {
         S::Created => Some(S::StdoutStreaming),
@@ -296,7 +289,7 @@ fn every_stage_of_a_session_has_a_word() {
         if let NodeStage::BootstrapRunning { session, .. } = &mut record.stage {
             session.stage = reached;
         }
-        let _same = there_and_back(&state([record]));
+        let _same = round_trip(&state([record]));
     }
 }
 
@@ -305,43 +298,45 @@ proptest! {
         cases: 64, failure_persistence: None, ..Default::default()
     })]
 
-    /// Any fleet that can be thrown reads back as it was, in every fact, and its updates with it.
     #[test]
-    fn a_thrown_fleet_reads_back(seed: u64) {
-        let mut dice = Dice::new(seed);
-        let shape = dice.shape();
-        let state = dice.state(&shape);
-        let read = there_and_back(&state);
+    fn random_fleet_round_trips(seed: u64) {
+        let mut rng = Generator::new(seed);
+        let shape = rng.shape();
+        let state = rng.state(&shape);
+        let read = round_trip(&state);
         let updates = |state: &ClusterState| -> Vec<(String, Rollout)> {
             state.rollouts().map(|(name, one)| (name.to_string(), one.clone())).collect()
         };
         prop_assert_eq!(updates(&read), updates(&state));
     }
 
-    /// After any history the text holds everything that decides: who reads it decides the same.
     #[test]
-    fn any_history_reads_back(trace in prop::collection::vec(input(), 0..60)) {
+    fn parsed_state_decides_the_same_after_any_trace(
+        trace in prop::collection::vec(input(), 0..60),
+    ) {
         let mut world = begin();
         for input in &trace {
             apply(&mut world, input);
         }
-        let read = there_and_back(&world.state);
+        let read = round_trip(&world.state);
         decide_the_same(&world.state, &read, &world.shape, world.now);
     }
 
-    /// No text makes the reader panic, and every refusal has a place within the text.
     #[test]
-    fn no_text_breaks_the_reader(text in "([a-z]{1,5}-?[0-9]? ?|#[0-9]|[=\"\\\\{}+ \n]|\\PC){0,60}") {
+    fn parser_never_panics_on_arbitrary_text(
+        text in "([a-z]{1,5}-?[0-9]? ?|#[0-9]|[=\"\\\\{}+ \n]|\\PC){0,60}",
+    ) {
         if let Err(error) = parse(&text, &catalogue()) {
             prop_assert!(error.line <= text.lines().count() && error.column > 0);
         }
         let _unread = canonical::read(&text);
     }
 
-    /// No spoilt byte makes the reader panic; what still reads can be written again.
     #[test]
-    fn no_spoilt_text_breaks_the_reader(at in any::<prop::sample::Index>(), byte in any::<u8>()) {
-        let mut bytes = sound().into_bytes();
+    fn parser_never_panics_on_a_corrupted_byte(
+        at in any::<prop::sample::Index>(), byte in any::<u8>(),
+    ) {
+        let mut bytes = valid_text().into_bytes();
         let at = at.index(bytes.len());
         bytes[at] = byte;
         if let Ok(text) = String::from_utf8(bytes) && let Ok(state) = parse(&text, &catalogue()) {
@@ -350,9 +345,8 @@ proptest! {
     }
 }
 
-/// A policy of its own makes a kind of its own.
 #[test]
-fn kinds_differ_by_policy_as_well() {
+fn kinds_differ_by_policy() {
     let shapes = [Policy::default(), Policy { stable: Millis::ZERO, ..Policy::default() }]
         .map(|policy| crate::support::builders::shape_with(1, &[("web", 1, "v1")], &policy));
     let records = shapes.iter().zip(["web-0", "web-1"]).map(|(shape, text)| {
@@ -360,15 +354,15 @@ fn kinds_differ_by_policy_as_well() {
         record.slot = slot(text);
         record
     });
-    let read = there_and_back(&state(records));
+    let read = round_trip(&state(records));
     assert_eq!(read.len(), 2);
 }
 
-/// R158: a lease keeps its mounts a line each, and its slot stands on one line all the same.
+/// A lease stores its mounts one per line.
 #[test]
-fn a_handle_of_several_lines_reads_back_from_one() {
+fn multiline_metadata_round_trips_on_one_line() {
     let facts = r#"lease.facts={"mounts":"a:/my data\nb:/x=\"y\"\r\n"}"#;
-    let read = there_and_back(&fleet(&format!("web-0 #1 v1 dormant lease=c {facts}")));
+    let read = round_trip(&fleet(&format!("web-0 #1 v1 dormant lease=c {facts}")));
     let lease = read.record(&slot("web-0")).and_then(|one| one.stage.lease()).expect("a lease");
     assert_eq!(lease.handle.get("mounts"), Some("a:/my data\nb:/x=\"y\"\r\n"));
     let text = print(&read, &catalogue(), RUN);

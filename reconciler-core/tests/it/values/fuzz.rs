@@ -1,7 +1,8 @@
-//! Readers against made-up input: whatever the bytes, they refuse it with a place, or what they read is sound.
+//! Fuzz tests of the parsers. Any input is either rejected with a position or parsed into a valid
+//! value.
 //!
-//! `cargo xtask fuzz --cases 1000000 fuzz` looks longer than the default; stable Rust is
-//! enough. What is found belongs here as a test of its own.
+//! `cargo xtask fuzz --cases 1000000 fuzz` runs more cases, on stable Rust. Add each finding here
+//! as a regression test.
 
 use proptest::prelude::*;
 use reconciler_core::{
@@ -13,10 +14,10 @@ use serde_json::Value;
 
 use crate::support::builders::{RUN, T0, catalogue, shape};
 
-/// Lines of a whole life, of which made-up fleets are put together.
+/// The lines of one node's lifecycle, from which random fleets are assembled.
 const LIFE: &str = include_str!("fixture_life.golden");
 
-/// Reads a fleet. What reads is decided without a panic, and its text reads back as itself.
+/// Parses a fleet. If that succeeds, the fleet must reconcile without a panic and round-trip.
 fn fleet_text(text: &str) {
     let state = match parse(text, &catalogue()) {
         Ok(state) => state,
@@ -31,9 +32,10 @@ fn fleet_text(text: &str) {
     assert_eq!(print(&again, &catalogue(), RUN), printed, "from {text}");
 }
 
-/// Reads canonical JSON. Just what another hand's implementation writes in the same way is taken.
+/// Parses canonical JSON, which must succeed exactly if another implementation writes the same
+/// text.
 fn canonical_text(text: &str) {
-    let value = serde_json::from_str::<Value>(text).ok().filter(|value| is_known(value, 0));
+    let value = serde_json::from_str::<Value>(text).ok().filter(|value| is_supported(value, 0));
     let theirs = value.map(|value| serde_json_canonicalizer::to_string(&value).expect("JSON"));
     let ours = read(text);
     assert_eq!(ours.is_ok(), theirs.as_deref() == Some(text), "{text}: {ours:?}");
@@ -43,9 +45,9 @@ fn canonical_text(text: &str) {
     }
 }
 
-/// True for a value of the kinds that are used here, not deeper than is allowed.
-fn is_known(value: &Value, depth: usize) -> bool {
-    let inner = |value: &Value| is_known(value, depth + 1);
+/// Whether the value uses only supported types and is within the depth limit.
+fn is_supported(value: &Value, depth: usize) -> bool {
+    let inner = |value: &Value| is_supported(value, depth + 1);
     depth <= 32
         && match value {
             Value::Null | Value::Bool(_) | Value::String(_) => true,
@@ -55,7 +57,7 @@ fn is_known(value: &Value, depth: usize) -> bool {
         }
 }
 
-/// A fleet of lines of a life, of which words are left out, doubled, and put into other lines.
+/// Generates fleets from lifecycle lines by dropping, duplicating and moving words.
 fn fleet_like() -> impl Strategy<Value = String> {
     let words: Vec<&str> = LIFE.split_whitespace().collect();
     let lines: Vec<&str> = LIFE.lines().filter(|line| line.starts_with("web-0")).collect();
@@ -84,21 +86,22 @@ fn fleet_like() -> impl Strategy<Value = String> {
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, ..Default::default() })]
 
-    /// D13: a fleet of words in any order is refused, or read and decided.
     #[test]
-    fn any_fleet_is_refused_or_decided(text in fleet_like()) {
+    fn mutated_fleet_is_rejected_or_reconciled(text in fleet_like()) {
         fleet_text(&text);
     }
 
-    /// D13: so is any text that is no fleet.
     #[test]
-    fn any_text_is_refused_or_decided(text in "(at [0-9]{1,20}\n)?(run [0-9a-f-]{36}\n)?(\\PC|[=# \n]){0,80}") {
+    fn arbitrary_text_is_rejected_or_reconciled(
+        text in "(at [0-9]{1,20}\n)?(run [0-9a-f-]{36}\n)?(\\PC|[=# \n]){0,80}",
+    ) {
         fleet_text(&text);
     }
 
-    /// R82: of texts near JSON we take just those that another implementation writes.
     #[test]
-    fn two_implementations_take_the_same_texts(text in "([\\[\\]{}:,]|\"[a-c]?\"|\"\\\\(u00[01][0-9a-f]|[bfnrt\"\\\\/])\"|null|true|false| |[0-9]){0,12}") {
+    fn parser_accepts_exactly_what_another_implementation_writes(
+        text in "([\\[\\]{}:,]|\"[a-c]?\"|\"\\\\(u00[01][0-9a-f]|[bfnrt\"\\\\/])\"|null|true|false| |[0-9]){0,12}",
+    ) {
         canonical_text(&text);
     }
 }

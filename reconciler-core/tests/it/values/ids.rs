@@ -1,4 +1,4 @@
-//! Ids: parsed at the edge, displayed the same, ordered as numbers, refused with the rule that they break.
+//! Parsing, display, ordering and derivation of ids.
 
 use std::{
     fmt::{Debug, Display},
@@ -17,38 +17,36 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::support::builders::{RUN, slot};
 
-fn comes_back<T>(value: &T)
+fn assert_round_trips<T>(value: &T)
 where
     T: Display + FromStr<Err = IdError> + Serialize + DeserializeOwned + PartialEq + Debug,
 {
     assert_eq!(value.to_string().parse::<T>().as_ref(), Ok(value));
-    let json = serde_json::to_string(value).expect("an id is written");
-    assert_eq!(serde_json::from_str::<T>(&json).expect("an id is read"), *value);
+    let json = serde_json::to_string(value).expect("an id serializes");
+    assert_eq!(serde_json::from_str::<T>(&json).expect("an id deserializes"), *value);
 }
 
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, ..Default::default() })]
 
-    /// What is displayed parses to the same.
     #[test]
-    fn ids_come_back(
+    fn ids_round_trip(
         name in "[a-z][a-z0-9]{0,9}(-[a-z0-9]{1,9}){0,3}",
         index in any::<u32>(),
         bytes in any::<[u8; 32]>(),
         uuid in any::<[u8; 16]>(),
     ) {
         let group: GroupId = name.parse().expect("a group name");
-        comes_back(&group);
-        comes_back(&name.parse::<RunName>().expect("a run name"));
-        comes_back(&LogicalNodeId::new(group, index));
-        comes_back(&Uuid::from_bytes(uuid));
-        comes_back(&PlanHash::from_bytes(bytes));
-        comes_back(&IdempotencyKey::from_bytes(bytes));
+        assert_round_trips(&group);
+        assert_round_trips(&name.parse::<RunName>().expect("a run name"));
+        assert_round_trips(&LogicalNodeId::new(group, index));
+        assert_round_trips(&Uuid::from_bytes(uuid));
+        assert_round_trips(&PlanHash::from_bytes(bytes));
+        assert_round_trips(&IdempotencyKey::from_bytes(bytes));
     }
 
-    /// Any text is an id or a refusal, never a panic.
     #[test]
-    fn any_text_is_parsed_or_refused(text in ".{0,80}") {
+    fn parsing_never_panics(text in ".{0,80}") {
         for error in [
             text.parse::<GroupId>().err(),
             text.parse::<LogicalNodeId>().err(),
@@ -60,18 +58,16 @@ proptest! {
     }
 }
 
-/// Slots order by group, then by index as a number.
 #[test]
-fn slots_order_as_numbers() {
+fn slots_sort_by_group_and_then_numerically() {
     let mut slots: Vec<_> = ["g-10", "g-9", "g-1", "a-2", "g-0"].map(slot).to_vec();
     slots.sort();
     let shown: Vec<_> = slots.iter().map(ToString::to_string).collect();
     assert_eq!(shown, ["a-2", "g-0", "g-1", "g-9", "g-10"]);
 }
 
-/// A bad name says which rule it breaks.
 #[test]
-fn bad_names_say_their_rule() {
+fn invalid_name_error_states_the_rule() {
     let long = "a".repeat(64);
     let rows = [
         ("", "it must not be empty"),
@@ -91,9 +87,8 @@ fn bad_names_say_their_rule() {
     assert!("a".repeat(63).parse::<GroupId>().is_ok());
 }
 
-/// A bad slot, UUID or digest is refused.
 #[test]
-fn bad_slots_and_digests_are_refused() {
+fn invalid_slots_uuids_and_digests_are_rejected() {
     for text in ["web", "web-", "web-01", "web-x", "-1", "web--1", "web-4294967296", "web-+1"] {
         assert!(text.parse::<LogicalNodeId>().is_err(), "{text}");
     }
@@ -109,10 +104,9 @@ fn bad_slots_and_digests_are_refused() {
     assert!(bad.iter().all(|text| text.parse::<PlanHash>().is_err()));
 }
 
-/// D2: an attempt's UUID is derived: fixed, valid, and another for each slot, birth, ordinal and run; one of a
-/// record that was written without a birth stays as it was.
+/// A record that was stored without a birth keeps its UUID.
 #[test]
-fn attempts_are_derived() {
+fn attempt_uuid_is_derived_from_run_slot_birth_and_ordinal() {
     let of = |run, text, born, n| {
         let (born, ordinal) = (Generation::new(born), AttemptOrdinal::new(n));
         AttemptId::derive(run, &slot(text), born, ordinal).uuid
@@ -134,9 +128,8 @@ fn attempts_are_derived() {
     assert_eq!(uuids.len(), 6);
 }
 
-/// D7: a repeat of the same request has the same key; another request has another.
 #[test]
-fn a_request_has_one_key() {
+fn idempotency_key_is_stable_and_unique_per_request() {
     let key = |kind, detail| idempotency_key(RUN, kind, detail);
     assert_eq!(key(CommandKind::CreateLease, ""), key(CommandKind::CreateLease, ""));
     assert_ne!(key(CommandKind::CreateLease, ""), key(CommandKind::DestroyLease, ""));

@@ -1,4 +1,4 @@
-//! What stands in journals and on the wire by name reads back, and what an action is about is told by its kind.
+//! The names that are stored in journals or sent over the wire, and the classification of values.
 
 use reconciler_core::{
     checkpoint::{CheckpointClass, Direction, OperationCheckpoint, RecoveryLane, StepCheckpoint},
@@ -17,17 +17,15 @@ use reconciler_core::{
 
 use crate::support::builders::{RUN, in_stage, lease, provider, shape, stage};
 
-/// R123: two classes are of the way back, and no other.
 #[test]
-fn the_way_back_has_two_classes() {
+fn exactly_two_checkpoint_classes_are_rollbacks() {
     let back: Vec<_> =
         CheckpointClass::ALL.into_iter().filter(|class| class.is_rollback()).collect();
     assert_eq!(back, [CheckpointClass::Compensation, CheckpointClass::RestoredHealth]);
 }
 
-/// Lanes and directions are written in words that stay.
 #[test]
-fn lanes_and_directions_have_their_words() {
+fn lanes_and_directions_have_stable_names() {
     use RecoveryLane as L;
     let lanes = [L::Resume, L::Reobserve, L::Complete, L::SafeHold].map(L::as_str);
     assert_eq!(lanes, ["resume", "reobserve", "complete", "safe-hold"]);
@@ -38,9 +36,8 @@ fn lanes_and_directions_have_their_words() {
     assert_eq!(Direction::from_name("sideways"), None);
 }
 
-/// A kind of failure reads back from its words, and what is no kind in either of its halves is none.
 #[test]
-fn a_kind_of_failure_reads_back() {
+fn failure_kind_round_trips() {
     for class in FailureClass::ALL {
         for certainty in [Certainty::Definite, Certainty::Ambiguous] {
             let kind = FailureKind { class, certainty };
@@ -54,30 +51,29 @@ fn a_kind_of_failure_reads_back() {
     }
 }
 
-/// A checkpoint of the longest length is read and not known; one byte more is too long.
 #[test]
-fn a_checkpoint_has_a_longest_length() {
+fn checkpoint_text_has_a_maximum_length() {
     for (length, too_long) in [(255, false), (256, true)] {
         let text = "x".repeat(length);
-        let step = text.parse::<StepCheckpoint>().expect_err("no checkpoint").to_string();
-        let own = text.parse::<OperationCheckpoint>().expect_err("no checkpoint").to_string();
-        for said in [step, own] {
-            assert_eq!(said.contains("at most 255"), too_long, "{said}");
+        let step = text.parse::<StepCheckpoint>().expect_err("an invalid checkpoint").to_string();
+        let own =
+            text.parse::<OperationCheckpoint>().expect_err("an invalid checkpoint").to_string();
+        for error in [step, own] {
+            assert_eq!(error.contains("at most 255"), too_long, "{error}");
         }
     }
 }
 
-/// Three codes are of an update that failed, and no other: what ends them is another update.
+/// Another update ends them.
 #[test]
-fn three_holds_are_of_an_update() {
+fn exactly_three_holds_belong_to_an_update() {
     use HoldCode as H;
     let of_update: Vec<_> = H::ALL.into_iter().filter(|code| code.is_of_update()).collect();
     assert_eq!(of_update, [H::UpdateStalled, H::IrreversibleHook, H::RestoredHealthFailed]);
 }
 
-/// Whatever is about a lease or a session says which.
 #[test]
-fn an_action_says_what_it_is_about() {
+fn action_exposes_its_lease_and_session() {
     let request = in_stage(&shape(&[("web", 1)]), "web-0", stage(StageName::New)).request(RUN);
     let (lease, session) = (lease("l-1"), SessionId::new(4));
     let (workload, endpoint) = (ProviderMetadata::default(), Endpoint::default());
@@ -133,23 +129,21 @@ fn an_action_says_what_it_is_about() {
     }
 }
 
-/// What a provider needs to find a thing again is kept fact by fact.
 #[test]
-fn a_handle_is_kept_as_it_is() {
+fn provider_metadata_round_trips() {
     let facts =
         [("pid", "7"), ("start", "99")].map(|(name, fact)| (name.to_owned(), fact.to_owned()));
     let handle = ProviderMetadata::new(facts.into_iter().collect());
-    let kept = serde_json::to_string(&handle).expect("it can be written");
+    let kept = serde_json::to_string(&handle).expect("it serializes");
     assert_eq!(kept, r#"{"pid":"7","start":"99"}"#);
-    assert_eq!(serde_json::from_str::<ProviderMetadata>(&kept).expect("it can be read"), handle);
+    assert_eq!(serde_json::from_str::<ProviderMetadata>(&kept).expect("it deserializes"), handle);
     assert_eq!((handle.get("start"), handle.get("end")), (Some("99"), None));
 }
 
-/// R112, D7: how a step ended is its checkpoint, and while looks are to decide it stays open.
 #[test]
-fn an_end_is_a_checkpoint_and_open_while_looks_decide() {
+fn step_end_maps_to_a_checkpoint_and_stays_open_while_ambiguous() {
     use StepEnd as E;
-    let told = E::ALL.map(|end| (end.mark().row().name, end.is_open()));
+    let actual = E::ALL.map(|end| (end.mark().row().name, end.is_open()));
     let want = [
         ("verified", false),
         ("cancelled-no-effect", false),
@@ -159,12 +153,12 @@ fn an_end_is_a_checkpoint_and_open_while_looks_decide() {
         ("ambiguous-effect", true),
         ("ambiguous-after-resume", true),
     ];
-    assert_eq!(told, want);
+    assert_eq!(actual, want);
 }
 
-/// Every note is of a kind that has a word, by which events are chosen; that of the attempt beside is of its own kind.
+/// An event of a surge attempt has the name of the event that it wraps.
 #[test]
-fn a_note_has_the_word_of_its_kind() {
+fn each_event_kind_has_a_name() {
     use EventKind as N;
     let text = || Redacted::new("a reason");
     let (create, point) = (CommandKind::CreateLease.into(), HookPoint::PreStop);
@@ -198,11 +192,10 @@ fn a_note_has_the_word_of_its_kind() {
     assert_eq!(N::Orphan(provider(), "l-9".to_owned()).word(), "orphan");
 }
 
-/// R102, R103: what follows from a failure is told in words that stay.
 #[test]
-fn counsel_has_its_words() {
+fn counsel_has_stable_names() {
     use FailureClass as F;
-    let told = |class, certainty| {
+    let actual = |class, certainty| {
         let kind = FailureKind { class, certainty };
         (kind.retry().as_str(), kind.remedy().as_str())
     };
@@ -213,23 +206,21 @@ fn counsel_has_its_words() {
         (F::Invalid, Certainty::Definite, ("never", "compensate")),
     ];
     for (class, certainty, want) in rows {
-        assert_eq!(told(class, certainty), want, "{class:?}");
+        assert_eq!(actual(class, certainty), want, "{class:?}");
     }
 }
 
-/// P7: not every wait without an end is a hold, and one that time ends is neither.
 #[test]
-fn a_wait_is_told_from_a_hold() {
-    let sort = |rung: Rule| (rung.is_hold(), rung.is_open_ended());
+fn waits_are_distinguished_from_holds() {
+    let sort = |rule: Rule| (rule.is_hold(), rule.is_open_ended());
     assert_eq!(sort(Rule::GroupHeld(HoldCode::UpdateStalled)), (true, true));
     assert_eq!(sort(Rule::UpdatePaused), (false, true));
     assert_eq!(sort(Rule::Settling), (false, false));
     assert!(Rule::Held(HoldCode::CrashLoop, Redacted::default()).is_hold());
 }
 
-/// P7: what is there beyond what is wanted is told with its numbers.
 #[test]
-fn what_is_too_much_is_told_in_numbers() {
+fn surplus_is_described_with_numbers() {
     assert_eq!(
         Rule::Overshoot { owning: 2, orphans: 1, count: 3 }.to_string(),
         "no room in its group: 2 managed and 1 orphaned, limit 3"

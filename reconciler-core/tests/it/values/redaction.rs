@@ -1,4 +1,4 @@
-//! The gate for free text: no secret, no sign that turns a terminal, no more than its bound (R91, P8).
+//! Redaction of free text: no secrets, no terminal control characters, and a bounded length.
 
 use proptest::prelude::*;
 use reconciler_core::{
@@ -6,10 +6,10 @@ use reconciler_core::{
     redact::{Redacted, arguments, is_secret_key, output_line},
 };
 
-/// What stands for the secret in every text here.
+/// The secret used in these tests.
 const CANARY: &str = "hunter2";
 
-/// In each of these the secret goes.
+/// Texts from which the secret must be removed.
 const TEXTS: [&str; 36] = [
     "token=hunter2",
     "TOKEN=hunter2",
@@ -49,9 +49,8 @@ const TEXTS: [&str; 36] = [
     "credential:\nhunter2",
 ];
 
-/// R91: secrets go, however they are written.
 #[test]
-fn secrets_go_however_they_are_written() {
+fn secrets_are_removed_in_every_notation() {
     for text in TEXTS {
         let clean = Redacted::new(text);
         assert!(!clean.as_str().contains(CANARY), "{text:?} became {clean}");
@@ -59,9 +58,8 @@ fn secrets_go_however_they_are_written() {
     }
 }
 
-/// What stands around a secret stays readable.
 #[test]
-fn what_is_no_secret_stays() {
+fn text_around_a_secret_is_kept() {
     let rows = [
         ("exit status 3: out of memory", "exit status 3: out of memory"),
         ("listen on 0.0.0.0:80", "listen on 0.0.0.0:80"),
@@ -73,7 +71,7 @@ fn what_is_no_secret_stays() {
         ("a=1 token=x b=2", "a=1 token=[redacted] b=2"),
         ("no basic auth credentials", "no basic auth credentials"),
         ("monkey=1 keyboard:2", "monkey=1 keyboard:2"),
-        // What comes first in a word goes first, and what follows it goes as well.
+        // The first match in a word wins, and the rest of the word is removed with it.
         ("token=https://me:x@host/p", "token=[redacted]"),
         ("https://me:x@host/?token=y", "https://[redacted]@host/?token=[redacted]"),
         ("{\\\"token\\\":\\\"my x\\\",\\\"n\\\":1}", "{\\\"token\\\":[redacted] ,\\\"n\\\":1}"),
@@ -84,16 +82,14 @@ fn what_is_no_secret_stays() {
     }
 }
 
-/// Signs that move a cursor, colour a terminal or turn the reading direction go.
 #[test]
-fn no_sign_turns_a_terminal() {
+fn control_and_bidi_characters_are_removed() {
     let clean = Redacted::new("a\u{1b}[31mred\u{9b}2J\u{7}\u{202e}b\u{2066}c\u{feff}d\u{0}");
     assert_eq!(clean.as_str(), "a[31mred2Jbcd");
 }
 
-/// The bound holds at every length, also in the middle of a letter.
 #[test]
-fn the_bound_holds() {
+fn length_limit_holds_even_inside_a_character() {
     for letter in ["a", "\u{e9}", "\u{20ac}", "\u{1f600}"] {
         for n in 0..1_100 {
             let clean = Redacted::new(&letter.repeat(n));
@@ -103,9 +99,9 @@ fn the_bound_holds() {
     }
 }
 
-/// What is too long is cut between words; only a long word is cut itself.
+/// Only a very long word is itself cut.
 #[test]
-fn a_cut_leaves_whole_words() {
+fn truncation_keeps_whole_words() {
     let words = "word ".repeat(400);
     let clean = Redacted::new(&words);
     assert!(
@@ -117,9 +113,8 @@ fn a_cut_leaves_whole_words() {
     assert!(clean.as_str().starts_with("a x") && clean.as_str().ends_with("x~"));
 }
 
-/// Keys that name a secret, and keys that only look like it.
 #[test]
-fn secret_keys_are_known() {
+fn secret_keys_are_distinguished_from_similar_ones() {
     for key in ["TOKEN", "DB_PASSWORD", "client-secret", "KEY", "ssh.key", "ACCESS_KEY_ID", "auth"]
     {
         assert!(is_secret_key(key), "{key}");
@@ -132,9 +127,9 @@ fn secret_keys_are_known() {
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, ..Default::default() })]
 
-    /// Cleaning twice is cleaning once, so that a stored text reads back as it was.
+    /// A stored text therefore reads back unchanged.
     #[test]
-    fn cleaning_twice_is_cleaning_once(
+    fn redaction_is_idempotent(
         parts in prop::collection::vec(
             prop_oneof![
                 prop::sample::select(TEXTS.to_vec()).prop_map(str::to_owned),
@@ -150,14 +145,13 @@ proptest! {
         let once = Redacted::new(&parts.concat());
         prop_assert!(once.as_str().len() <= limits::TEXT_LEN_MAX);
         prop_assert_eq!(&Redacted::new(once.as_str()), &once);
-        let json = serde_json::to_string(&once).expect("a text is written");
-        prop_assert_eq!(serde_json::from_str::<Redacted>(&json).expect("a text is read"), once);
+        let json = serde_json::to_string(&once).expect("a text serializes");
+        prop_assert_eq!(serde_json::from_str::<Redacted>(&json).expect("a text deserializes"), once);
     }
 }
 
-/// P8: output is read for its own sake, and loses only what is named a secret outright.
 #[test]
-fn ordinary_output_stays_as_it_is() {
+fn workload_output_loses_only_explicit_secrets() {
     for line in [
         r#"{"usage":{"prompt_tokens":5},"author":"Ann"}"#,
         "src/auth.rs:12:5\ttokenizer.py:33",
@@ -176,9 +170,8 @@ fn ordinary_output_stays_as_it_is() {
     }
 }
 
-/// P8: an option announces the argument behind it, and only that one.
 #[test]
-fn the_value_of_a_secret_option_is_hidden() {
+fn only_the_argument_after_a_secret_option_is_hidden() {
     let shown: Vec<_> = arguments(["token", "-v", "--token", CANARY, "--token=x", "y"]).collect();
     assert_eq!(shown, ["token", "-v", "--token", "[redacted]", "--token=[redacted]", "y"]);
 }

@@ -1,4 +1,4 @@
-//! Fleets that are thrown: any record beside any other, as far as the types let one be written.
+//! Generates random fleets with any combination of records that the types allow.
 
 use std::sync::Arc;
 
@@ -34,17 +34,17 @@ use crate::{
     },
 };
 
-/// When a thrown fleet is decided: times of its records lie before it, at it and after it.
+/// The time at which generated fleets are decided. Their records have times before, at and after
+/// it.
 pub(crate) const NOW: u64 = 5_000;
 
-/// A source of choices; the same start gives the same choices.
-pub(crate) struct Dice {
+/// A deterministic random generator.
+pub(crate) struct Generator {
     last: u64,
-    /// Of which provider the fleets are.
     provider: ProviderName,
 }
 
-impl Dice {
+impl Generator {
     pub(crate) fn new(seed: u64) -> Self {
         Self { last: seed, provider: provider() }
     }
@@ -53,7 +53,6 @@ impl Dice {
         Self { last: seed, provider: name.parse().expect("a provider name") }
     }
 
-    /// One of the first `sides` numbers.
     fn below(&mut self, sides: u64) -> u64 {
         self.last = self.last.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.last ^ (self.last >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -65,13 +64,13 @@ impl Dice {
         u32::try_from(self.below(sides.into())).expect("a small number")
     }
 
-    /// True once in `sides`.
+    /// True with probability `1 / sides`.
     fn one_in(&mut self, sides: u64) -> bool {
         self.below(sides) == 0
     }
 
     fn of<T: Clone>(&mut self, all: &[T]) -> T {
-        let at = usize::try_from(self.below(all.len() as u64)).expect("a place");
+        let at = usize::try_from(self.below(all.len() as u64)).expect("an index");
         all[at].clone()
     }
 
@@ -89,7 +88,7 @@ impl Dice {
         let asked: Vec<_> = kinds.into_iter().filter(|_| self.one_in(4)).collect();
         let all = [GateCondition::Completed, GateCondition::Started, GateCondition::Ready];
         let after = after.iter().filter_map(|on| {
-            // Only of a job can it be waited for that it ends.
+            // Only a job's completion can be waited for.
             let condition = self.of(&all[usize::from(*on != "job")..]);
             self.one_in(2).then(|| (group(on), condition))
         });
@@ -116,7 +115,7 @@ impl Dice {
         }
     }
 
-    /// Three groups, of which one may wait for another, and one is a job.
+    /// Three groups. One may wait for another, and one is a job.
     pub(crate) fn shape(&mut self) -> ClusterShape {
         let groups = [
             ("db", GroupKind::Service, &[][..]),
@@ -131,7 +130,7 @@ impl Dice {
                 self.of(&[JoinMode::None, JoinMode::None, JoinMode::Probe, JoinMode::Agent]);
             let mut spec = RunNodeGroupSpec::new(group(name), count, spec, policy);
             spec.power = self.power(count);
-            // What is gone from the shape may still be there, and be waited for.
+            // A group that was dropped from the shape may still have nodes that others wait for.
             if !self.one_in(8) {
                 specs.push(spec);
             }
@@ -145,7 +144,7 @@ impl Dice {
     }
 
     fn stage(&mut self) -> NodeStage {
-        // Ready ones are thrown more often: an update moves nothing else.
+        // Ready stages are more likely, because the update budget applies only to ready nodes.
         let name = match self.below(3) {
             0 => self.of(&[StageName::Dormant, StageName::HandedOff]),
             _ => self.of(&StageName::ALL),
@@ -200,15 +199,15 @@ impl Dice {
         if self.one_in(4) { hook } else { command.into() }
     }
 
-    fn trial(&mut self) -> ProbeStatus {
+    fn probe_status(&mut self) -> ProbeStatus {
         let (verdict, since) = (self.of(&ProbeVerdict::ALL), self.time());
-        let trouble = self.one_in(4).then(|| self.said());
+        let trouble = self.one_in(4).then(|| self.free_text());
         let (passes, failures) = (self.small(3), self.small(3));
-        ProbeStatus { verdict, since, passes, failures, said: self.said(), trouble }
+        ProbeStatus { verdict, since, passes, failures, said: self.free_text(), trouble }
     }
 
-    /// What somebody said: quotes, blanks and signs in it are no end of it.
-    fn said(&mut self) -> Redacted {
+    /// Text with quotes, spaces and punctuation, which must survive a round trip.
+    fn free_text(&mut self) -> Redacted {
         let all = ["", "refused", "no way", "said \"no way\" = 1", "C:\\", "\\\" \\", "a=b #c"];
         Redacted::new(self.of(&all))
     }
@@ -233,7 +232,7 @@ impl Dice {
         HookMark { session, point: self.of(&HookPoint::ALL) }
     }
 
-    /// The axes beside the stage, most of them at rest.
+    /// Sets the fields other than the stage. Most keep their defaults.
     fn axes(&mut self, record: &mut NodeRecord) {
         record.since = self.of(&[Timestamp::from_millis(0), at(0), at(NOW)]);
         if self.one_in(4) {
@@ -244,7 +243,7 @@ impl Dice {
             let look_at = self.time();
             record.ambiguity = Some(Box::new(ambiguity(self.action(), look_at)));
         }
-        let message = self.said();
+        let message = self.free_text();
         record.retry =
             self.one_in(8).then(|| Retry { tries: 1, at: self.time(), message }).map(Box::new);
         let reasons = [
@@ -265,7 +264,8 @@ impl Dice {
         record.hooks.doubt = self.one_in(6).then(|| self.mark());
         record.hooks.stopped = self.one_in(4).then(|| SessionId::new(1));
         if self.one_in(2) {
-            let (startup, liveness, readiness) = (self.trial(), self.trial(), self.trial());
+            let (startup, liveness, readiness) =
+                (self.probe_status(), self.probe_status(), self.probe_status());
             let session = SessionId::new(self.of(&[1, 1, 1, 2]));
             let (believed, never_passed) = (self.one_in(4), false);
             let health = Health { session, startup, liveness, readiness, believed, never_passed };
@@ -275,11 +275,11 @@ impl Dice {
         let agent = AgentFacts { session: SessionId::new(1), seal, lost_since: None };
         record.revived = (0..self.below(3)).map(at).collect();
         record.agent = self.one_in(2).then(|| Box::new(agent));
-        record.said = self.one_in(4).then(|| Box::new(self.said()));
+        record.said = self.one_in(4).then(|| Box::new(self.free_text()));
     }
 
     fn hold(&mut self, sides: u64) -> Option<Hold> {
-        let hold = Hold { code: self.of(&HoldCode::ALL), text: self.said(), since: at(0) };
+        let hold = Hold { code: self.of(&HoldCode::ALL), text: self.free_text(), since: at(0) };
         self.one_in(sides).then_some(hold)
     }
 
@@ -313,7 +313,6 @@ impl Dice {
         record
     }
 
-    /// Any state of the groups of `shape`.
     pub(crate) fn state(&mut self, shape: &ClusterShape) -> ClusterState {
         let (mut records, mut holds, mut rollouts) = (Vec::new(), Vec::new(), Vec::new());
         for name in ["db", "job", "web"] {
@@ -342,8 +341,7 @@ impl Dice {
         if self.one_in(3) { self.with_orphans(state) } else { state }
     }
 
-    /// The state beside resources of another provider that no record accounts for: of strangers, and of attempts that
-    /// were before.
+    /// Adds orphans at another provider, both foreign ones and ones of earlier attempts.
     fn with_orphans(&mut self, mut state: ClusterState) -> ClusterState {
         let born = |slot: &LogicalNodeId| state.record(slot).map(|record| record.born);
         let earlier = |slot: &LogicalNodeId, n| {
@@ -395,7 +393,7 @@ impl Dice {
             paused: self.one_in(2),
             hooked: self.one_in(2).then_some(hooked),
             respite: DeadlinePause::default(),
-            failing: self.one_in(2).then(|| Failing { slot, why: self.said() }),
+            failing: self.one_in(2).then(|| Failing { slot, why: self.free_text() }),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the model says of a resource whose attempt has been followed by another one that serves (C9).
+//! The model's rule for a resource that reappears after its attempt was replaced.
 
 use reconciler_core::{
     id::{AttemptId, AttemptOrdinal},
@@ -7,13 +7,13 @@ use reconciler_core::{
 };
 
 use super::{
-    group::{Sight, second},
+    group::{GroupView, second},
     node::{Answer, act, serves},
 };
 
-impl Sight<'_> {
-    /// What came back of the slot of `record`, if another attempt serves there by itself and nothing is doubted of it.
-    pub(super) fn came_back(&self, record: &NodeRecord) -> Option<Answer> {
+impl GroupView<'_> {
+    /// Cleans up a reappeared resource if the slot has a single, ready and trusted attempt.
+    pub(super) fn reappeared(&self, record: &NodeRecord) -> Option<Answer> {
         let open = record.pending.is_some() || record.ambiguity.is_some();
         let doubted = open || record.hold.is_some() || self.holds().is_some();
         if doubted || !serves(record) || second(record).is_some() {

@@ -1,4 +1,5 @@
-//! What a listing lacks, against plain book-keeping of who was missed since when (C1, C3, C9, D6).
+//! Compares the handling of missing nodes with a simple model of which node has been missing since
+//! when.
 
 use proptest::prelude::*;
 use reconciler_core::{
@@ -11,53 +12,51 @@ use reconciler_core::{
 
 use crate::support::{
     builders::{
-        FENCE, at, group, in_stage, lease, looked, of, owned, present, provider, shape, slot,
+        FENCE, at, group, in_stage, inspected, lease, of, owned, present, provider, shape, slot,
         stage, state,
     },
     world::GRACE,
 };
 
-/// What comes in.
 #[derive(Clone, Copy, Debug)]
 enum Input {
-    /// A complete listing that lacks these.
+    /// A complete listing without the nodes in this bit mask.
     Complete(u16),
-    /// A listing that was cut short lacks these.
+    /// A partial listing without the nodes in this bit mask.
     Partial(u16),
-    /// No listing at all.
+    /// A failed listing.
     Nothing,
-    /// One is looked at by its id, and is there or not.
-    Look(u32, bool),
+    /// An inspection of one node, and whether the node is present.
+    Inspect(u32, bool),
 }
 
-/// One node in the book.
 #[derive(Clone, Debug, Default)]
 struct Node {
     missed_at: Option<u64>,
     lost: bool,
 }
 
-/// The book: all times in milliseconds.
+/// The model. All times are in milliseconds.
 #[derive(Debug, Default)]
-struct Book {
+struct Model {
     nodes: Vec<Node>,
     hold: Option<HoldCode>,
-    /// When how many were believed to be lost without proof.
+    /// The time and number of losses that were accepted without proof.
     believed: Vec<(u64, usize)>,
 }
 
-impl Book {
-    /// A fifth, and at least one.
+impl Model {
+    /// One fifth of the nodes, and at least one.
     fn lost_max(&self) -> usize {
         (self.nodes.len() / 5).max(1)
     }
 
-    /// Two fifths, and at least as many as may be lost at once.
+    /// Two fifths of the nodes, and at least `lost_max`.
     fn mass_max(&self) -> usize {
         (self.nodes.len() * 2 / 5).max(self.lost_max())
     }
 
-    /// How many were believed in the last ten minutes.
+    /// The number of losses accepted in the last ten minutes.
     fn recent(&self, now: u64) -> usize {
         let recent = self.believed.iter().filter(|(at, _)| now - at < 600_000);
         recent.map(|(_, count)| count).sum()
@@ -90,14 +89,14 @@ impl Book {
         self.heal(now);
     }
 
-    /// Whoever is shown was never missed.
+    /// Clears the missing mark of every listed node.
     fn shown(&mut self, hidden: u16) {
         for (index, node) in self.nodes.iter_mut().enumerate() {
             node.missed_at = node.missed_at.filter(|_| hidden >> index & 1 == 1);
         }
     }
 
-    fn look(&mut self, index: usize, there: bool, now: u64) {
+    fn inspect(&mut self, index: usize, there: bool, now: u64) {
         if let Some(node) = self.nodes.get_mut(index).filter(|node| !node.lost) {
             *node = Node { missed_at: None, lost: !there };
             let proven = !there && self.nodes.iter().all(|node| node.missed_at.is_none());
@@ -106,16 +105,16 @@ impl Book {
         }
     }
 
-    /// The brake ends once what is still missed would be believed.
+    /// Lifts the brake once the remaining missing nodes are within the limit.
     fn heal(&mut self, now: u64) {
         let missed = self.nodes.iter().filter(|node| node.missed_at.is_some()).count();
-        let believable = missed + self.recent(now) <= self.mass_max();
-        if believable && self.hold == Some(HoldCode::MassUnhealthy) {
+        let within_limit = missed + self.recent(now) <= self.mass_max();
+        if within_limit && self.hold == Some(HoldCode::MassUnhealthy) {
             self.hold = None;
         }
     }
 
-    fn hear(&mut self, input: Input, now: u64) {
+    fn apply(&mut self, input: Input, now: u64) {
         match input {
             Input::Complete(hidden) => self.complete(hidden, now),
             Input::Partial(hidden) => {
@@ -123,7 +122,7 @@ impl Book {
                 self.heal(now);
             }
             Input::Nothing => {}
-            Input::Look(index, there) => self.look(index as usize, there, now),
+            Input::Inspect(index, there) => self.inspect(index as usize, there, now),
         }
     }
 }
@@ -132,11 +131,11 @@ fn name(index: usize) -> String {
     format!("web-{index}")
 }
 
-/// The same input for the real state; what is lost stays so.
-fn tell(state: &mut ClusterState, book: &Book, input: Input, now: u64) {
+/// Folds the same input into the real state. Lost nodes stay lost.
+fn fold_input(state: &mut ClusterState, model: &Model, input: Input, now: u64) {
     let shown = |hidden: u16| {
         let there = |(index, node): &(usize, &Node)| hidden >> index & 1 == 0 && !node.lost;
-        let nodes = book.nodes.iter().enumerate().filter(there);
+        let nodes = model.nodes.iter().enumerate().filter(there);
         let lease = |(index, _): (usize, &Node)| {
             owned(&name(index), of(state, &name(index)).attempt, &format!("l-{index}"))
         };
@@ -146,13 +145,13 @@ fn tell(state: &mut ClusterState, book: &Book, input: Input, now: u64) {
         Input::Complete(hidden) => Listing::Complete(shown(hidden)),
         Input::Partial(hidden) => Listing::Partial(shown(hidden), Redacted::new("cut short")),
         Input::Nothing => Listing::Unknown(Redacted::new("no answer")),
-        Input::Look(index, there) => {
+        Input::Inspect(index, there) => {
             let index = index as usize;
-            if book.nodes.get(index).is_some_and(|node| !node.lost) {
+            if model.nodes.get(index).is_some_and(|node| !node.lost) {
                 let running = WorkloadState::Running { workload: lease("l").handle };
                 let there = there.then(|| present(&format!("l-{index}"), running));
                 let _verdict =
-                    looked(state, &name(index), there.unwrap_or(Inspection::Absent), at(now));
+                    inspected(state, &name(index), there.unwrap_or(Inspection::Absent), at(now));
             }
             return;
         }
@@ -175,16 +174,16 @@ fn input() -> impl Strategy<Value = Input> {
         8 => hidden().prop_map(Input::Complete),
         2 => hidden().prop_map(Input::Partial),
         1 => Just(Input::Nothing),
-        3 => (0_u32..12, any::<bool>()).prop_map(|(at, there)| Input::Look(at, there)),
+        3 => (0_u32..12, any::<bool>()).prop_map(|(at, there)| Input::Inspect(at, there)),
     ]
 }
 
-/// A listing comes so much later than what came before, in milliseconds.
+/// The delay before an input, in milliseconds.
 fn gap() -> impl Strategy<Value = u64> {
     prop::sample::select(vec![1_000, 30_000, 59_999, 60_000, 60_001, 300_000, 600_000])
 }
 
-/// State and book of `n` nodes say the same after each input, which comes so many milliseconds after the one before.
+/// Asserts that the state and the model of `n` nodes agree after each delayed input.
 fn agrees(n: usize, inputs: &[(Input, u64)]) {
     let shape = shape(&[("web", u32::try_from(n).expect("few"))]);
     let record = |index: usize| {
@@ -195,38 +194,37 @@ fn agrees(n: usize, inputs: &[(Input, u64)]) {
         in_stage(&shape, &name(index), stage)
     };
     let mut state = state((0..n).map(record));
-    let mut book = Book { nodes: vec![Node::default(); n], ..Book::default() };
+    let mut model = Model { nodes: vec![Node::default(); n], ..Model::default() };
     let mut now = 600_000;
     for &(input, gap) in inputs {
         now += gap;
-        tell(&mut state, &book, input, now);
-        book.hear(input, now);
+        fold_input(&mut state, &model, input, now);
+        model.apply(input, now);
         let failed = |index| of(&state, &name(index)).stage.name() == StageName::Failed;
         let lost: Vec<_> = (0..n).map(failed).collect();
-        assert_eq!(lost, book.nodes.iter().map(|node| node.lost).collect::<Vec<_>>());
+        assert_eq!(lost, model.nodes.iter().map(|node| node.lost).collect::<Vec<_>>());
         let missed: Vec<_> = state.missing().into_iter().map(|(slot, _)| slot).collect();
-        let nodes = book.nodes.iter().enumerate().filter(|(_, node)| node.missed_at.is_some());
+        let nodes = model.nodes.iter().enumerate().filter(|(_, node)| node.missed_at.is_some());
         assert_eq!(missed, nodes.map(|(index, _)| slot(&name(index))).collect::<Vec<_>>());
         let hold = state.group(&group("web")).and_then(|g| g.hold()).map(|hold| hold.code);
-        assert_eq!(hold, book.hold, "{book:?}");
+        assert_eq!(hold, model.hold, "{model:?}");
     }
 }
 
-/// C9: a brake outlasts its window until something is heard of its group; a look at nobody is not that.
+/// The brake outlasts its window until a new observation of the group arrives.
 #[test]
-fn time_alone_lifts_no_brake() {
+fn time_alone_does_not_lift_a_brake() {
     let lacking = [(4, 1_000), (4, 60_000), (9, 1_000), (12, 60_000)];
     let mut inputs = lacking.map(|(hidden, gap)| (Input::Complete(hidden), gap)).to_vec();
-    inputs.extend([(Input::Look(4, false), 600_000), (Input::Complete(12), 1_000)]);
+    inputs.extend([(Input::Inspect(4, false), 600_000), (Input::Complete(12), 1_000)]);
     agrees(4, &inputs);
 }
 
 proptest! {
     #![proptest_config(proptest::test_runner::Config { failure_persistence: None, ..Default::default() })]
 
-    /// C1, C3, C9, D6: who is missed, who is lost, and what is held, is what the plain book says.
     #[test]
-    fn absence_is_believed_as_the_book_says(
+    fn missing_lost_and_held_match_the_model(
         n in 1_usize..13,
         inputs in prop::collection::vec((input(), gap()), 1..40),
     ) {
