@@ -171,3 +171,8 @@ impl ProvisionPlugin for Cloud {
         Box::pin(ready(Ok(Stopped::Gracefully)))
     }
 }
+
+#[test]
+fn example_converges() -> Result<(), Box<dyn Error>> {
+    main()
+}

@@ -70,3 +70,8 @@ fn provider(action: &Action) -> EffectOutcome {
         NodeManagerCommand::DestroyLease(_) => EffectOutcome::Released,
     }
 }
+
+#[test]
+fn example_converges() -> Result<(), Box<dyn std::error::Error>> {
+    main()
+}
