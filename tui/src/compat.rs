@@ -11,13 +11,13 @@ pub(crate) mod root {
 }
 
 pub(crate) mod console {
+    use driver::view::NodeView;
+    use reconciler_core::time::Timestamp;
+
     pub use crate::console::{
         model::filter,
         runtime::{connection as link, recording as tape},
     };
-
-    use driver::view::NodeView;
-    use reconciler_core::time::Timestamp;
 
     /// The old path of [`crate::console::style::stage`].
     pub mod stage {

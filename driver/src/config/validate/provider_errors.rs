@@ -3,14 +3,11 @@
 use reconciler_core::desired::RunNodeGroupSpec;
 
 use super::provider_support::ProviderSupport;
-use crate::{
-    config::sections::agent::AgentListenConfig,
-    config::{
-        diagnostics::diagnostic::{Diagnostic, Report},
-        parse::reader::Section,
-        registry::ProviderRegistry,
-        sections::provider::Providers,
-    },
+use crate::config::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::reader::Section,
+    registry::ProviderRegistry,
+    sections::{agent::AgentListenConfig, provider::Providers},
 };
 
 /// Validates each group with the factory of its provider.

@@ -30,10 +30,9 @@ use super::{
     },
     logs::LogLimit,
 };
-use crate::provider::common::fence_file::check_fence;
 use crate::{
     plugin::{EffectContext, ProviderEnv},
-    provider::common::mutex::locked,
+    provider::common::{fence_file::check_fence, mutex::locked},
 };
 
 /// The timeout of an inspection, which is slightly shorter than the dispatcher's.

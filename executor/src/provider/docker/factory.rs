@@ -14,11 +14,13 @@ use super::{
     logs,
     plugin::{DockerPlugin, capabilities},
 };
-use crate::plugin::{
-    BoxFuture, BuildError, Capabilities, CompositeProvider, DataStore, OptionProblem,
-    OutputRequest, OutputSink, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
+use crate::{
+    plugin::{
+        BoxFuture, BuildError, Capabilities, CompositeProvider, DataStore, OptionProblem,
+        OutputRequest, OutputSink, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
+    },
+    provider::common::options::reject_invalid,
 };
-use crate::provider::common::options::reject_invalid;
 
 /// Builds providers of kind `docker`.
 #[derive(Clone, Copy, Debug, Default)]

@@ -6,11 +6,13 @@ use super::{
     backend::Identity, fence::FenceLock, options, options::Options, plugin::ExecPlugin,
     program::Program,
 };
-use crate::plugin::{
-    BuildError, Capabilities, CompositeProvider, Fencing, OptionProblem, Provider, ProviderEnv,
-    ProviderFactory, ProviderOptions,
+use crate::{
+    plugin::{
+        BuildError, Capabilities, CompositeProvider, Fencing, OptionProblem, Provider, ProviderEnv,
+        ProviderFactory, ProviderOptions,
+    },
+    provider::common::options::reject_invalid,
 };
-use crate::provider::common::options::reject_invalid;
 
 /// Builds providers of kind `exec`.
 #[derive(Clone, Copy, Debug, Default)]

@@ -36,10 +36,12 @@ use super::{
     shim::Shim,
     tree::ProcessTable,
 };
-use crate::provider::common::fence_file::{FenceFile, check_fence};
 use crate::{
     plugin::{EffectContext, ProviderEnv},
-    provider::common::mutex::locked,
+    provider::common::{
+        fence_file::{FenceFile, check_fence},
+        mutex::locked,
+    },
 };
 
 /// The number of released attempts to remember, which exceeds the number in progress at once.

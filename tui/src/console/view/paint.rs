@@ -7,10 +7,10 @@ use ratatui::{
     widgets::{Block, Widget},
 };
 
-use crate::console::style::badge::Badge;
 use crate::console::{
     model::Model,
     style::{
+        badge::Badge,
         glyphs::Glyphs,
         palette::{Palette, Role},
         text,

@@ -2,8 +2,8 @@
 
 use std::{fs, process::Command};
 
-use super::fleet::Fleet;
-use crate::guides::follow;
+use super::support::fleet::Fleet;
+use crate::cli::guides::follow;
 
 const GUIDE: &str = include_str!("../../../../docs/guides/docker.md");
 const EXAMPLE: &str = include_str!("../../../../examples/web-stack.toml");

@@ -11,9 +11,9 @@ use serde_json::json;
 
 use super::{
     engine::remove,
-    fleet::{Fleet, IMAGE, sleepers},
+    support::fleet::{Fleet, IMAGE, sleepers},
 };
-use crate::world::{until, until_true};
+use crate::support::world::{until, until_true};
 
 const UP: [&str; 3] = ["up", "FILE", "--yes"];
 const DOWN: [&str; 3] = ["down", "FILE", "--yes"];

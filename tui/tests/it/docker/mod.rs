@@ -1,29 +1,17 @@
 //! The real program on a real Docker Engine.
 
 mod agent;
-mod agent_joins;
-mod agent_static;
-mod back;
-mod by_hand;
-mod connection;
-mod data;
+pub(crate) mod daemon;
+pub(crate) mod drift;
 #[path = "../../../../executor/tests/it/docker/engine.rs"]
 mod engine;
-mod engines;
-mod fleet;
-mod foreign;
 mod guide;
 mod images;
-mod interval;
-mod left;
-mod life;
-mod moved;
+mod leftovers;
+mod lifecycle;
 mod output;
-mod own;
 mod preflight;
-mod restart;
-mod rivals;
+pub(crate) mod rollout;
 mod settings;
-mod tls_door;
-mod update;
-mod update_probes;
+pub(crate) mod support;
+mod volumes;

@@ -1,7 +1,7 @@
 //! The output and the exit status of a container outlive it and the driver.
 
-use super::fleet::{Fleet, group, provider, sleepers};
-use crate::world::{node, until_true};
+use super::support::fleet::{Fleet, group, provider, sleepers};
+use crate::support::world::{node, until_true};
 
 const UP: [&str; 3] = ["up", "FILE", "--yes"];
 const PREVIOUS: [&str; 5] = ["logs", "web-0", "--previous", "--lines", "100000"];

@@ -4,9 +4,9 @@ use bollard::query_parameters::{RemoveImageOptions, TagImageOptions};
 
 use super::{
     engine::load,
-    fleet::{Fleet, IMAGE, group, provider, sleepers},
+    support::fleet::{Fleet, IMAGE, group, provider, sleepers},
 };
-use crate::world::until_true;
+use crate::support::world::until_true;
 
 const UP: [&str; 3] = ["up", "FILE", "--yes"];
 const DOWN: [&str; 3] = ["down", "FILE", "--yes"];
@@ -82,7 +82,7 @@ fn a_provider_with_nodes_is_not_renamed() {
     let renamed = sleepers(1).replace(".box]", ".crate]").replace("\"box\"", "\"crate\"");
     fleet.world.write(&renamed);
     assert!(fleet.world.expect(71, &UP).err.contains("keep [provider.box]"));
-    fleet.world.write(&(super::fleet::provider("") + &renamed));
+    fleet.world.write(&(super::support::fleet::provider("") + &renamed));
     fleet.world.expect(0, &UP);
     fleet.world.write(&renamed);
     fleet.world.expect(0, &DOWN);
@@ -105,7 +105,7 @@ fn what_can_never_come_up_is_not_valid() {
         (fixed(1) + "update = { max_surge = 1 }\n", Some("fixed port 19871")),
     ];
     for (file, words) in rows {
-        let done = crate::world::World::new(&file).run(&["validate", "FILE"]);
+        let done = crate::support::world::World::new(&file).run(&["validate", "FILE"]);
         assert_eq!(done.code == 0, words.is_none(), "{file}{}", done.err);
         assert!(done.err.contains(words.unwrap_or_default()), "{}", done.err);
     }
@@ -120,7 +120,7 @@ fn a_fixed_port_is_not_shared() {
         provider("ports.http = \"19872:80\"")
             + &groups.concat().replace("settle", "ports = [\"http\"]\nsettle")
     };
-    let told = crate::world::World::new(&file(1, 1)).expect(65, &["validate"]).err;
+    let told = crate::support::world::World::new(&file(1, 1)).expect(65, &["validate"]).err;
     assert!(told.contains("cannot share the fixed port 19872"), "{told}");
     let Some(fleet) = Fleet::new(&file(0, 0)) else { return };
     fleet.world.expect(0, &UP);

@@ -1,7 +1,7 @@
 //! `boot.stop_signal`, `stop_target`, `stdin` and `user` in containers.
 
-use super::fleet::{Fleet, group, provider};
-use crate::world::{World, until_true};
+use super::support::fleet::{Fleet, group, provider};
+use crate::support::world::{World, until_true};
 
 /// A file with one node that runs `script`, and `keys` in its `boot` table.
 fn file(script: &str, keys: &str) -> String {

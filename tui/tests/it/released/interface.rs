@@ -8,7 +8,7 @@ use std::{
 use serde_json::Value;
 
 use super::fixtures::{fixture, released_run};
-use crate::world::World;
+use crate::support::world::World;
 
 /// Sends `METHOD PATH` with an empty body, and returns the response.
 fn request(world: &World, route: &str, is_stream: bool) -> String {

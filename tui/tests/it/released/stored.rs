@@ -7,7 +7,7 @@ use executor::provider::{exec::ExecFactory, process::ProcessFactory};
 use serde_json::Value;
 
 use super::fixtures::{fixture, released_run};
-use crate::world::World;
+use crate::support::world::World;
 
 /// The identity of each node: an upgrade must change none of it.
 fn identities(view: &Value) -> Vec<[&Value; 4]> {

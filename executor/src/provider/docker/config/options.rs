@@ -13,13 +13,15 @@ use super::{
     volumes,
     volumes::{Bind, Volume},
 };
-use crate::provider::common::options::{OptionReader, is_plain};
 use crate::{
     plugin::{OptionProblem, ProviderOptions},
-    provider::docker::{
-        host,
-        host::{Host, TlsFiles},
-        images::Platform,
+    provider::{
+        common::options::{OptionReader, is_plain},
+        docker::{
+            host,
+            host::{Host, TlsFiles},
+            images::Platform,
+        },
     },
 };
 

@@ -8,10 +8,12 @@ use std::{
 };
 
 use super::cli::{CliEnv, Endpoint};
-use crate::provider::common::options::{OptionReader, is_plain};
 use crate::{
     plugin::ProviderEnv,
-    provider::docker::{config::options::Options, lease::fence_file},
+    provider::{
+        common::options::{OptionReader, is_plain},
+        docker::{config::options::Options, lease::fence_file},
+    },
 };
 
 /// The socket of the local engine.

@@ -18,11 +18,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
 use super::{platform::Platform, pull};
-use crate::provider::common::fence_file::write_atomically;
 use crate::{
     plugin::{ImageRequest, ImageWant},
     provider::{
-        common::mutex::locked,
+        common::{fence_file::write_atomically, mutex::locked},
         docker::{
             config::options::{Options, Pull},
             engine::Engine,

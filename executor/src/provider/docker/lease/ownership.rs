@@ -4,12 +4,14 @@
 use reconciler_core::observed::LeaseFacts;
 
 use super::labels::{Identity, Role};
-use crate::provider::common::fence_file::check_fence;
 use crate::{
     plugin::EffectContext,
-    provider::docker::{
-        context::{DockerContext, ListedContainer},
-        error::Problem,
+    provider::{
+        common::fence_file::check_fence,
+        docker::{
+            context::{DockerContext, ListedContainer},
+            error::Problem,
+        },
     },
 };
 

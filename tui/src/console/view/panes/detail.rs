@@ -4,18 +4,16 @@ use driver::view::NodeView;
 use reconciler_core::{id::LogicalNodeId, time::Timestamp};
 
 use crate::{
-    node_status::NodeStatus,
-    {
-        console::{
-            model::{Model, popup::Explanation},
-            style::{clock, palette::Role, stage, text},
-            view::{
-                content::{Content, keys},
-                paint::{Line, Theme},
-            },
+    console::{
+        model::{Model, popup::Explanation},
+        style::{clock, palette::Role, stage, text},
+        view::{
+            content::{Content, keys},
+            paint::{Line, Theme},
         },
-        explain_rows,
     },
+    explain_rows,
+    node_status::NodeStatus,
 };
 
 const NAME_WIDTH: usize = 11;

@@ -1,0 +1,8 @@
+//! The driver process and its control API.
+
+pub(crate) mod clients;
+pub(crate) mod concurrent_commands;
+pub(crate) mod curl;
+pub(crate) mod headless;
+pub(crate) mod race;
+pub(crate) mod service_manager;

@@ -1,0 +1,47 @@
+//! Two attempts of a slot never share a data directory.
+
+use super::writer::{crash, rows, writers};
+use crate::support::world::{World, until_true};
+
+const SURGE: &str = "policy.update = { max_surge = 1, observation = '0s' }";
+
+#[test]
+fn a_candidate_starts_empty_and_its_data_is_the_slots_once_it_serves() {
+    let world = World::new(&writers(1, "v1", "", SURGE));
+    world.expect(0, &["up", "FILE", "--yes"]);
+    world.write(&writers(1, "v2", "", SURGE));
+    let up = world.expect(0, &["up", "FILE", "--yes"]);
+    assert!(up.err.contains("starts with empty data"), "{up:?}");
+    assert!(up.err.contains("kept data of db-0 (set aside by an update)"), "{up:?}");
+    crash(&world);
+    assert_eq!((rows(&world, "db-0"), rows(&world, "db-0.v2")), ("v1".into(), "v2 v2".into()));
+}
+
+/// `db-0` takes the new revision. The candidate of `db-1` fails, so both go back.
+#[test]
+fn a_failed_update_leaves_every_slot_with_its_old_data() {
+    let world = World::new(&writers(2, "v1", "", SURGE));
+    world.expect(0, &["up", "FILE", "--yes"]);
+    world.write(&writers(2, "v2", "test {index} = 0 || exit 1;", SURGE));
+    world.expect(72, &["up", "FILE", "--yes"]);
+    world.expect(0, &["down", "FILE", "--yes"]);
+    world.write(&writers(2, "v3", "", SURGE));
+    world.expect(0, &["up", "FILE", "--yes"]);
+    let all = ["db-0", "db-0.v2", "db-1", "db-1.v2"].map(|name| rows(&world, name));
+    assert_eq!(all, ["v1 v1 v3", "v2", "v1 v3", "v2"]);
+}
+
+#[test]
+fn down_during_a_surge_leaves_the_old_data_as_the_slots() {
+    let slow = "policy.update = { max_surge = 1, observation = '5m', progress_deadline = '30m' }";
+    let mut world = World::new(&writers(1, "v1", "", slow));
+    world.drive();
+    world.until_state("converged");
+    world.write(&writers(1, "v2", "", slow));
+    until_true("the candidate runs", || rows(&world, "db-0.v2") == "v2");
+    world.stop_drivers();
+    world.expect(0, &["down", "FILE", "--yes"]);
+    world.write(&writers(1, "v3", "", ""));
+    world.expect(0, &["up", "FILE", "--yes"]);
+    assert_eq!(rows(&world, "db-0"), "v1 v3");
+}

@@ -1,0 +1,17 @@
+//! End-to-end tests of the command line, using real processes.
+
+pub(crate) mod agent;
+pub(crate) mod backend;
+pub(crate) mod commands;
+pub(crate) mod daemon;
+pub(crate) mod data;
+pub(crate) mod guides;
+pub(crate) mod journal;
+pub(crate) mod operator;
+pub(crate) mod output;
+pub(crate) mod policy;
+pub(crate) mod probes;
+pub(crate) mod recovery;
+pub(crate) mod restarts;
+pub(crate) mod secrets;
+pub(crate) mod supervision;

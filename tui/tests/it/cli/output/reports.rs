@@ -1,0 +1,52 @@
+//! Tests that the commands report rollbacks and missing events.
+
+use rustix::process::Signal;
+
+use crate::support::world::{World, group, unsettled, until_true};
+
+const GOOD: &str = r#"["sleep", "600"]"#;
+
+fn web(command: &str) -> String {
+    format!("{}\n[group.web.policy.update]\nmax_surge = 1\n", group("web", 1, command))
+}
+
+#[test]
+fn wait_exits_72_after_a_rollback_until_the_file_is_fixed() {
+    let mut world = World::new(&web(GOOD));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world.write(&unsettled(&web(r#"["false"]"#)));
+    world.expect(72, &["up", "--yes", "FILE"]);
+    let wait = ["wait", "--timeout", "60s", "FILE"];
+    let told = world.expect(72, &wait);
+    assert!(told.err.contains("exited with status 1"), "{told:?}");
+    assert!(world.expect(0, &["status", "FILE"]).out.contains("Fix or revert the file"));
+
+    world.drive();
+    world.expect(72, &wait);
+    assert_eq!(world.status()["state"], "held");
+    world.write(&web(GOOD));
+    until_true("the file settles it", || world.run(&wait).code == 0);
+    world.end_driver(Signal::TERM);
+    world.expect(69, &wait);
+}
+
+#[test]
+fn events_reports_the_gap_that_a_compaction_leaves() {
+    let world = World::new(&web(GOOD));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    let before = world.events();
+    assert!(before.iter().all(|event| event["kind"] != "gap"));
+    assert!(before.iter().any(|event| event["kind"] == "converged"));
+    let compact = ["journal", "compact", "--keep", "2"];
+    let hash = world.json(&compact)["hash"].as_str().unwrap().to_owned();
+    world.expect(0, &[&compact[..], &["--confirm", &hash]].concat());
+
+    let removed = before.len() - 2;
+    assert!(world.expect(0, &["events", "FILE"]).out.contains(" gap "));
+    let json = world.expect(0, &["events", "--after", "1", "--json", "FILE"]).out;
+    let gap: serde_json::Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
+    assert_eq!((gap["kind"].as_str(), gap["seq"].as_u64()), (Some("gap"), Some(removed as u64)));
+    let after = |seq: usize| world.expect(0, &["events", "--after", &seq.to_string(), "FILE"]).out;
+    assert!(after(1).contains(&format!("events 2 to {removed} are not kept")), "{}", after(1));
+    assert!(!after(removed).contains("not kept"));
+}

@@ -1,0 +1,4 @@
+//! Probes against real servers.
+
+pub(crate) mod command;
+mod network;

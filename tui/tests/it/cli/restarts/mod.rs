@@ -1,0 +1,6 @@
+//! Services that come back by themselves, and deadlines that survive a stopped driver.
+
+mod crash_loop;
+mod exec_provider;
+pub(crate) mod failure;
+mod stopped_driver;

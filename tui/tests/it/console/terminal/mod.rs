@@ -1,0 +1,5 @@
+//! The console in a real terminal.
+
+pub(crate) mod disruptions;
+pub(crate) mod session;
+pub(crate) mod tmux;

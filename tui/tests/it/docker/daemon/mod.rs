@@ -1,0 +1,7 @@
+//! Connecting to Docker Engines, and surviving their restarts and changes.
+
+pub(crate) mod connection;
+pub(crate) mod moved;
+pub(crate) mod multiple;
+pub(crate) mod restart;
+pub(crate) mod shared;

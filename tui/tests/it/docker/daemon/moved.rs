@@ -1,0 +1,50 @@
+//! Another engine's "no such container" is no proof that a node is gone.
+
+use std::{fs, os::unix::fs::symlink, path::Path};
+
+use crate::{
+    docker::support::{
+        fleet::{Fleet, sleepers},
+        private_engine::Own,
+    },
+    support::world::until_true,
+};
+
+#[test]
+fn another_engine_is_refused_and_not_believed() {
+    let Some(own) = Own::new() else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
+    let link = fleet.world.dir().join("engine.sock");
+    let point_to = |socket: &Path| {
+        symlink(socket, link.with_extension("new")).unwrap();
+        fs::rename(link.with_extension("new"), &link).unwrap();
+    };
+    let host = format!("kind = \"docker\"\nhost = \"unix://{}\"", link.display());
+    fleet.world.write(&sleepers(2).replace("kind = \"docker\"", &host));
+    let usual = Path::new("/var/run/docker.sock");
+    point_to(usual);
+    fleet.world.expect(0, &["up", "FILE", "--yes"]);
+    let before = fleet.ids();
+
+    point_to(&own.socket());
+    for words in [&["down", "FILE", "--yes"][..], &["driver", "FILE"]] {
+        assert!(fleet.world.expect(71, words).next().starts_with("levelhead provider confirm box"));
+    }
+
+    point_to(usual);
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    point_to(&own.socket());
+    // The first engine's event makes the driver inspect the container, and the second engine answers.
+    fleet.ask(fleet.docker.kill_container(&before["web-0"], None)).unwrap();
+    fleet.world.expect(71, &["scale", "web=3", "--file", "FILE", "--yes"]);
+    assert_eq!(fleet.world.events_of("failure", "web-0").len(), 0);
+    assert_eq!(own.running(), 0);
+
+    point_to(usual);
+    fleet.until_replaced("web-0", &before["web-0"]);
+    until_true("both are ready", || fleet.world.status()["ready"] == 2);
+    assert_eq!(fleet.ids()["web-1"], before["web-1"]);
+    fleet.world.expect(0, &["down", "FILE", "--yes"]);
+    fleet.is_bare();
+}

@@ -1,0 +1,155 @@
+//! Probes of containers that decide: an update that never serves is taken back, all give way at once where that is asked
+//! for, and many that fail at once are not believed.
+
+use serde_json::Value;
+
+use crate::{
+    docker::support::fleet::{Fleet, group, provider},
+    support::world::until_true,
+};
+
+/// `count` servers of `page`, which are ready while they have `/image`; `policy` goes before their probes.
+fn servers(count: u32, page: &str, policy: &str) -> String {
+    let serve = format!(r#"["httpd", "-f", "-p", "{{port}}", "-h", "{page}"]"#);
+    provider("")
+        + &group("web", count, &serve, "").replace("settle", "ports = [\"http\"]\nsettle")
+        + policy
+        + "[group.web.policy.probes]\n\
+           readiness = { http = \"/image\", interval = \"100ms\", failures = 1 }\n"
+}
+
+/// R169, D4: a new version that runs and never serves is taken back at its deadline, and nothing that served is missed.
+#[test]
+fn an_update_whose_containers_never_serve_is_taken_back() {
+    let policy = "[group.web.policy.update]\nmax_surge = 1\nprogress_deadline = \"4s\"\n";
+    let Some(mut fleet) = Fleet::new(&servers(2, "/etc", policy)) else { return };
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    let before = fleet.ids();
+    fleet.world.write(&servers(2, "/tmp", policy));
+    let mut least = 2;
+    until_true("the update is taken back", || {
+        least = least.min(fleet.world.status()["ready"].as_u64().unwrap());
+        let told = fleet.world.events_of("update", "group/web");
+        told.iter().any(|event| event["text"].as_str().unwrap().contains("back to"))
+    });
+    until_true("only what served is left", || {
+        fleet.nodes().values().map(Vec::len).sum::<usize>() == 2
+    });
+    assert_eq!((fleet.ids(), least), (before, 2), "what served was never missed");
+    fleet.world.expect(0, &["down", "FILE", "--yes"]);
+    fleet.is_bare();
+}
+
+/// R170: with `recreate` all old containers are gone before the first new one is there.
+#[test]
+fn all_containers_go_before_the_first_new_one_comes() {
+    let policy = "[group.web.policy.update]\nmode = \"recreate\"\n";
+    let Some(mut fleet) = Fleet::new(&servers(3, "/etc", policy)) else { return };
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    let before = fleet.ids();
+    // The same page by another command.
+    fleet.world.write(&servers(3, "/etc/", policy));
+    let is_old = |id: &String| before.values().any(|old| old == id);
+    until_true("all are anew", || {
+        let all: Vec<String> = fleet.nodes().into_values().flatten().map(|one| one.id).collect();
+        let old = all.iter().filter(|id| is_old(id)).count();
+        assert!(old == 0 || old == all.len(), "both at once: {all:?}");
+        old == 0 && all.len() == 3
+    });
+    fleet.world.until_state("converged");
+    fleet.world.expect(0, &["down", "FILE", "--yes"]);
+    fleet.is_bare();
+}
+
+/// C9: where the liveness of more containers fails than is believed, the group is held and those are not replaced; when they
+/// recover the hold ends by itself.
+#[test]
+fn containers_that_fail_together_are_held_and_not_replaced() {
+    let live = "[group.web.policy.probes]\n\
+        liveness = { exec = [\"test\", \"!\", \"-e\", \"/data/broken\"], interval = \"200ms\", failures = 2 }\n";
+    let data = tempfile::tempdir().unwrap();
+    let options = format!("networks = [\"none\"]\nbinds = [\"{}:/data\"]", data.path().display());
+    let file = provider(&options) + &group("web", 5, r#"["sleep", "3600"]"#, "") + live;
+    let Some(mut fleet) = Fleet::new(&file) else { return };
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    let before = fleet.ids();
+    std::fs::write(data.path().join("broken"), "").unwrap();
+    until_true("the group is held", || {
+        fleet.world.status()["holds"].to_string().contains("health.mass")
+    });
+    std::fs::remove_file(data.path().join("broken")).unwrap();
+    until_true("the hold is over", || fleet.world.status()["holds"] == Value::Array(Vec::new()));
+    let view = fleet.world.until_state("converged");
+    let kept = fleet.ids().into_iter().filter(|(slot, id)| before[slot] == *id).count();
+    assert!(kept >= 3, "two of five may be believed before the others fail: {view}");
+    fleet.world.expect(0, &["down", "FILE", "--yes"]);
+    fleet.is_bare();
+}
+
+/// C10, R169: nodes that are to give way keep their probes, so that all of them serve until their turn.
+#[test]
+fn old_nodes_are_not_asked_by_the_probes_of_the_new() {
+    let policy = "[group.web.policy.update]\nmax_surge = 1\n";
+    let Some(mut fleet) = Fleet::new(&servers(3, "/etc", policy)) else { return };
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    fleet.world.write(&servers(3, "/", policy).replace("\"/image", "\"/etc/image"));
+    until_true("all are anew", || {
+        let view = fleet.world.status();
+        assert_eq!(view["ready"], 3, "{view}");
+        view["generation"] == 2 && view["state"] == "converged"
+    });
+}
+
+/// C19, R131: what served comes back with its probes; where an update is held instead, nobody waits for it (P6).
+#[test]
+fn a_rollback_brings_the_probes_back() {
+    let policy = "[group.web.policy.update]\nprogress_deadline = \"6s\"\n";
+    let good = servers(1, "/etc", policy);
+    let Some(fleet) = Fleet::new(&good) else { return };
+    fleet.world.expect(0, &["up", "FILE", "--yes"]);
+    for (on_failure, ready, holds) in [("rollback", 1, 0), ("hold", 0, 1)] {
+        let bad = servers(1, "/etc/", &format!("{policy}on_failure = \"{on_failure}\"\n"));
+        fleet.world.write(&bad.replace("http = \"/image\"", "exec = [\"false\"]"));
+        fleet.world.expect(72, &["up", "FILE", "--yes"]);
+        let view = fleet.world.status();
+        assert_eq!(view["ready"], ready, "{view}");
+        assert_eq!(view["holds"].as_array().unwrap().len(), holds, "{view}");
+    }
+}
+
+/// R172: that the engine's proxy accepts a connection is not that the node listens.
+#[test]
+fn a_connection_passes_only_where_the_node_listens() {
+    let web = group("web", 1, r#"["sleep", "3600"]"#, "");
+    let file = provider("ports.http = 80")
+        + &web.replace("settle", "ports = [\"http\"]\nsettle")
+        + "probes.readiness = { tcp = \"http\", interval = \"1s\", failures = 1 }\n";
+    let Some(mut fleet) = Fleet::new(&file) else { return };
+    fleet.world.drive();
+    until_true("it fails", || fleet.world.status()["nodes"].to_string().contains("probe fails"));
+    fleet.run_in(&fleet.node("web-0").id, &["httpd", "-f", "-p", "80"]);
+    fleet.world.until_state("converged");
+}
+
+/// A port number is the container's own port, whether it is published under another number or not at all.
+#[test]
+fn a_probe_names_a_container_port_by_number() {
+    let server = |name: &str, ports: &str| {
+        let serve = r#"["httpd", "-f", "-p", "8087", "-h", "/etc"]"#;
+        group(name, 1, serve, "").replace("settle", &format!("ports = [{ports}]\nsettle"))
+            + &format!(
+                "[group.{name}.policy.probes]\n\
+                 readiness = {{ http = \"/image\", port = 8087, interval = \"200ms\" }}\n"
+            )
+    };
+    let file =
+        provider("ports.http = 8087") + &server("published", "\"http\"") + &server("private", "");
+    let Some(fleet) = Fleet::new(&file) else { return };
+    fleet.world.expect(0, &["up", "FILE", "--yes", "--timeout", "60s"]);
+    fleet.world.expect(0, &["down", "FILE", "--yes"]);
+    fleet.is_bare();
+}

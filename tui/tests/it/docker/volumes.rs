@@ -1,0 +1,86 @@
+//! The volumes of a slot outlive its containers.
+
+use bollard::query_parameters::{
+    DownloadFromContainerOptions, KillContainerOptions, RemoveImageOptions,
+};
+use futures_util::TryStreamExt as _;
+
+use super::{
+    engine::{image_with_a_volume, volumes},
+    support::fleet::{Fleet, IMAGE, group, provider},
+};
+use crate::support::world::until_true;
+
+/// Applies a file whose node appends `version` to `{dir}/rows`. Returns what the command printed.
+fn up(fleet: &Fleet, image: &str, dir: &str, version: &str, more: &str) -> String {
+    let command = format!(r#"["sh", "-c", "echo -n {version} >> {dir}/rows; exec sleep 3600"]"#);
+    let db = group("db", 1, &command, "").replace(IMAGE, image);
+    // `{data}` is writable for any user; the image's volume belongs to root.
+    let user = if dir == "{data}" { "1234" } else { "0" };
+    let options = format!("networks = ['none']\nuser = '{user}'");
+    fleet.world.write(&(provider(&options) + &db + more));
+    fleet.world.expect(0, &["up", "FILE", "--yes"]).err
+}
+
+/// Waits until the file `rows` in `dir` of the node has exactly this content.
+fn until_rows(fleet: &Fleet, dir: &str, rows: &str) {
+    let id = fleet.node("db-0").id;
+    until_true(&format!("the node has the rows {rows}"), || {
+        let options = DownloadFromContainerOptions { path: format!("{dir}/rows") };
+        let pieces = fleet.docker.download_from_container(&id, Some(options));
+        let archive = fleet.ask(pieces.try_collect::<Vec<_>>()).unwrap_or_default().concat();
+        archive.get(512..).is_some_and(|file| file.starts_with(format!("{rows}\0").as_bytes()))
+    });
+}
+
+fn kill(fleet: &Fleet) {
+    let options = KillContainerOptions { signal: "KILL".to_owned() };
+    fleet.ask(fleet.docker.kill_container(&fleet.node("db-0").id, Some(options))).unwrap();
+    until_true("the container has exited", || !fleet.node("db-0").runs);
+}
+
+fn delete_all(fleet: &Fleet, image: &str) -> String {
+    let down = fleet.world.expect(0, &["down", "FILE", "--volumes", "--yes"]);
+    fleet.is_bare();
+    if image != IMAGE {
+        fleet.ask(fleet.docker.remove_image(image, None::<RemoveImageOptions>, None)).unwrap();
+    }
+    down.err
+}
+
+#[test]
+fn the_data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
+    let Some(fleet) = Fleet::new("") else { return };
+    up(&fleet, IMAGE, "{data}", "a", "");
+    until_rows(&fleet, "/levelhead/data", "a");
+    kill(&fleet);
+    up(&fleet, IMAGE, "{data}", "a", "");
+    until_rows(&fleet, "/levelhead/data", "aa");
+
+    let surge = "update = { max_surge = 1, observation = \"0s\" }";
+    let said = up(&fleet, IMAGE, "{data}", "b", surge);
+    assert!(
+        said.contains("starts with empty data") && said.contains("kept data of db-0"),
+        "{said}"
+    );
+    until_rows(&fleet, "/levelhead/data", "b");
+    up(&fleet, IMAGE, "{data}", "c", "");
+    until_rows(&fleet, "/levelhead/data", "bc");
+    let down = fleet.world.expect(0, &["down", "FILE", "--yes"]);
+    let kept = fleet.ask(volumes(&fleet.docker, fleet.world.uuid()));
+    assert!(kept.len() == 2 && kept.iter().all(|name| down.err.contains(name)), "{down:?}");
+    delete_all(&fleet, IMAGE);
+}
+
+#[test]
+fn the_volume_of_an_image_survives_a_crash_and_an_update() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let image = fleet.ask(image_with_a_volume(&fleet.docker, fleet.world.uuid()));
+    up(&fleet, &image, "/cache", "a", "");
+    until_rows(&fleet, "/cache", "a");
+    kill(&fleet);
+    up(&fleet, &image, "/cache", "b", "");
+    until_rows(&fleet, "/cache", "ab");
+    let said = delete_all(&fleet, &image);
+    assert!(said.contains("delete data of db-0: volume levelhead-"), "{said}");
+}

@@ -1,3 +1,0 @@
-//! Probes against real servers.
-
-mod network;

@@ -1,3 +1,0 @@
-//! Tests that the commands report what really happened.
-
-mod commands;

@@ -1,0 +1,5 @@
+//! Helpers shared by the tests that run the binary.
+
+pub(crate) mod processes;
+pub(crate) mod watchdog;
+pub(crate) mod world;
