@@ -146,7 +146,8 @@ fn changed_file_waits_for_manual_confirmation() {
     run.converged();
     for _ in 0..5 {
         write(&path, "manual 3");
-        let waits = |view: &RunView| problem(view).is_some_and(|text| text.contains("waits"));
+        let waits =
+            |view: &RunView| problem(view).is_some_and(|text| text.contains("need confirmation"));
         run.until("it waits", waits);
         let listings = env.world.with(|state| state.listings);
         env.world.until("more listings", |state| state.listings >= listings + 2);
@@ -164,7 +165,8 @@ fn switch_to_manual_confirmation_applies_to_the_same_change() {
     let run = env.drive(StartMode::Driving);
     wait_for_count(&run, 2);
     write(&path, "manual 1");
-    let waits = |view: &RunView| problem(view).is_some_and(|text| text.contains("waits"));
+    let waits =
+        |view: &RunView| problem(view).is_some_and(|text| text.contains("need confirmation"));
     run.until("it waits", waits);
     assert_eq!((run.view().want, run.view().ready), (2, 2));
     write(&path, "count 4");
