@@ -3,6 +3,25 @@
 use driver::view::{ExplainView, FactValue};
 use reconciler_core::time::Timestamp;
 
+/// Pairs of a fact's stable name and its label in text, where the two differ.
+const LABELS: [(&str, &str); 11] = [
+    ("beside because", "surge reason"),
+    ("agent not heard since", "agent lost since"),
+    ("hook in doubt", "hook outcome unknown"),
+    ("no way back past", "rollback blocked by"),
+    ("beside", "surge stage"),
+    ("owned with a record", "managed leases"),
+    ("owned without one", "orphans"),
+    ("given up at", "times out at"),
+    ("next look", "next inspection"),
+    ("answer due", "response due"),
+    ("looks in vain", "inconclusive inspections"),
+];
+
+fn label(name: &str) -> &str {
+    LABELS.iter().find(|(stable, _)| *stable == name).map_or(name, |(_, label)| *label)
+}
+
 /// The rule that matched and the facts it used. `time` formats timestamps.
 pub(crate) fn facts(view: &ExplainView, time: impl Fn(Timestamp) -> String) -> Vec<(&str, String)> {
     let value = |value: &FactValue| match value {
@@ -11,7 +30,7 @@ pub(crate) fn facts(view: &ExplainView, time: impl Fn(Timestamp) -> String) -> V
         FactValue::At(at) => time(*at),
     };
     let rule = std::iter::once(("rule", view.rung.clone()));
-    rule.chain(view.facts.iter().map(|fact| (fact.name.as_str(), value(&fact.value)))).collect()
+    rule.chain(view.facts.iter().map(|fact| (label(&fact.name), value(&fact.value)))).collect()
 }
 
 /// The node's blockers, each with the command that resolves it, followed by any drift.

@@ -23,7 +23,7 @@ pub enum FactValue {
 /// One input of the decision about a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FactView {
-    /// The name of the fact.
+    /// The stable name of the fact. Text output may use a different label.
     pub name: String,
     /// The value of the fact.
     #[serde(flatten)]

@@ -2,7 +2,6 @@
 //!
 //! They are plain data with stable JSON names. Free text in them is already redacted.
 
-mod config_change;
 pub(crate) mod consent;
 mod delta;
 mod diff;
@@ -10,9 +9,7 @@ mod drift;
 mod explain;
 mod health;
 mod journal;
-mod plan;
-mod plan_inputs;
-mod plan_legacy;
+pub(crate) mod plan;
 mod recovery;
 pub(crate) mod refusal;
 mod request;
@@ -26,10 +23,10 @@ pub use drift::DriftView;
 pub use explain::{BlockerView, ExplainView, FactValue, FactView};
 pub use health::{HealthView, ReadyView};
 pub use journal::{EventsView, OperationStepView, OperationView};
-pub use plan::{
+pub use plan::inputs::Basis;
+pub use plan::model::{
     BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, PlanView, StepView,
 };
-pub use plan_inputs::Basis;
 pub use recovery::{
     CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryView,
     ShownOperationView, UnreadOperationView,

@@ -8,7 +8,7 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::plan::PlanView;
+use super::plan::model::PlanView;
 
 /// A requested change to a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -151,11 +151,12 @@ impl PlanJob {
     fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
         let drift = classify(&self.cluster, &self.target, None);
         let warnings = warnings::as_drift(&self.warnings, &self.cluster, &self.target);
-        let keys = config_changes(plan, &self.cluster, &self.base, &self.target);
-        let drift = drift.iter().map(DriftView::from).chain(warnings).chain(keys).collect();
+        let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);
+        let keys = config_changes(plan, &self.cluster, &self.base, &self.target);
+        view.bound.set_config_changes(&keys);
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none();
         view

@@ -38,7 +38,7 @@ pub struct Explanation {
     pub rung: &'static str,
     /// The reason, in one line.
     pub line: String,
-    /// The facts that the rule read, each with a label.
+    /// The facts that the rule read. Their names appear in JSON and do not change.
     pub facts: Vec<(&'static str, Known)>,
     /// The things that block the slot.
     pub blockers: Vec<Blocker>,
@@ -75,7 +75,7 @@ pub fn explain(
 impl Explanation {
     /// Adds the reason and the blockers of the slot's surge attempt.
     pub fn add_beside(&mut self, reason: &Reason, observed: &ClusterState, desired: &ClusterShape) {
-        self.facts.push(("surge reason", text(reason)));
+        self.facts.push(("beside because", text(reason)));
         if let (Rule::Observing, Some(end)) = (&reason.rung, reason.until) {
             self.facts.push(("observed until", Known::At(end)));
             // A slot that waits for its candidate is not affected by either attempt becoming
@@ -126,12 +126,12 @@ impl ExplainInputs<'_> {
         }
         if let Some(agent) = &record.agent {
             facts.push(("agent of session", count(agent.session.get())));
-            facts.extend(agent.lost_since.map(|at| ("agent lost since", Known::At(at))));
+            facts.extend(agent.lost_since.map(|at| ("agent not heard since", Known::At(at))));
         }
         facts.extend(probes::facts(record));
         let HookFacts { passed, completed, doubt, stopped: _ } = &record.hooks;
         let hooks =
-            [("hook done", passed), ("hook completed", completed), ("hook outcome unknown", doubt)];
+            [("hook done", passed), ("hook completed", completed), ("hook in doubt", doubt)];
         facts.extend(hooks.iter().filter_map(|(name, mark)| Some((*name, text(mark.as_ref()?)))));
         facts
     }
@@ -229,7 +229,7 @@ impl ExplainInputs<'_> {
             facts.extend(rollout.deadline.map(|at| ("fails at", Known::At(at))));
             let hooked = rollout.hooked.as_ref();
             facts.extend(hooked.map(|Hooked { slot, point }| {
-                ("rollback blocked by", text(format_args!("the {} hook of {slot}", point.as_str())))
+                ("no way back past", text(format_args!("the {} hook of {slot}", point.as_str())))
             }));
             let failing = rollout.failing.as_ref();
             facts.extend(
@@ -239,15 +239,15 @@ impl ExplainInputs<'_> {
             );
         }
         let second = self.record.and_then(|record| record.side(AttemptSide::Second));
-        facts.extend(second.map(|second| ("surge stage", text(second.stage.name().as_str()))));
+        facts.extend(second.map(|second| ("beside", text(second.stage.name().as_str()))));
     }
 
     fn room(&self, facts: &mut Facts) {
         let owning = self.state.map_or(0, GroupState::owning);
         let orphans = self.state.map_or(0, GroupState::strays);
         facts.push(("count", count(self.group.map_or(0, |group| group.count))));
-        facts.push(("managed leases", count(owning)));
-        facts.push(("orphans", count(orphans)));
+        facts.push(("owned with a record", count(owning)));
+        facts.push(("owned without one", count(orphans)));
     }
 
     fn failure(&self, facts: &mut Facts) {
@@ -279,9 +279,9 @@ impl ExplainInputs<'_> {
             NodeStage::LeaseCreated { endpoint, probe_at, .. } => {
                 if endpoint.is_none() {
                     facts.push(("endpoint", text("not known")));
-                    facts.push(("times out at", Known::At(record.since.after(timeouts.endpoint))));
+                    facts.push(("given up at", Known::At(record.since.after(timeouts.endpoint))));
                 }
-                facts.extend(probe_at.map(|at| ("next inspection", Known::At(at))));
+                facts.extend(probe_at.map(|at| ("next look", Known::At(at))));
             }
             NodeStage::BootstrapRunning { session, settle_at, .. } => {
                 facts.push(("started", Known::At(session.started_at)));
@@ -289,7 +289,7 @@ impl ExplainInputs<'_> {
                 if !record.awaits_agent() && record.passes(ProbeKind::Startup) {
                     facts.push(("joined at", Known::At(*settle_at)));
                 }
-                facts.push(("times out at", Known::At(record.since.after(timeouts.bootstrap))));
+                facts.push(("given up at", Known::At(record.since.after(timeouts.bootstrap))));
             }
             // Neither time applies while the readiness probe fails.
             NodeStage::HandedOff { stable_at, .. } if record.is_ready() => {
@@ -313,7 +313,7 @@ impl ExplainInputs<'_> {
         let Some(pending) = self.record.and_then(|record| record.pending.as_ref()) else { return };
         facts.push(("effect", text(pending.command.as_str())));
         facts.push(("step", count(pending.step.get())));
-        facts.push(("response due", Known::At(pending.deadline)));
+        facts.push(("answer due", Known::At(pending.deadline)));
     }
 
     fn ambiguity(&self, facts: &mut Facts) {
@@ -321,8 +321,8 @@ impl ExplainInputs<'_> {
         facts.push(("effect", text(open.command.as_str())));
         facts.push(("step", count(open.step.get())));
         facts.push(("unknown since", Known::At(open.since)));
-        facts.push(("inconclusive inspections", count(open.looks)));
-        facts.push(("next inspection", Known::At(open.look_at)));
+        facts.push(("looks in vain", count(open.looks)));
+        facts.push(("next look", Known::At(open.look_at)));
     }
 
     fn retry(&self, facts: &mut Facts) {

@@ -54,14 +54,14 @@ fn unknown_outcome_and_retry_list_their_facts() {
     };
     let explained =
         explanation(&state([with(node(), |r| r.ambiguity = Some(Box::new(open)))]), &one, "web-0");
-    let names = ["effect", "step", "unknown since", "inconclusive inspections", "next inspection"];
+    let names = ["effect", "step", "unknown since", "looks in vain", "next look"];
     let want = [
         "effect: StartBootstrap".to_owned(),
         "step: 7".to_owned(),
         // A record's times are never later than the time at which it was restored.
         format!("unknown since: {}", ms(0)),
-        "inconclusive inspections: 3".to_owned(),
-        format!("next inspection: {}", ms(400)),
+        "looks in vain: 3".to_owned(),
+        format!("next look: {}", ms(400)),
     ];
     assert_eq!(facts(&explained, &names), want);
     let retry = Retry { tries: 2, at: at(700), message: Redacted::new("no answer") };
@@ -97,14 +97,14 @@ fn update_lists_its_target_deadline_failure_and_candidate() {
     };
     let state = state([first, node("web-1"), node("web-2")]);
     let state = state.with_rollouts([(group("web"), rollout)], T0);
-    let names = ["update to", "fails at", "failed at", "surge stage"];
+    let names = ["update to", "fails at", "failed at", "beside"];
     let mut want = vec![
         format!("update to: {}", revision.short()),
         format!("fails at: {}", ms(900)),
         "failed at: web-2: no such option".to_owned(),
     ];
     assert_eq!(facts(&explanation(&state, &target, "web-1"), &names), want);
-    want.push("surge stage: bootstrap-running".to_owned());
+    want.push("beside: bootstrap-running".to_owned());
     assert_eq!(facts(&explanation(&state, &target, "web-0"), &names), want);
 }
 

@@ -109,7 +109,7 @@ fn failed(record: &NodeRecord) -> String {
 fn step_facts(command: ActionKind, record: &NodeRecord) -> Vec<String> {
     let mut facts = vec![command.as_str().to_owned()];
     facts.extend(record.stage.lease().map(|lease| lease.id.to_string()));
-    let room = ["count", "managed leases", "orphans"];
+    let room = ["count", "owned with a record", "owned without one"];
     let creates = command == CommandKind::CreateLease;
     facts.extend(room.iter().filter(|_| creates).map(ToString::to_string));
     facts
@@ -228,7 +228,7 @@ fn backoff_and_endpoint_wait_show_their_numbers_and_deadline() {
     let explained = explanation(&state([record.clone()]), &shape, "web-0", at(1));
     assert_eq!((explained.rung, explained.due), ("await-endpoint", Some(at(2_000))));
     let mut facts = expected_facts(&Rule::AwaitEndpoint, &record);
-    facts.push(format!("next inspection: {}", ms(at(2_000))));
+    facts.push(format!("next look: {}", ms(at(2_000))));
     names(&explained, &facts);
 
     let late = at(300_000);
@@ -285,7 +285,7 @@ fn overshoot_names_the_orphan_that_uses_the_room() {
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(1));
     let explained = explanation(&state, &shape, "web-0", at(2));
     assert_eq!(explained.rung, "overshoot");
-    let facts = ["count: 1", "managed leases: 0", "orphans: 1", "orphan stray at provider fake"];
+    let facts = ["count: 1", "owned with a record: 0", "owned without one: 1", "orphan stray at provider fake"];
     names(&explained, &facts.map(str::to_owned));
 }
 

@@ -77,7 +77,7 @@ fn join_time_is_not_shown_while_the_agent_is_awaited() {
         let reported = explain(&slot("web-0"), reason, state, &shape, T0);
         reported.facts.into_iter().map(|(name, _)| name).collect::<Vec<_>>()
     };
-    assert!(!names(&state).contains(&"joined at") && names(&state).contains(&"times out at"));
+    assert!(!names(&state).contains(&"joined at") && names(&state).contains(&"given up at"));
     assert_eq!(agent_event(&mut state, AgentNews::Joined(SEAL)), Verdict::Applied);
     assert!(!names(&state).contains(&"joined at"));
     assert_eq!(report(&mut state, 1 << 33, SessionStage::Converged), Verdict::Applied);

@@ -132,7 +132,7 @@ fn hook_with_unknown_outcome_is_held_and_never_repeated() {
         let why = explain(&slot("web-0"), reason, &world.state, &world.shape, world.now);
         let text = why.to_string();
         let session = node(&world).hooks.doubt.expect("an ambiguous hook").session;
-        let doubt = format!("hook outcome unknown: {} of session {session}", point.as_str());
+        let doubt = format!("hook in doubt: {} of session {session}", point.as_str());
         assert!(text.contains(&doubt) && text.contains("levelhead release web-0"), "{text}");
         // The hold survives another restart.
         world.restart();

@@ -345,12 +345,11 @@ fn a_count_is_typed_in_a_field_and_undone_by_u() {
 
 #[test]
 fn changed_keys_are_shown_even_if_no_node_changes() {
-    let mut shown = plan(&[("cpu-batch", 2, 2, &[])]);
-    let key = serde_json::json!({
-        "subject": "group.cpu-batch.policy.stable", "found": "\"10s\"", "expected": "\"1m\"",
-        "kind": "policy", "severity": "info", "repair": "driver",
-        "reason": "configuration change", "detail": "", "way_out": null,
-    });
-    shown.drift.push(serde_json::from_value(key).unwrap());
+    let mut json = serde_json::json!(plan(&[("cpu-batch", 2, 2, &[])]));
+    json["config_changes"] = serde_json::json!([{
+        "key": "group.cpu-batch.policy.stable", "old": "\"10s\"", "new": "\"1m\"",
+        "forces_replacement": false,
+    }]);
+    let shown: driver::view::PlanView = serde_json::from_value(json).unwrap();
     assert!(has(&prompted(&shown), r#"~ policy.stable: "10s" -> "1m""#));
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use reconciler_core::{
     desired::{ClusterShape, Guardrail, RunNodeGroupSpec},
-    drift::DriftKind,
     id::GroupId,
     observed::ClusterState,
     plan::{ChangeKind, LifecyclePlan},
@@ -14,9 +13,9 @@ use super::{
     keys::Keys,
     value::{Value, format_pair, quoted},
 };
-use crate::view::DriftView;
+use crate::view::plan::config_change::ConfigChange;
 
-/// The keys that differ between `base` and `target`, as entries of the plan's drift list.
+/// The keys that differ between `base` and `target`.
 ///
 /// The keys of an added or removed group are not listed. Counts are in the plan's groups.
 pub(crate) fn config_changes(
@@ -24,7 +23,7 @@ pub(crate) fn config_changes(
     cluster: &ClusterState,
     base: &ClusterShape,
     target: &ClusterShape,
-) -> Vec<DriftView> {
+) -> Vec<ConfigChange> {
     let mut changes = Vec::new();
     for new in target.groups() {
         let name = &new.group;
@@ -41,22 +40,21 @@ pub(crate) fn config_changes(
         };
         if let Some(spec) = spec {
             let has_nodes = old.count > 0 && new.count > 0;
-            let kind = if has_nodes { DriftKind::Revision } else { DriftKind::Policy };
-            changes.extend(compare(name, kind, &Keys::of_spec(spec), &Keys::of_spec(&new.spec)));
+            changes.extend(compare(name, has_nodes, &Keys::of_spec(spec), &Keys::of_spec(&new.spec)));
         }
         let policy = |group: &RunNodeGroupSpec, shape: &ClusterShape| {
             Keys::of_policy(group, shape.settings(name))
         };
         if old != new || base.settings(name) != target.settings(name) {
             let (old, new) = (policy(old, base), policy(new, target));
-            changes.extend(compare(name, DriftKind::Policy, &old, &new));
+            changes.extend(compare(name, false, &old, &new));
         }
     }
     changes.extend(guardrails(base.guardrails(), target.guardrails()));
     changes
 }
 
-fn compare(group: &GroupId, kind: DriftKind, old: &Keys, new: &Keys) -> Vec<DriftView> {
+fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<ConfigChange> {
     let keys: BTreeSet<&String> = old.0.keys().chain(new.0.keys()).collect();
     let change = |key: &String| {
         let (old, new) = (old.0.get(key), new.0.get(key));
@@ -66,19 +64,19 @@ fn compare(group: &GroupId, kind: DriftKind, old: &Keys, new: &Keys) -> Vec<Drif
         };
         differs.then(|| {
             let values = format_pair(old.map(|entry| &entry.value), new.map(|entry| &entry.value));
-            DriftView::config_change(Some(group), key, kind, values)
+            ConfigChange::new(Some(group), key, values, replaces)
         })
     };
     keys.into_iter().filter_map(change).collect()
 }
 
 /// Guardrails have no name, so an edited one is listed as removed and added.
-fn guardrails(old: &[Guardrail], new: &[Guardrail]) -> Vec<DriftView> {
+fn guardrails(old: &[Guardrail], new: &[Guardrail]) -> Vec<ConfigChange> {
     let removed = old.iter().filter(|rail| !new.contains(rail));
     let removed = removed.map(|rail| format_pair(Some(&guardrail(rail)), None));
     let added = new.iter().filter(|rail| !old.contains(rail));
     let added = added.map(|rail| format_pair(None, Some(&guardrail(rail))));
-    let change = |values| DriftView::config_change(None, "guardrail", DriftKind::Policy, values);
+    let change = |values| ConfigChange::new(None, "guardrail", values, false);
     removed.chain(added).map(change).collect()
 }
 
@@ -126,8 +124,8 @@ mod tests {
             labels: [("api-token".into(), "new".into()), ("a.io/tier".into(), "db".into())].into(),
             disk_gib: Some(10),
         });
-        let changes = compare(&"web".parse().unwrap(), DriftKind::Policy, &old, &new);
-        let lines: Vec<_> = changes.iter().map(|change| change.detail.as_str()).collect();
+        let changes = compare(&"web".parse().unwrap(), false, &old, &new);
+        let lines: Vec<_> = changes.iter().map(ConfigChange::line).collect();
         let expected = [
             r#"~ shape.cpus: "0.5" -> "2""#,
             r#"+ shape.disk: "10 GiB""#,

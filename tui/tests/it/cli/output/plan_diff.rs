@@ -13,6 +13,8 @@ boot.env = { VERSION = "1", OLD = "x" }
 boot.settle = "50ms"
 "#;
 
+const GUARDRAIL: &str = "max_destroy = 9\nreason = \"slowly\"\n";
+
 /// A run that is converged on [`BEFORE`].
 fn running() -> World {
     let world = World::new(BEFORE);
@@ -122,6 +124,36 @@ reason = "slowly"
 }
 
 #[test]
+fn changed_keys_have_their_own_json_field_and_are_not_drift() {
+    let world = running();
+    let unchanged = world.json(&["plan", "FILE"]);
+    assert_eq!(unchanged.get("config_changes"), None);
+
+    world.write(&format!("{BEFORE}policy.restart.attempts = 7\n[[guardrail]]\n{GUARDRAIL}"));
+    let plan = world.json(&["plan", "FILE"]);
+    let expected = serde_json::json!({
+        "key": "group.web.policy.restart.attempts", "old": null, "new": "7",
+        "forces_replacement": false,
+    });
+    assert_eq!(plan["config_changes"][0], expected);
+    assert_eq!(plan["bound"]["observed"], unchanged["bound"]["observed"]);
+    // Drift is about nodes: each still has the old policy, or below the old revision.
+    let subjects = |plan: serde_json::Value| -> Vec<_> {
+        let plan: driver::view::PlanView = serde_json::from_value(plan).unwrap();
+        plan.check().unwrap();
+        plan.drift.into_iter().map(|drift| drift.subject).collect()
+    };
+    assert_eq!(subjects(plan), ["web-0", "web-1"]);
+    world.write(&new_version());
+    assert_eq!(subjects(world.json(&["plan", "FILE"])), ["web-0", "web-1"]);
+
+    world.write(&format!("{BEFORE}[[guardrail]]\n{GUARDRAIL}"));
+    let plan = world.json(&["plan", "FILE"]);
+    assert_eq!(plan["config_changes"][0]["key"], "guardrail");
+    assert_eq!(plan["drift"], serde_json::json!([]));
+}
+
+#[test]
 fn a_saved_plan_may_have_the_wording_of_release_0_1_but_no_edited_key() {
     let world = running();
     world.write(&new_version());
@@ -132,13 +164,13 @@ fn a_saved_plan_may_have_the_wording_of_release_0_1_but_no_edited_key() {
     };
 
     let mut edited = saved.clone();
-    let key = edited["drift"].as_array_mut().unwrap().last_mut().unwrap();
-    assert_eq!(key["subject"], "group.web.boot.env.VERSION");
-    key["expected"] = r#""3""#.into();
+    let key = edited["config_changes"].as_array_mut().unwrap().last_mut().unwrap();
+    assert_eq!(key["key"], "group.web.boot.env.VERSION");
+    key["new"] = r#""3""#.into();
     apply(65, &edited);
 
     let mut old = saved;
-    old["drift"].as_array_mut().unwrap().pop();
+    old.as_object_mut().unwrap().remove("config_changes");
     let group = &mut old["groups"][0];
     group["impact"]["summary"] =
         "replaces 2 a few at a time: at least 1 of 2 serve, at most 2 exist at once".into();

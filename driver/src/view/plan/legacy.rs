@@ -4,7 +4,7 @@
 
 use reconciler_core::{desired::UpdateMode, plan::Impact};
 
-use super::plan::{ChangeKind, ChangeView, PlanGroupView};
+use super::model::{ChangeKind, ChangeView, PlanGroupView};
 
 /// The reasons that release 0.1 gave for a change.
 const REASONS: [&str; 23] = [

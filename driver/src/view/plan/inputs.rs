@@ -8,7 +8,7 @@ use std::{
 use reconciler_core::id::{Fence, Generation, GroupId, PlanHash, PlanSerial};
 use serde_json::{Map, Value};
 
-use super::PlanView;
+use super::model::PlanView;
 
 /// The maximum number of lines about individual slots and groups.
 const MOVED_MAX: usize = 8;
@@ -37,7 +37,7 @@ impl PlanView {
             spec: self.bound.spec,
             capability: self.bound.capability,
             wanted: self.groups.iter().map(|group| (group.group.clone(), group.to)).collect(),
-            observed: self.bound.observed.clone(),
+            observed: self.bound.observed_state().to_owned(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A plan as it is displayed, saved and confirmed.
+//! The types of a plan, and the checks on a saved one.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,8 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{drift::DriftView, plan_legacy};
+use super::{config_change, legacy};
+use crate::view::drift::DriftView;
 
 /// The kind of change that a plan makes to a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,7 +136,8 @@ pub struct BoundView {
     /// The digest of the observed state.
     pub observation: PlanHash,
     /// The text behind that digest: one JSON line per attempt, per group with a hold or orphans,
-    /// and per paused update.
+    /// and per paused update. In memory, but not in JSON, a first line that starts with `#` holds
+    /// the [changed config keys](PlanView::config_changes). The digest does not cover that line.
     #[serde(default)]
     pub observed: String,
     /// The digest of the providers' capabilities and options.
@@ -172,6 +174,7 @@ pub struct PlanView {
     /// Every group that exists before or after the plan.
     pub groups: Vec<PlanGroupView>,
     /// The inputs that the plan is bound to.
+    #[serde(flatten, with = "config_change")]
     pub bound: Box<BoundView>,
     /// The steps in a stable topological order.
     pub steps: Vec<StepView>,
@@ -204,8 +207,7 @@ pub struct PlanView {
     /// cannot be applied.
     #[serde(default)]
     pub offline: bool,
-    /// The differences between the observed state and the target, in a stable order, followed by
-    /// the changed config keys (see [`PlanView::config_changes`]).
+    /// The differences between the observed state and the target, in a stable order.
     #[serde(default)]
     pub drift: Vec<DriftView>,
     /// The confirmation that guardrails require in addition to the hash, if any.
@@ -252,7 +254,7 @@ impl PlanView {
         if !self.steps.iter().map(|step| step.wave).eq(waves) {
             return Err(StoredPlanError::Member("wave"));
         }
-        if PlanHash::of(bound.observed.as_bytes()) != bound.observation {
+        if PlanHash::of(bound.observed_state().as_bytes()) != bound.observation {
             return Err(StoredPlanError::Member("observed"));
         }
         self.check_sums()
@@ -292,13 +294,10 @@ impl PlanView {
             saved.update_wording(made);
         }
         // Plans that release 0.1 saved list no keys.
-        let keys = |plan: &Self| -> Vec<_> {
-            let values =
-                |key: &DriftView| [&key.subject, &key.found, &key.expected].map(Clone::clone);
-            plan.changed_keys().map(values).collect()
-        };
-        let saved_keys = keys(self);
-        saved == *made && (saved_keys.is_empty() || saved_keys == keys(made))
+        if saved.bound.config_changes().is_empty() {
+            saved.bound.set_config_changes(&made.bound.config_changes());
+        }
+        saved == *made
     }
 }
 
@@ -332,7 +331,7 @@ impl PlanGroupView {
             downtime: view.downtime,
         };
         let same =
-            view.summary == impact.summary() || view.summary == plan_legacy::summary(&impact);
+            view.summary == impact.summary() || view.summary == legacy::summary(&impact);
         Some(if same { Ok(impact) } else { Err(StoredPlanError::Member("summary")) })
     }
 }

@@ -1,0 +1,6 @@
+//! A plan as it is displayed, saved and confirmed.
+
+pub(crate) mod config_change;
+pub(super) mod inputs;
+mod legacy;
+pub(super) mod model;
