@@ -267,7 +267,7 @@ impl Drift {
 
     /// The desired and observed values in the stable form `desired=…;observed=…`.
     pub fn detail(&self) -> String {
-        format!("desired={};observed={}", self.expected, self.found)
+        super::detail::format(&self.expected, &self.found)
     }
 
     /// The command that an operator should run next, if the driver cannot repair the drift.

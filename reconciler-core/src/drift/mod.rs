@@ -5,6 +5,7 @@
 //! group.
 
 mod classify;
+mod detail;
 mod kind;
 mod policy;
 mod slot;

@@ -330,8 +330,7 @@ impl PlanGroupView {
             peak: view.peak,
             downtime: view.downtime,
         };
-        let same =
-            view.summary == impact.summary() || view.summary == legacy::summary(&impact);
+        let same = view.summary == impact.summary() || view.summary == legacy::summary(&impact);
         Some(if same { Ok(impact) } else { Err(StoredPlanError::Member("summary")) })
     }
 }

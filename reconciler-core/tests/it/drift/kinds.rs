@@ -274,7 +274,7 @@ fn ambiguous_identity_state_or_fence_blocks_and_names_a_command() {
     let (at_group, fence) = refusals(&state, Some(FENCE)).remove(0);
     assert_eq!((at_group, fence.kind), (group("web"), DriftKind::Fence));
     assert_eq!(fence.way_out().as_deref(), Some("levelhead status"), "there is no hold to release");
-    assert_eq!(fence.detail(), "desired=fence 3 at most;observed=fake has l-9, fence 4");
+    assert_eq!(fence.detail(), "desired=fence 3 at most;observed=fake holds l-9, fence 4");
     for (code, kind) in [
         (HoldCode::Unrecognised, DriftKind::UnknownState),
         (HoldCode::NewerFence, DriftKind::Fence),

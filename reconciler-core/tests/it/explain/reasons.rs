@@ -285,7 +285,12 @@ fn overshoot_names_the_orphan_that_uses_the_room() {
         state.fold(Fact::Listed { provider, listing, asked_at, grace, fence: FENCE }, at(1));
     let explained = explanation(&state, &shape, "web-0", at(2));
     assert_eq!(explained.rung, "overshoot");
-    let facts = ["count: 1", "owned with a record: 0", "owned without one: 1", "orphan stray at provider fake"];
+    let facts = [
+        "count: 1",
+        "owned with a record: 0",
+        "owned without one: 1",
+        "orphan stray at provider fake",
+    ];
     names(&explained, &facts.map(str::to_owned));
 }
 

@@ -40,7 +40,12 @@ pub(crate) fn config_changes(
         };
         if let Some(spec) = spec {
             let has_nodes = old.count > 0 && new.count > 0;
-            changes.extend(compare(name, has_nodes, &Keys::of_spec(spec), &Keys::of_spec(&new.spec)));
+            changes.extend(compare(
+                name,
+                has_nodes,
+                &Keys::of_spec(spec),
+                &Keys::of_spec(&new.spec),
+            ));
         }
         let policy = |group: &RunNodeGroupSpec, shape: &ClusterShape| {
             Keys::of_policy(group, shape.settings(name))

@@ -297,6 +297,8 @@ fn an_agent_asks_its_workload() {
     let tell = |signal| kill_process(Pid::from_raw(agent).unwrap(), signal).unwrap();
     tell(Signal::STOP);
     until_true("it is missed", || explained(&world, "web-0").contains("agent lost since"));
+    let json = world.expect(0, &["explain", "web-0", "--file", "FILE", "--json"]).out;
+    assert!(json.contains(r#""agent not heard since""#), "JSON keeps the released name: {json}");
     assert!(reason(&world, "web-0").starts_with("suspect"));
     assert_eq!(node(&world.status(), "web-0")["ready"], true, "silence is not failure");
     fs::remove_file(format!("{}.web-0", mark.display())).unwrap();

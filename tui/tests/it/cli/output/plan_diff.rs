@@ -137,7 +137,7 @@ fn changed_keys_have_their_own_json_field_and_are_not_drift() {
     });
     assert_eq!(plan["config_changes"][0], expected);
     assert_eq!(plan["bound"]["observed"], unchanged["bound"]["observed"]);
-    // Drift is about nodes: each still has the old policy, or below the old revision.
+    // Drift lists the nodes that still have the old policy or revision, as in release 0.1.
     let subjects = |plan: serde_json::Value| -> Vec<_> {
         let plan: driver::view::PlanView = serde_json::from_value(plan).unwrap();
         plan.check().unwrap();
