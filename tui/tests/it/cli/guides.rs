@@ -12,7 +12,7 @@ use crate::support::world::{World, code, ended, kill, send, servers, until, unti
 
 const PROCESS: &str = include_str!("../../../../docs/guides/process.md");
 const EXEC: &str = include_str!("../../../../docs/guides/exec.md");
-const API: &str = include_str!("../../../../docs/api.md");
+const REMOTE: &str = include_str!("../../../../docs/operating/remote-access.md");
 const PROVIDER: &str = include_str!("../../../../examples/exec-provider.py");
 
 /// A shell in the directory of a run, where the program is called by its name.
@@ -118,7 +118,7 @@ fn the_guide_for_exec_does_what_it_says() {
     });
 }
 
-/// The certificates are made as the page of the API says, and with them a driver is called over the network.
+/// Certificates created as the remote access page describes work for a network connection.
 #[test]
 fn the_certificates_of_the_page_let_in() {
     let world = World::new(&servers("web", 1));
@@ -126,7 +126,7 @@ fn the_certificates_of_the_page_let_in() {
         crate::skip::missing("openssl");
         return;
     }
-    let (_, page) = API.split_once("be an authority yourself").unwrap();
+    let (_, page) = REMOTE.split_once("## Server certificate").unwrap();
     let (_, page) = page.split_once("```console\n").unwrap();
     let (page, _) = page.split_once("```").unwrap();
     follow(&world, &page.replace("fleet.example", "localhost"), |_line, _text| {});
